@@ -1,23 +1,74 @@
+import { exactJson } from '../../core/base/exact-json.ts'
+import { firstWhere } from '../../core/base/first-where.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import type { Aggregate } from './stream-types.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { checkFunction } from './stream-options.ts'
+import type { Aggregate, TopOptions } from './stream-types.ts'
 
 type Measure<Data> = (data: Data) => number
+type Ranked<Data> = readonly [score: number, data: Data]
 
 /** The usual aggregates. */
 export const aggregates = {
-  count: (): Aggregate<unknown, number> => ({ initial: () => 0, add: (total) => total + 1, merge: plus }),
+  count: (): Aggregate<unknown, number> =>
+    combining({ initial: () => 0, add: (total) => total + 1, merge: plus }),
   sum: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, 0, plus),
   min: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, Number.POSITIVE_INFINITY, Math.min),
   max: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, Number.NEGATIVE_INFINITY, Math.max),
   average<Data>(of: Measure<Data>): Aggregate<Data, readonly [sum: number, count: number], number> {
     const measure = checked(of)
-    return {
+    return combining<Data, readonly [number, number], number>({
       initial: () => [0, 0],
       add: ([sum, count], data) => [sum + measure(data), count + 1],
       merge: (a, b) => [a[0] + b[0], a[1] + b[1]],
       result: ([sum, count]) => sum / count,
+    })
+  },
+  /** The `count` events with the highest scores, the best first. Among equals, the order is that of their JSON. */
+  top<Data>(
+    count: number,
+    score: Measure<Data>,
+    options: TopOptions<Data> = {},
+  ): Aggregate<Data, Ranked<Data>[], Data[]> {
+    wholeNumber('count', count, 1, 10_000)
+    assertKnownOptions(options, ['withTies', 'id'])
+    if (options.id !== undefined) checkFunction('id', options.id)
+    const measure = checked(score)
+    const rank = (best: Ranked<Data>[], one: Ranked<Data>) => ranked(best, one, count, options)
+    return {
+      initial: () => [],
+      add: (best, data) => rank(best, [measure(data), data]),
+      merge: (best, others) => others.reduce(rank, best),
+      result: (best) => best.map(([, data]) => data),
     }
   },
+}
+
+/** Not enumerable: an aggregate that is spread from this one may have an `add` that its `merge` does not fit. */
+function combining<Data, Total, Result = Total>(
+  aggregate: Aggregate<Data, Total, Result>,
+): Aggregate<Data, Total, Result> {
+  return Object.defineProperty(aggregate, 'combine', { value: true })
+}
+
+function ranked<Data>(
+  best: Ranked<Data>[],
+  one: Ranked<Data>,
+  count: number,
+  { withTies, id }: TopOptions<Data>,
+): Ranked<Data>[] {
+  const [score, data] = one
+  if (score < (best[count - 1]?.[0] ?? score)) return best
+  const isBefore = ([otherScore, other]: Ranked<Data>): boolean =>
+    score === otherScore ? exactJson(data) < exactJson(other) : score > otherScore
+  const at = firstWhere(best.length, (i) => isBefore(best[i] as Ranked<Data>))
+  const same = id === undefined ? -1 : best.findIndex(([, other]) => id(other) === id(data))
+  if (same >= 0 && same < at) return best
+  if (same >= 0) best.splice(same, 1)
+  best.splice(at, 0, one)
+  while (best.length > count && !(withTies === true && best.at(-1)?.[0] === best[count - 1]?.[0])) best.pop()
+  return best
 }
 
 function plus(a: number, b: number): number {
@@ -26,7 +77,11 @@ function plus(a: number, b: number): number {
 
 function folding<Data>(of: Measure<Data>, first: number, fold: typeof plus): Aggregate<Data, number> {
   const measure = checked(of)
-  return { initial: () => first, add: (total, data) => fold(total, measure(data)), merge: fold }
+  return combining({
+    initial: () => first,
+    add: (total, data: Data) => fold(total, measure(data)),
+    merge: fold,
+  })
 }
 
 /** One NaN would spoil a total for good. */

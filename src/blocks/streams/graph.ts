@@ -1,10 +1,27 @@
 // What the calls of a pipeline are written down as.
+import type { World } from '../../core/contracts/world.ts'
 import type { Operator, OperatorParts } from './operators/operator.ts'
-import type { Emit } from './stream-event.ts'
+import type { Emit, StreamEvent } from './stream-event.ts'
 import type { SourceSettings } from './stream-options.ts'
+import type { Aggregate } from './stream-types.ts'
 
 /** A step without state. */
-export type Step = (next: Emit) => Emit
+export type Step = (next: Emit, context: StepContext) => Emit
+
+export interface StepContext {
+  readonly world: World
+  /** A function has thrown at the event. Throws unless the job goes on without it. */
+  reject(event: StreamEvent, error: unknown): void
+  /** A step that gathers events registers itself. Earlier steps come first. */
+  readonly waiting: WaitingStep[]
+}
+
+export interface WaitingStep {
+  /** A source reads at most so many messages at once. */
+  readonly batchMax: number
+  /** Passes on all that it has gathered. */
+  drain(): Promise<void>
+}
 
 export interface SourceNode {
   /** A handle of `althing.topics`. */
@@ -27,13 +44,25 @@ export interface OperatorShape {
   readonly everyMs?: number
   readonly gapMs?: number
   readonly withinMs?: number
+  readonly latenessMs?: number
+  readonly outer?: 'left' | 'right' | 'full'
+  /** Sliding windows keep a total for each slice of time, and not for each window. */
+  readonly hasPanes?: true
 }
 
 export interface OperatorNode {
   readonly name: string
   readonly shape: OperatorShape
-  readonly inputs: readonly Path[]
+  /** `side` is 1 for the other stream of a join or lookup. A union gives one side several inputs. */
+  readonly inputs: readonly (Path & { readonly side: number })[]
+  /** Senders may add up the events of each key and pane. */
+  readonly combining?: Combining | undefined
   create(parts: OperatorParts): Operator
+}
+
+export interface Combining {
+  readonly paneMs: number
+  readonly aggregate: Aggregate<unknown, unknown, unknown>
 }
 
 export interface SinkNode {
@@ -47,6 +76,16 @@ export interface Graph {
   readonly sinks: SinkNode[]
 }
 
-export function chained(steps: readonly Step[], last: Emit): Emit {
-  return steps.reduceRight((next, step) => step(next), last)
+/** An error is laid at the event that the failing step was given. */
+export function chained(steps: readonly Step[], last: Emit, context: StepContext): Emit {
+  const guarded =
+    (emit: Emit): Emit =>
+    (event) => {
+      try {
+        emit(event)
+      } catch (error) {
+        context.reject(event, error)
+      }
+    }
+  return steps.reduceRight((next, step) => guarded(step(next, context)), guarded(last))
 }

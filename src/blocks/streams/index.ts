@@ -4,6 +4,7 @@ export type { Flow, KeyedStream, Results, Stream } from './stream.ts'
 export type { StreamJob } from './stream-job.ts'
 export {
   type SavepointOptions,
+  type SkipOptions,
   streamRequirements,
   StreamService,
   type StreamServiceOptions,

@@ -1,15 +1,29 @@
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { EventInfo } from './stream-types.ts'
 
-/** What flows through a job. */
+/** A message of a user's topic. */
+export interface MessagePlace {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+}
+
+/** What flows through a job. Make each with its fields in this order, so that all have one shape. */
 export interface StreamEvent extends EventInfo {
   readonly data: unknown
-  /** Its time, or the watermark where it entered the job if that was later: then it is late. */
+  /**
+   * Its time, or the watermark of its partition where it entered the job if that was later. Lateness and order follow from this, and so not from the speed of reading. It is 0
+   * for a preloaded row.
+   */
   readonly clockMs: number
+  /** The message that it came from, or the key of the window or timer that made it. */
+  readonly origin: MessagePlace | string
 }
 
 export interface KeyedEvent extends StreamEvent {
   readonly key: string
+  /** The data is the total of so many events, which the sender has added up. */
+  readonly count?: number
 }
 
 export type Emit = (event: StreamEvent) => void
@@ -21,6 +35,15 @@ export const timeMsMax = 2 ** 48
 const isoTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/
 const keyCharsMax = 1_024
 const loneSurrogate = /\p{Surrogate}/u
+
+export function withData({ key, timeMs, clockMs, origin }: StreamEvent, data: unknown): StreamEvent {
+  return { key, data, timeMs, clockMs, origin }
+}
+
+/** What a window or timer puts out. */
+export function madeAt(key: string, timeMs: number, data: unknown, clockMs = timeMs): KeyedEvent {
+  return { key, data, timeMs, clockMs, origin: key }
+}
 
 /** Throws `invalid-argument`. */
 export function checkedTimeMs(field: string, time: number | Date | string): number {
@@ -50,5 +73,8 @@ export function checkedKey(field: string, key: unknown): string {
 export function atOnce<T>(step: string, result: T): T {
   if (!(result instanceof Promise)) return result
   result.catch(() => {})
-  throw refusal('invalid-argument', `the function of ${step} must not be async; process() can wait`)
+  throw refusal(
+    'invalid-argument',
+    `the function of ${step} must not be async; mapAsync() and process() can wait`,
+  )
 }

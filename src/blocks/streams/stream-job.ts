@@ -8,6 +8,7 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import { isOutage, outagePauses } from '../topics/outages.ts'
 import type { Graph } from './graph.ts'
+import { upgradeJob } from './jobs/job-format.ts'
 import type { JobParts } from './jobs/job-parts.ts'
 import { type OpenedJob, openJob } from './jobs/open-job.ts'
 import { JobMember } from './running/job-member.ts'
@@ -76,9 +77,10 @@ export class StreamJob implements AsyncDisposable {
     const backoff = new Backoff(world.random, outagePauses)
     while (!leaving.aborted) {
       try {
+        const jobRevision = await upgradeJob(parts, this.name, job.jobId, leaving)
         const lease = await keeper.keep(job.settings.ttlMs, { signal: leaving })
         backoff.reset()
-        return await new JobMember({ ...parts, ...job, lease, leaving }).run()
+        return await new JobMember({ ...parts, ...job, jobRevision, lease, leaving }).run()
       } catch (error) {
         if (leaving.aborted) return
         if (!isOutage(error) && !isAlthingError(error, 'lost') && !isAlthingError(error, 'lease-not-found'))

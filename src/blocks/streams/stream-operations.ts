@@ -9,7 +9,16 @@ import { serveStreams } from './operating/serve-streams.ts'
 import { stateJson } from './operating/state-json.ts'
 import type { JobDescription, SavepointDescription } from './stream-types.ts'
 
-export const about = 'look into stream jobs and their state; take savepoints'
+export const about = 'look into stream jobs and their state; skip bad events; take savepoints'
+
+const badEvent = z.object({
+  id: z.string(),
+  topic: z.string().optional().describe('absent for the result of a window or timer'),
+  partition: whole.optional(),
+  offset: whole.optional(),
+  key: z.string().optional(),
+  timeMs: z.number(),
+})
 
 const jobSummary = z.object({
   name: z.string(),
@@ -17,7 +26,15 @@ const jobSummary = z.object({
     .enum(['running', 'waiting', 'failed', 'paused', 'stopped', 'finished'])
     .describe('waiting: no process runs it; paused: for a savepoint; stopped: by a savepoint, for good'),
   members: z.array(z.string()).describe('the processes that run it'),
-  failure: z.object({ instance: z.string(), message: z.string(), atMs: z.number() }).optional(),
+  failure: z
+    .object({
+      instance: z.string(),
+      message: z.string(),
+      atMs: z.number(),
+      event: badEvent.optional().describe('the event that caused it, if one did'),
+      isSkipped: z.boolean().optional().describe('the job will skip that event when it runs again'),
+    })
+    .optional(),
 })
 
 const instance = z.object({
@@ -25,7 +42,9 @@ const instance = z.object({
   owner: z.string().optional().describe('the process that runs it'),
   eventsIn: whole,
   eventsOut: whole,
-  eventsLate: whole,
+  eventsLate: whole.describe('came after their window had closed'),
+  eventsBad: whole.describe('skipped, or sent to the dead-letter topic'),
+  eventsDropped: whole.describe('late and bad events that went nowhere'),
   eventsPerSecond: z.number(),
   busy: z.number().describe('the share of the last seconds that it worked, from 0 to 1'),
   watermarkMs: z.number().optional().describe('absent before the first event, and once it has finished'),
@@ -115,6 +134,22 @@ export const operations = {
       state === undefined
         ? textLines([`${operator} has no state for ${key}`])
         : `${visibleJson(JSON.stringify(state, undefined, 2))}\n`,
+  }),
+  skip: change({
+    http: 'POST /streams/jobs/{name}/skips',
+    summary: 'let a job go on without the bad event that it has failed at',
+    input: {
+      name,
+      event: text(1_100)
+        .optional()
+        .describe('the id of the event, such as payments/0/17; default: that of the last failure'),
+    },
+    answer: z.object({ event: z.string() }),
+    run: async (desk, { name, event }, call) => ({
+      event: await serveStreams(desk, (streams) => streams.skip(name, { ...call, event })),
+    }),
+    show: ({ event }, { name }) =>
+      textLines([`${name} will skip the event ${event} if it fails again; start the job's program again`]),
   }),
   savepoint: change({
     http: 'POST /streams/jobs/{name}/savepoints',

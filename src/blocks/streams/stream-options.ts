@@ -8,6 +8,7 @@ import { checkOneOf } from '../../core/contracts/log-arguments.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { leaseTtlMs } from '../../core/block/names.ts'
 import { checkPosition } from '../topics/positions.ts'
+import { checkBoolean } from '../topics/topic-options.ts'
 import { timeMsMax } from './stream-event.ts'
 import type { JobOptions, SourceOptions } from './stream-types.ts'
 
@@ -31,18 +32,21 @@ export function spanMs(field: string, given: Duration, min = 1): number {
   throw invalidArgument(field, given, 'whole milliseconds, and less than 8,000 years')
 }
 
-export interface SourceSettings extends Required<Pick<SourceOptions<unknown>, 'from' | 'unreadable'>> {
+export interface SourceSettings
+  extends Required<Pick<SourceOptions<unknown>, 'from' | 'unreadable' | 'preload'>> {
   readonly time: SourceOptions<unknown>['time']
   readonly maxDelayMs: number
   readonly maxAheadMs: number
   readonly idleMs: number | undefined
 }
 
-export function sourceSettings(options: SourceOptions<unknown>): SourceSettings {
-  assertKnownOptions(options, ['time', 'maxDelay', 'idle', 'maxAhead', 'from', 'unreadable'])
-  const { time, maxDelay = 0, maxAhead = '1h', from = 'start', unreadable = 'fail' } = options
-  const { idle = time === undefined ? '2s' : undefined } = options
+export function sourceSettings(given: SourceOptions<unknown>): SourceSettings {
+  assertKnownOptions(given, ['time', 'maxDelay', 'idle', 'maxAhead', 'preload', 'from', 'unreadable'])
+  const options = isOldPreload(given) ? { ...given, time: undefined, preload: true } : given
+  const { time, maxDelay = 0, maxAhead = 0, preload = false, from = 'start', unreadable = 'fail' } = options
+  const { idle = time === undefined || preload ? '2s' : undefined } = options
   if (time !== undefined) checkFunction('time', time)
+  checkBoolean('preload', preload)
   checkOneOf('unreadable', unreadable, ['fail', 'skip'])
   checkPosition('from', from)
   if (typeof from === 'object' && !('time' in from))
@@ -50,6 +54,7 @@ export function sourceSettings(options: SourceOptions<unknown>): SourceSettings 
   return {
     time,
     from,
+    preload,
     unreadable,
     maxDelayMs: spanMs('maxDelay', maxDelay, 0),
     maxAheadMs: spanMs('maxAhead', maxAhead, 0),
@@ -57,7 +62,19 @@ export function sourceSettings(options: SourceOptions<unknown>): SourceSettings 
   }
 }
 
+/** `{ time: () => 0, idle }` is how programs ask for `preload` that were written before it. */
+function isOldPreload({ time, idle }: SourceOptions<unknown>): boolean {
+  if (idle === undefined || typeof time !== 'function' || time.length > 0) return false
+  try {
+    return (time as () => unknown)() === 0
+  } catch {
+    return false
+  }
+}
+
 export interface JobSettings extends Pick<JobOptions, 'savepoint' | 'signal'> {
+  readonly onError: NonNullable<JobOptions['onError']>
+  readonly isOrdered: boolean
   readonly partitions: number
   readonly checkpoints: string
   readonly commitEveryMs: number
@@ -69,7 +86,7 @@ export interface JobSettings extends Pick<JobOptions, 'savepoint' | 'signal'> {
 
 export function jobSettings(options: JobOptions): JobSettings {
   const names = ['partitions', 'checkpoints', 'commitEvery', 'memory', 'ttl', 'until', 'savepoint', 'signal']
-  assertKnownOptions(options, [...names, 'delivery'])
+  assertKnownOptions(options, [...names, 'delivery', 'onError', 'ordered'])
   const {
     partitions = 4,
     checkpoints = 'store',
@@ -79,6 +96,12 @@ export function jobSettings(options: JobOptions): JobSettings {
   } = options
   const { until, savepoint, signal, delivery = 'exactly-once' } = options
   checkOneOf('delivery', delivery, ['exactly-once', 'at-least-once'])
+  const { onError = 'fail', ordered = false } = options
+  checkBoolean('ordered', ordered)
+  if (typeof onError === 'object' && typeof onError?.deadLetter === 'object')
+    assertKnownOptions(onError, ['deadLetter'])
+  else if (onError !== 'fail' && onError !== 'skip')
+    throw invalidArgument('onError', onError, "'fail', 'skip' or { deadLetter: topic }")
   if (checkpoints !== 'store' && !(typeof checkpoints === 'string' && /^file:./.test(checkpoints)))
     throw invalidArgument('checkpoints', checkpoints, "'store', or 'file:' and a folder")
   if (until !== undefined) checkOneOf('until', until, ['end'])
@@ -91,6 +114,8 @@ export function jobSettings(options: JobOptions): JobSettings {
     ttlMs: leaseTtlMs('ttl', ttl),
     isBatch: until === 'end',
     mayRepeat: delivery === 'at-least-once',
+    onError,
+    isOrdered: ordered,
     savepoint,
     signal,
   }

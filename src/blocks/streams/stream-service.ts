@@ -1,4 +1,5 @@
 import { lateModule } from '../../core/base/late-module.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { Disk } from '../../core/contracts/world.ts'
@@ -33,7 +34,12 @@ export interface SavepointOptions extends CallOptions {
   readonly stop?: boolean
 }
 
+export interface SkipOptions extends CallOptions {
+  readonly event?: string | undefined
+}
+
 const savepointTimeoutMs = 60_000
+const eventId = /^(@\d{1,16}\/.{0,1024}|[^@].{0,254}\/\d{1,6}\/\d{1,16})$/s
 
 // Most programs run no job, and need not load the code of one.
 const loadOverview = () => lateModule(() => import('./jobs/job-overview.ts'))
@@ -89,6 +95,25 @@ export class StreamService extends Service {
       const { queryState } = await lateModule(() => import('./jobs/query-state.ts'))
       return (await queryState(this.#parts, query, call)) as State | undefined
     })
+  }
+
+  /**
+   * Lets a job that has failed at a bad event go on without that event, when a process runs it again. `event` is the id of a bad event; by default, of the last failure's.
+   * Resolves with that id. Rejects with `conflict` when there is no such failure.
+   */
+  async skip(name: string, options: SkipOptions = {}): Promise<string> {
+    checkStreamName('name', name)
+    assertKnownOptions(options, ['event', ...callOptionNames])
+    const { event, ...rest } = options
+    if (event !== undefined && !(typeof event === 'string' && eventId.test(event)))
+      throw invalidArgument(
+        'event',
+        event,
+        "the id of a bad event, such as 'payments/0/17' for offset 17 of partition 0",
+      )
+    return await this.#with(rest, async (call) =>
+      (await loadOverview()).skipEvent(this.#parts, name, event, call),
+    )
   }
 
   /** Keeps a copy of all the job's state and positions, which a new job can begin from. The job reads nothing new meanwhile. `timeoutMs` (default a minute) is for it to come to rest. */

@@ -5,18 +5,20 @@ import type { TimePosition, TopicMessage, Unreadable } from '../topics/topic-typ
 export interface SourceOptions<Data> {
   /** When the event happened: a Date, milliseconds since 1970, or ISO 8601 text with a zone. Default: when its message was stored. */
   readonly time?: (data: Data, message: TopicMessage<Data>) => number | Date | string
-  /** An event is late when its partition had one before it that is newer by more than this. Default 0. */
+  /** The watermark of a partition stays so far behind its newest event, so windows wait this long for events that are out of order. Default 0. */
   readonly maxDelay?: Duration
   /**
-   * After a partition has been silent for so long, its time follows the clock, so windows close without further events. Default: `'2s'` without `time`, and never with it.
-   * Results then depend on when events arrive.
+   * After a partition has been silent for so long, it holds no other back. When all are silent, windows and timers fire by the clock. Default: `'2s'` without `time` or with
+   * `preload`, and otherwise never.
    */
   readonly idle?: Duration
-  /** An event whose time is further ahead of its message's than this moves the watermark only that far. Default '1h'. */
+  /** How far the watermark may run ahead of the time at which a message was stored. Default: not at all, so a fast clock makes no other event late. */
   readonly maxAhead?: Duration
+  /** For the table of a `lookup`: the rows that the topic holds when the job first runs are loaded first, and count for events of any time. */
+  readonly preload?: boolean
   /** Where a new job begins. Default `'start'`. */
   readonly from?: 'start' | 'end' | TimePosition
-  /** Default `'fail'`. */
+  /** `'skip'` leaves out messages that cannot be decoded. By default they are bad events: see the job's `onError`. */
   readonly unreadable?: Unreadable
 }
 
@@ -33,14 +35,18 @@ export interface Aggregate<Data, Total, Result = Total> {
   initial(): Total
   /** May change `total` and return it. Events come in any order. */
   add(total: Total, data: Data, event: EventInfo): Total
-  /** Session windows need it. */
+  /** May change and return either. Sessions need it, and it makes sliding windows with many steps faster. */
   merge?(earlier: Total, later: Total): Total
+  /** Windows add events up before `keyBy(fn)` sends them on. This needs `merge`, and totals below 900 kB. The built-in aggregates do it. */
+  readonly combine?: boolean
   /** Default: the total itself. */
   result?(total: Total): Result
 }
 
 /** `{ size }`: tumbling. `{ size, every }`: sliding. `{ gap }`: a session, which ends after a pause this long. */
-export type WindowShape = { readonly size: Duration; readonly every?: Duration } | { readonly gap: Duration }
+export type WindowShape =
+  | { readonly size: Duration; readonly every?: Duration; readonly allowedLateness?: Duration }
+  | { readonly gap: Duration; readonly allowedLateness?: Duration }
 
 export interface WindowResult<Value> {
   readonly key: string
@@ -48,6 +54,42 @@ export interface WindowResult<Value> {
   readonly startMs: number
   readonly endMs: number
   readonly value: Value
+  /** The window had ended before this result, which replaces any earlier one of the key that it covers. */
+  readonly isUpdate?: true
+}
+
+export interface TopOptions<Data> {
+  /** Also keeps those that have the same score as the last. */
+  readonly withTies?: boolean
+  /** Of the events with one id, only the best is kept. */
+  readonly id?: (data: Data) => string | number
+}
+
+export interface AsyncMapOptions {
+  /** Calls in flight in each instance. Default 16. */
+  readonly concurrency?: number
+  /** A call that takes longer has failed, and its signal fires. Default '1m'. */
+  readonly timeout?: Duration
+}
+
+/** An event that a function has thrown at, or that cannot be decoded or published. */
+export interface BadEvent {
+  /** For `streams.skip`. */
+  readonly id: string
+  /** Its message. Absent for the result of a window or timer. */
+  readonly topic?: string | undefined
+  readonly partition?: number | undefined
+  readonly offset?: number | undefined
+  readonly key?: string | undefined
+  readonly timeMs: number
+}
+
+export interface DeadLetter extends BadEvent {
+  readonly job: string
+  readonly stage: string
+  readonly error: string
+  /** As the failing function got it, in the form of `althing streams state`. Absent above 500 kB. */
+  readonly data?: unknown
 }
 
 export interface StateOptions {
@@ -90,6 +132,16 @@ export interface JobOptions {
    * crash. On the built-in logs they count once all the same. Default `'exactly-once'`.
    */
   readonly delivery?: 'exactly-once' | 'at-least-once'
+  /** What a bad event does: it ends the job (default), is skipped, or is published to a dead-letter topic. */
+  readonly onError?:
+    | 'fail'
+    | 'skip'
+    | { readonly deadLetter: { readonly name: string; publish: (data: DeadLetter) => Promise<unknown> } }
+  /**
+   * `aggregate`, `distinct` and `process` always wait for the watermark, and so get all events in the order of their times. By default they wait only while a partition has
+   * unread messages.
+   */
+  readonly ordered?: boolean
   /** The savepoint that a new job goes on from. */
   readonly savepoint?: string
   /** Stops this process's part, as `close` does. */
@@ -130,7 +182,12 @@ export interface InstanceDescription {
   readonly owner?: string | undefined
   readonly eventsIn: number
   readonly eventsOut: number
+  /** Came after their window had closed. */
   readonly eventsLate: number
+  /** Skipped, or sent to the dead-letter topic. */
+  readonly eventsBad: number
+  /** The late and bad events that went nowhere. */
+  readonly eventsDropped: number
   /** Over the last seconds. */
   readonly eventsPerSecond: number
   /** The share of that time that it worked, from 0 to 1. */
@@ -154,7 +211,15 @@ export interface JobSummary {
   readonly members: readonly string[]
   /** What last ended one of them, until a process joins again. */
   readonly failure?:
-    | { readonly instance: string; readonly message: string; readonly atMs: number }
+    | {
+        readonly instance: string
+        readonly message: string
+        readonly atMs: number
+        /** The event that caused it, if one did. */
+        readonly event?: BadEvent | undefined
+        /** The job will skip that event when it runs again. */
+        readonly isSkipped?: boolean | undefined
+      }
     | undefined
 }
 

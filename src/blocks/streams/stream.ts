@@ -3,13 +3,17 @@ import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { Topic } from '../topics/topic.ts'
 import type { Graph, OperatorNode, Path, Step } from './graph.ts'
-import { intervalJoin, tableJoin } from './operators/joins.ts'
+import { asyncMap, type AsyncChange } from './operators/async-map.ts'
 import { distinct, ownOperator, runningAggregate } from './operators/by-key.ts'
-import { sessionWindows, slidingWindows } from './operators/windows.ts'
-import { atOnce, checkedKey } from './stream-event.ts'
+import { intervalJoin } from './operators/interval-join.ts'
+import { tableJoin } from './operators/table-join.ts'
+import { windowNode } from './operators/window-node.ts'
+import { copyOf } from './state/value-codec.ts'
+import { atOnce, checkedKey, withData } from './stream-event.ts'
 import { checkFunction, checkStreamName, sourceSettings, spanMs } from './stream-options.ts'
 import type {
   Aggregate,
+  AsyncMapOptions,
   EventInfo,
   Processor,
   SourceOptions,
@@ -17,9 +21,6 @@ import type {
   WindowResult,
   WindowShape,
 } from './stream-types.ts'
-
-/** An event is in so many sliding windows at most. */
-const overlapMax = 1_000
 
 /** Where a pipeline begins. */
 export class Flow {
@@ -31,35 +32,57 @@ export class Flow {
 
   from<Data>(topic: Topic<Data>, options: SourceOptions<Data> = {}): Stream<Data> {
     const origin = { topic, settings: sourceSettings(options as SourceOptions<unknown>) }
-    return new Stream(this.#graph, { origin, steps: [], isPartitioned: true })
+    return new Stream(this.#graph, [{ origin, steps: [], isPartitioned: true }])
   }
 }
 
 /** Events. A stream can be used more than once. Its functions run again after a crash, so they should have no other effects. */
 export class Stream<Data> {
   protected readonly graph: Graph
-  protected readonly path: Path
+  /** One for each stream of a union. */
+  protected readonly paths: readonly Path[]
 
-  constructor(graph: Graph, path: Path) {
+  constructor(graph: Graph, paths: readonly Path[]) {
     this.graph = graph
-    this.path = path
+    this.paths = paths
   }
 
   map<Out>(change: (data: Data, event: EventInfo) => Out): Stream<Out> {
     checkFunction('map', change)
-    return this.#then((next) => (event) => {
-      const { key, timeMs, clockMs } = event
-      next({ key, timeMs, clockMs, data: atOnce('map', change(event.data as Data, event)) })
-    })
+    return this.#then(
+      (next) => (event) => next(withData(event, atOnce('map', change(event.data as Data, event)))),
+    )
+  }
+
+  /** Like `map`, with several calls in flight. Events keep their order. */
+  mapAsync<Out>(
+    change: (data: Data, event: EventInfo & { readonly signal: AbortSignal }) => Out | PromiseLike<Out>,
+    options: AsyncMapOptions = {},
+  ): Stream<Out> {
+    checkFunction('mapAsync', change)
+    const step = asyncMap(change as AsyncChange, options)
+    // An operator may change a result in place while that waits for its call.
+    const copy: Step = (next) => (event) => next(withData(event, copyOf(event.data)))
+    const paths = this.paths.map((path) => ({
+      ...path,
+      steps: 'operator' in path.origin ? [copy, ...path.steps, step] : [...path.steps, step],
+    }))
+    return new Stream(this.graph, paths)
   }
 
   flatMap<Out>(expand: (data: Data, event: EventInfo) => Iterable<Out>): Stream<Out> {
     checkFunction('flatMap', expand)
     return this.#then((next) => (event) => {
-      const { key, timeMs, clockMs } = event
-      for (const data of atOnce('flatMap', expand(event.data as Data, event)))
-        next({ key, timeMs, clockMs, data })
+      for (const data of atOnce('flatMap', expand(event.data as Data, event))) next(withData(event, data))
     })
+  }
+
+  /** The events of this stream and of the others, each with its key and time. */
+  union<Other = Data>(...others: readonly Stream<Other>[]): Stream<Data | Other> {
+    for (const other of others)
+      if (!(other instanceof Stream) || other.graph !== this.graph)
+        throw invalidArgument('the other stream of union', other, 'a stream of this job')
+    return new Stream(this.graph, [...this.paths, ...others.flatMap(({ paths }) => paths)])
   }
 
   filter<Kept extends Data>(isKept: (data: Data, event: EventInfo) => data is Kept): Stream<Kept>
@@ -77,36 +100,42 @@ export class Stream<Data> {
    */
   keyBy(keyOf?: (data: Data, event: EventInfo) => string | number): KeyedStream<Data> {
     if (keyOf !== undefined) checkFunction('keyBy', keyOf)
-    const { origin, steps, isPartitioned } = this.path
     const step: Step = (next) => (event) => {
-      const { data, timeMs, clockMs } = event
+      const { data, timeMs, clockMs, origin } = event
       if (keyOf !== undefined)
-        return next({ key: checkedKey('the key', keyOf(data as Data, event)), data, timeMs, clockMs })
+        return next({ key: checkedKey('the key', keyOf(data as Data, event)), data, timeMs, clockMs, origin })
       checkedKey('the key of the message', event.key)
       next(event)
     }
-    const path = { origin, steps: [...steps, step], isPartitioned: isPartitioned && keyOf === undefined }
-    return new KeyedStream(this.graph, path)
+    const paths = this.paths.map(({ origin, steps, isPartitioned }) => ({
+      origin,
+      steps: [...steps, step],
+      isPartitioned: isPartitioned && keyOf === undefined,
+    }))
+    return new KeyedStream(this.graph, paths)
   }
 
   /** Publishes each event under its key, exactly once. */
   to(topic: { readonly name: string; publish: (data: Data) => Promise<unknown> }): void {
-    this.graph.sinks.push({ path: this.path, topic })
+    for (const path of this.paths) this.graph.sinks.push({ path, topic })
   }
 
   #then<Out>(step: Step): Stream<Out> {
-    return new Stream(this.graph, { ...this.path, steps: [...this.path.steps, step] })
+    return new Stream(
+      this.graph,
+      this.paths.map((path) => ({ ...path, steps: [...path.steps, step] })),
+    )
   }
 }
 
 /** What an operator puts out. */
 export class Results<Data, Late> extends Stream<Data> {
-  /** The events that came too late for it. Unless you use them, they are counted and dropped. */
+  /** The events that came too late for it. Unless you use them, they are counted, logged and dropped. */
   readonly late: Stream<Late>
 
   constructor(graph: Graph, operator: OperatorNode) {
-    super(graph, { origin: { operator, port: 'results' }, steps: [], isPartitioned: false })
-    this.late = new Stream(graph, { origin: { operator, port: 'late' }, steps: [], isPartitioned: false })
+    super(graph, [{ origin: { operator, port: 'results' }, steps: [], isPartitioned: false }])
+    this.late = new Stream(graph, [{ origin: { operator, port: 'late' }, steps: [], isPartitioned: false }])
   }
 }
 
@@ -119,25 +148,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     aggregate: Aggregate<Data, Total, Result>,
   ): Results<WindowResult<Result>, Data> {
     checkAggregate(aggregate)
-    assertKnownOptions(
-      shape,
-      typeof shape === 'object' && shape !== null && 'gap' in shape ? ['gap'] : ['size', 'every'],
-    )
-    if ('gap' in shape) {
-      const gapMs = spanMs('gap', shape.gap)
-      checkFunction('aggregate.merge', aggregate.merge?.bind(aggregate))
-      return this.#operator(name, { kind: 'session', gapMs }, (parts) =>
-        sessionWindows(parts, gapMs, aggregate),
-      )
-    }
-    const sizeMs = spanMs('size', shape.size)
-    const everyMs = spanMs('every', shape.every ?? sizeMs)
-    if (everyMs > sizeMs || sizeMs > overlapMax * everyMs)
-      throw invalidArgument('every', shape.every, `at most the size, and at least 1/${overlapMax} of it`)
-    const sliding = { sizeMs, everyMs }
-    return this.#operator(name, { kind: 'window', ...sliding }, (parts) =>
-      slidingWindows(parts, sliding, aggregate),
-    )
+    return this.#operator(name, windowNode(shape, aggregate))
   }
 
   /** The result so far, after each event. Late events count too. */
@@ -149,13 +160,16 @@ export class KeyedStream<Data> extends Stream<Data> {
     checkAggregate(aggregate)
     assertKnownOptions(options, ['ttl'])
     const ttlMs = ttlMsOf(options)
-    return this.#operator(name, { kind: 'aggregate' }, (parts) => runningAggregate(parts, aggregate, ttlMs))
+    return this.#operator(name, {
+      shape: { kind: 'aggregate' },
+      create: (parts) => runningAggregate(parts, aggregate, ttlMs),
+    })
   }
 
-  /** Lets the first event of a key pass, and drops the others until `within` after its time. */
+  /** Lets the first event of a key pass, and drops those less than `within` from it. */
   distinct(name: string, options: { readonly within: Duration }): Results<Data, Data> {
     const withinMs = withinMsOf(options, 1)
-    return this.#operator(name, { kind: 'distinct' }, (parts) => distinct(parts, withinMs))
+    return this.#operator(name, { shape: { kind: 'distinct' }, create: (parts) => distinct(parts, withinMs) })
   }
 
   /** An operator of your own, with state for each key and timers in event time. It gets late events too. */
@@ -163,7 +177,10 @@ export class KeyedStream<Data> extends Stream<Data> {
     assertKnownOptions(processor, ['onEvent', 'onTimer', 'ttl'])
     checkFunction('onEvent', processor.onEvent?.bind?.(processor))
     const ttlMs = ttlMsOf(processor)
-    return this.#operator(name, { kind: 'process' }, (parts) => ownOperator(parts, processor, ttlMs))
+    return this.#operator(name, {
+      shape: { kind: 'process' },
+      create: (parts) => ownOperator(parts, processor, ttlMs),
+    })
   }
 
   /** One result for each pair of events that have the same key, and times at most `within` apart. */
@@ -173,14 +190,37 @@ export class KeyedStream<Data> extends Stream<Data> {
     options: { readonly within: Duration },
     combine: (data: Data, other: Other) => Out,
   ): Results<Out, Data | Other> {
-    const withinMs = withinMsOf(options, 0)
-    checkFunction('combine', combine)
-    return this.#operator(
-      name,
-      { kind: 'join', withinMs },
-      (parts) => intervalJoin(parts, withinMs, combine),
-      other,
-    )
+    return this.#join(name, other, options, combine)
+  }
+
+  /** Like `join`. An event of this stream that finds no partner gives one result too, `within` after its time. */
+  leftJoin<Other, Out>(
+    name: string,
+    other: KeyedStream<Other>,
+    options: { readonly within: Duration },
+    combine: (data: Data, other: Other | undefined) => Out,
+  ): Results<Out, Data | Other> {
+    return this.#join(name, other, options, combine, 'left')
+  }
+
+  /** Like `leftJoin`, for the events of the other stream. */
+  rightJoin<Other, Out>(
+    name: string,
+    other: KeyedStream<Other>,
+    options: { readonly within: Duration },
+    combine: (data: Data | undefined, other: Other) => Out,
+  ): Results<Out, Data | Other> {
+    return this.#join(name, other, options, combine, 'right')
+  }
+
+  /** Like `leftJoin`, for the events of both streams. */
+  fullJoin<Other, Out>(
+    name: string,
+    other: KeyedStream<Other>,
+    options: { readonly within: Duration },
+    combine: (data: Data | undefined, other: Other | undefined) => Out,
+  ): Results<Out, Data | Other> {
+    return this.#join(name, other, options, combine, 'full')
   }
 
   /** Joins each event with the row that its key had in the table at the event's time. An event of the table without data deletes the row. */
@@ -190,13 +230,28 @@ export class KeyedStream<Data> extends Stream<Data> {
     combine: (data: Data, row: Row | undefined) => Out,
   ): Results<Out, Data> {
     checkFunction('combine', combine)
-    return this.#operator(name, { kind: 'lookup' }, (parts) => tableJoin(parts, combine), table)
+    return this.#operator(
+      name,
+      { shape: { kind: 'lookup' }, create: (parts) => tableJoin(parts, combine) },
+      table,
+    )
+  }
+
+  #join<Other, Out>(
+    name: string,
+    other: KeyedStream<Other>,
+    options: { readonly within: Duration },
+    combine: (data: never, other: never) => Out,
+    outer?: 'left' | 'right' | 'full',
+  ): Results<Out, Data | Other> {
+    const shape = { kind: 'join', withinMs: withinMsOf(options, 0), ...(outer && { outer }) } as const
+    checkFunction('combine', combine)
+    return this.#operator(name, { shape, create: (parts) => intervalJoin(parts, shape, combine) }, other)
   }
 
   #operator<Out, Late>(
     name: string,
-    shape: OperatorNode['shape'],
-    create: OperatorNode['create'],
+    node: Omit<OperatorNode, 'name' | 'inputs'>,
     ...others: readonly KeyedStream<unknown>[]
   ): Results<Out, Late> {
     const { graph } = this
@@ -208,7 +263,9 @@ export class KeyedStream<Data> extends Stream<Data> {
         'invalid-argument',
         `the other stream of '${name}' must be of this job, and end with keyBy()`,
       )
-    const operator = { name, shape, create, inputs: [this.path, ...others.map(({ path }) => path)] }
+    const sides = [this.paths, ...others.map(({ paths }) => paths)]
+    const inputs = sides.flatMap((paths, side) => paths.map((path) => ({ ...path, side })))
+    const operator = { ...node, name, inputs }
     graph.operators.push(operator)
     return new Results(graph, operator)
   }

@@ -88,17 +88,18 @@ describe('operators', () => {
     ['a', 6],
     ['a', 4],
     ['a', 31],
+    ['a', 3],
   ]
 
-  test('tumbling windows include their start, and take events within the delay', async () => {
+  test('tumbling windows include their start, and take events until they close', async () => {
     const windows = (keyed: KeyedStream<Click>) => keyed.window('w', { size: 10 }, aggregates.count())
     expect(await resultsOf(clicks, (keyed) => windows(keyed).map(brief), { maxDelay: 4 })).toEqual([
-      'a 0-10 3',
+      'a 0-10 4',
       'a 10-20 1',
       'a 30-40 1',
       'b 10-20 1',
     ])
-    expect(await resultsOf(clicks, (keyed) => windows(keyed).late, { maxDelay: 4 })).toEqual([['a', 4]])
+    expect(await resultsOf(clicks, (keyed) => windows(keyed).late, { maxDelay: 4 })).toEqual([['a', 3]])
   })
 
   test('sliding windows whose size is no multiple of their step', async () => {
@@ -491,7 +492,18 @@ describe('a job', () => {
   test.each<[string, (clicks: Stream<Click>, flow: Flow, topic: Topic<Click>) => unknown, JobOptions?]>([
     ['does nothing', (clicks) => clicks.map(String)],
     ['size is 0', (clicks) => clicks.keyBy().window('w', { size: 0 }, count)],
-    ['every is "2m"', (clicks) => clicks.keyBy().window('w', { size: '1m', every: '2m' }, count)],
+    [
+      'unless the aggregate has merge',
+      (clicks) => clicks.keyBy().window('w', { size: '1h', every: '1s' }, { ...count, merge: undefined }),
+    ],
+    [
+      'allowedLateness is -1',
+      (clicks) => clicks.keyBy().window('w', { size: 1, allowedLateness: -1 }, count),
+    ],
+    ['a stream of this job', (clicks, _, topic) => clicks.union(topic as never)],
+    ['concurrency is 0', (clicks) => clicks.mapAsync(String, { concurrency: 0 })],
+    ['count is 0', () => aggregates.top(0, Number)],
+    ['onError is "ignore"', () => {}, { onError: 'ignore' as never }],
     ['slide is not an option', (clicks) => clicks.keyBy().window('w', { size: 1, slide: 1 } as never, count)],
     ['aggregate.merge', (clicks) => clicks.keyBy().window('w', { gap: 1 }, { ...count, merge: undefined })],
     ['aggregate is', (clicks) => clicks.keyBy().aggregate('w', aggregates.count as never)],

@@ -24,7 +24,7 @@ export interface ReaderParts<Data> {
   readonly store: Store
   readonly world: World
   readonly log: Log
-  readonly format: MessageFormat<Data>
+  readonly format: Pick<MessageFormat<Data>, 'decode'>
   readonly of: Partition
   readonly offset: number
   /** Stops before this offset. Default: never. */
@@ -36,6 +36,8 @@ export interface ReaderParts<Data> {
   readonly lost?: AbortSignal
   /** It has new messages or a failure, its position has moved, or it has reached its end. */
   onChange(): void
+  /** `isCaughtUp` may have become true without another change. */
+  onCaughtUp?(): void
 }
 
 /** One read of each partition together. A reader holds two: the one at work, and the next. */
@@ -61,6 +63,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
   #failure: { readonly error: unknown } | undefined
   #room: Deferred<void> | undefined
   #isStopped = false
+  #hasReadAll = false
 
   constructor(parts: ReaderParts<Data>) {
     this.#parts = parts
@@ -74,6 +77,11 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
 
   get isReady(): boolean {
     return !this.#isStopped && (this.#chunks.length > 0 || this.#failure !== undefined)
+  }
+
+  /** All that the partition had at the last read has been taken. */
+  get isCaughtUp(): boolean {
+    return this.#hasReadAll && !this.isReady
   }
 
   /** Comes after the messages that were read before it. */
@@ -132,7 +140,13 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
       const reply = await this.#read(offset, bytesMax, offset < highWatermark ? stuckWaitMs : waitMs)
       bytesMax = Math.min(2 * bytesMax, fullBytes)
       highWatermark = reply.highWatermark
+      const hasReadAll = reply.next >= highWatermark || reply.next === offset
+      this.#hasReadAll &&= hasReadAll
       await this.#buffer(reply, until)
+      if (hasReadAll && !this.#hasReadAll) {
+        this.#hasReadAll = true
+        this.#parts.onCaughtUp?.()
+      }
       if (reply.next === offset) {
         if (offset < highWatermark) await resolveOpenTransactions({ store, world, log }, of, signal)
         if (world.clock.monotonicMs() - beganMs < emptyPauseMs) await pause(world, emptyPauseMs, signal, true)

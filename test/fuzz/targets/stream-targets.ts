@@ -1,4 +1,5 @@
-import { readShuffled, ShuffleWriter } from '../../../src/blocks/streams/running/shuffle.ts'
+import { progressAt } from '../../../src/blocks/streams/running/progress.ts'
+import { readShuffled, RecordWriter } from '../../../src/blocks/streams/running/shuffle-format.ts'
 import { type FuzzTarget, refusal } from '../fuzz-target.ts'
 
 const values = [
@@ -11,9 +12,10 @@ const values = [
 /** What one stage of a stream job reads of another. Runs have checksums: `keyed-state.test.ts` changes each of their bytes. */
 export function streamTargets(): FuzzTarget[] {
   const seeds = values.map((data) => {
-    const writer = new ShuffleWriter('topic', 1, [0])
-    for (const key of ['ann', 'zoë']) writer.add({ key, timeMs: 1e12, clockMs: 1e12 + 5, data })
-    return writer.take(1e12)[0]?.records[0]?.value as Uint8Array
+    const writer = new RecordWriter()
+    for (const origin of ['ann', { topic: 'clicks', partition: 1, offset: 7 }])
+      writer.add({ key: 'zoë', data, timeMs: 1e12, clockMs: 1e12 + 5, origin, count: 2 })
+    return writer.finish(1, progressAt(1e12))
   })
   const run = (input: Buffer): string => {
     try {

@@ -1,7 +1,7 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import { writtenAt } from '../../../core/block/key-operations.ts'
+import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
 import { backlogBytesMax } from '../running/outputs.ts'
 import { timeOf } from '../state/state-keys.ts'
@@ -16,6 +16,7 @@ import { totalsOf } from './stage-totals.ts'
 
 /** An instance commits whenever it has taken events: without a commit for so long, its last rate is over. */
 const staleMs = 10_000
+const skipsMax = 100
 
 export function statusOf(view: JobView): JobSummary['status'] {
   const { job } = view
@@ -57,6 +58,28 @@ export async function describeJob(parts: JobParts, name: string, call: CallOptio
   return { ...summaryOf(view), checkpoints, stages: await Promise.all(described) }
 }
 
+/** Resolves with the id of the event. The list keeps the newest entries. */
+export async function skipEvent(
+  { store }: JobParts,
+  name: string,
+  given: string | undefined,
+  call: CallOptions,
+): Promise<string> {
+  for (;;) {
+    const view = await JobView.read(store, name, call)
+    const { keys, job, skips } = view
+    const id = given ?? view.failure?.event?.id
+    if (job.isStopped === true || id === undefined)
+      throw refusal(
+        'conflict',
+        `the stream job '${name}' has not failed at an event, so there is none to skip`,
+      )
+    const compare = [keys.job, keys.skips].map((key) => writtenAt(key, view.revisionOf(key)))
+    const then = [putJson(keys.skips, [...skips.filter((each) => each !== id), id].slice(-skipsMax))]
+    if ((await store.txn({ compare, then }, call)).succeeded) return id
+  }
+}
+
 /** Its record goes last, so that a removal that was cut short can be repeated. */
 export async function removeJob(parts: JobParts, name: string, call: CallOptions): Promise<void> {
   const { store, topics } = parts
@@ -84,7 +107,11 @@ export async function removeJob(parts: JobParts, name: string, call: CallOptions
 
 function summaryOf(view: JobView): JobSummary {
   const members = view.members.map(({ key }) => programAt(view, key) ?? '')
-  return { name: view.keys.name, status: statusOf(view), members, failure: view.failure }
+  const failure =
+    view.failure?.event && view.skips.includes(view.failure.event.id)
+      ? { ...view.failure, isSkipped: true }
+      : view.failure
+  return { name: view.keys.name, status: statusOf(view), members, failure }
 }
 
 function programAt(view: JobView, key: string): string | undefined {
@@ -122,6 +149,8 @@ async function describeInstance(
     eventsIn: figures?.eventsIn ?? 0,
     eventsOut: figures?.eventsOut ?? 0,
     eventsLate: figures?.eventsLate ?? 0,
+    eventsBad: figures?.eventsBad ?? 0,
+    eventsDropped: figures?.eventsDropped ?? 0,
     eventsPerSecond: lately?.eventsPerSecond ?? 0,
     busy: lately?.busy ?? 0,
     watermarkMs: watermarkMs === 0 || watermarkMs === endOfTime ? undefined : watermarkMs,

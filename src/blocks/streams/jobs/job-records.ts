@@ -8,6 +8,7 @@
  *     pause               while a savepoint is taken
  *     copies/ID           state that was copied for a savepoint, until the savepoint is stored
  *     failure
+ *     skips               the ids of the bad events that an operator has told the job to skip
  */
 import { type ByteString, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -29,6 +30,8 @@ export interface StageRecord {
   /** A topic of the user, or the stage that sends events through the topic {@link shuffleTopic}. */
   readonly inputs: readonly ({ readonly topic: string } | { readonly stage: string })[]
   readonly sinks: readonly string[]
+  /** Absent in the first format: see `job-format.ts`. */
+  readonly format?: 2
 }
 
 export interface JobRecord {
@@ -49,6 +52,13 @@ export interface InputCheckpoint {
   readonly watermarksMs: readonly number[]
   /** From each instance that sends. */
   readonly receivedBytes: readonly number[]
+  /** For each watermark, the rest of its `Progress`. */
+  readonly progressMs?: readonly (readonly [readMs: number, aheadMs: number, quietMs: number])[] | undefined
+  /** See `SourceTime`. */
+  readonly wrongSinceMs?: number | undefined
+  readonly futureMs?: number | undefined
+  /** Messages before this offset are preloaded. */
+  readonly loadUntil?: number | undefined
 }
 
 /** All that an instance needs to go on. It is committed together with what the instance has published. */
@@ -56,6 +66,11 @@ export interface Checkpoint {
   readonly inputs: readonly InputCheckpoint[]
   readonly watermarkMs: number
   readonly latestMs: number
+  /** See `InstanceTime`. The first format has neither. */
+  readonly firedAheadMs?: number | undefined
+  readonly firstFormatUntilMs?: number | undefined
+  /** Events that wait in the state for their turn. */
+  readonly held?: number | undefined
   /** See `KeyedState`. */
   readonly frontier: string
   readonly runs: readonly RunInfo[]
@@ -68,6 +83,8 @@ export interface InstanceFigures {
   readonly eventsIn: number
   readonly eventsOut: number
   readonly eventsLate: number
+  readonly eventsBad?: number
+  readonly eventsDropped?: number
   readonly eventsPerSecond: number
   readonly busy: number
   readonly atMs: number
@@ -98,6 +115,7 @@ export class JobKeys {
   readonly job: ByteString
   readonly pause: ByteString
   readonly failure: ByteString
+  readonly skips: ByteString
   readonly members: ByteString
   readonly copies: ByteString
   readonly #prefix: ByteString
@@ -109,6 +127,7 @@ export class JobKeys {
     this.job = `${this.#prefix}job`
     this.pause = `${this.#prefix}pause`
     this.failure = `${this.#prefix}failure`
+    this.skips = `${this.#prefix}skips`
     this.members = `${this.#prefix}members/`
     this.copies = `${this.#prefix}copies/`
   }
@@ -162,6 +181,10 @@ export class JobView {
 
   get failure(): JobSummary['failure'] {
     return this.record(this.keys.failure)
+  }
+
+  get skips(): readonly string[] {
+    return this.record(this.keys.skips) ?? []
   }
 
   revisionOf(key: ByteString): number {

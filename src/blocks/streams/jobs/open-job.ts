@@ -8,12 +8,15 @@ import type { Graph } from '../graph.ts'
 import type { MemberParts } from '../running/job-member.ts'
 import type { FoundTopic } from '../running/outputs.ts'
 import type { JobSettings } from '../stream-options.ts'
+import { adoptLayout } from './job-format.ts'
 import type { JobParts } from './job-parts.ts'
 import { type JobRecord, JobView, shuffleTopic, type StageRecord } from './job-records.ts'
 import { planStages, sourcesOf } from './plan.ts'
 import { checkFits } from './savepoints.ts'
 
-export type OpenedJob = Pick<MemberParts, 'log' | 'keys' | 'settings' | 'stages' | 'found' | 'jobRevision'>
+export type OpenedJob = Pick<MemberParts, 'log' | 'keys' | 'settings' | 'stages' | 'found'> & {
+  readonly jobId: string
+}
 
 /** Makes the job and its topics, or checks that it is the one that exists. Rejects with `conflict`, `invalid-argument`, `missing-guarantee` or `not-found`. */
 export async function openJob(
@@ -26,7 +29,8 @@ export async function openJob(
   const { store, topics, world } = parts
   const log = await topics.catalog.log()
   const sources = [...sourcesOf(graph)].map(({ topic }) => topic)
-  const targets = [...sources, ...graph.sinks.map(({ topic }) => topic)].map(
+  const deadLetters = typeof settings.onError === 'object' ? [settings.onError.deadLetter] : []
+  const targets = [...sources, ...graph.sinks.map(({ topic }) => topic), ...deadLetters].map(
     (topic) => [topic, topics.targetOf(topic)] as const,
   )
   const found = new Map<object, FoundTopic>()
@@ -37,7 +41,7 @@ export async function openJob(
     ({ topic }) => found.get(topic)?.settings.partitions ?? 0,
     settings.partitions,
   )
-  const publishes = stages.some(({ outlets }) => outlets.length > 0)
+  const publishes = deadLetters.length > 0 || stages.some(({ outlets }) => outlets.length > 0)
   if (publishes && log.capabilities.transactions !== 'markers' && !settings.mayRepeat)
     throw refusal(
       'missing-guarantee',
@@ -59,11 +63,12 @@ export async function openJob(
     await store.txn({ compare: [isAbsent(view.keys.job)], then: [putJson(view.keys.job, record)] }, call)
     view = await JobView.read(store, name, call)
   }
+  adoptLayout(wanted.stages, view.job.stages)
   checkSame(view, wanted.stages, settings)
   await Promise.all(
     shufflesOf(view).map(({ topic, partitions }) => topics.catalog.find(topic, { partitions }, call)),
   )
-  return { log, keys: view.keys, settings, stages, found, jobRevision: view.revisionOf(view.keys.job) }
+  return { log, keys: view.keys, settings, stages, found, jobId: view.job.id }
 }
 
 /** The topics between the stages of a job. */
@@ -97,7 +102,7 @@ function endsOf(
 
 function checkSame({ job, keys }: JobView, stages: readonly StageRecord[], settings: JobSettings): void {
   const textOf = (all: readonly StageRecord[], name: string): string =>
-    JSON.stringify(all.find((stage) => stage.name === name))
+    JSON.stringify({ ...all.find((stage) => stage.name === name), format: undefined })
   const other = [...job.stages, ...stages].find(
     ({ name }) => textOf(job.stages, name) !== textOf(stages, name),
   )

@@ -1,5 +1,5 @@
 import { refusal } from '../../../core/contracts/errors.ts'
-import type { Graph, OperatorNode, Path, SourceNode, Step } from '../graph.ts'
+import type { Combining, Graph, OperatorNode, Path, SourceNode, Step } from '../graph.ts'
 import { instancesMax } from '../stream-options.ts'
 import type { StageRecord } from './job-records.ts'
 
@@ -18,8 +18,10 @@ export interface Outlet {
   readonly steps: readonly Step[]
   readonly to:
     | { readonly sink: { readonly name: string } }
-    | { readonly stage: StageRecord; readonly input: number }
+    | { readonly stage: StageRecord; readonly input: number; readonly combining: Combining | undefined }
 }
+
+const format = 2 as const
 
 /**
  * Cuts the graph into stages, each after those that it reads from. Events pass from one to the next through a topic, by their keys. An operator reads a user's topic by itself
@@ -58,9 +60,21 @@ export function planStages(
       const topic = inputs[i]?.source.topic.name
       return topic === undefined ? { stage: stageOf(path).record.name } : { topic }
     })
-    const record = { name: operator.name, shape: operator.shape, partitions: count, inputs: from, sinks: [] }
+    const record = {
+      name: operator.name,
+      shape: operator.shape,
+      partitions: count,
+      inputs: from,
+      sinks: [],
+      format,
+    }
+    // A total could not be passed on as the late events that it stands for.
+    const usesLate = pathsOf(graph).some(
+      ({ origin }) => 'port' in origin && origin.operator === operator && origin.port === 'late',
+    )
+    const combining = usesLate ? undefined : operator.combining
     for (const [input, path] of operator.inputs.entries())
-      if (inputs[input] === undefined) connect(path, { stage: record, input })
+      if (inputs[input] === undefined) connect(path, { stage: record, input, combining })
     stages.set(operator, { record, operator, inputs, outlets: [] })
   }
   for (const { path, topic } of graph.sinks) {
@@ -70,9 +84,12 @@ export function planStages(
   return checked([...stages.values()])
 }
 
-export function sourcesOf({ operators, sinks }: Graph): Set<SourceNode> {
-  const paths = [...operators.flatMap(({ inputs }) => inputs), ...sinks.map(({ path }) => path)]
-  return new Set(paths.flatMap(({ origin }) => ('topic' in origin ? [origin] : [])))
+export function sourcesOf(graph: Graph): Set<SourceNode> {
+  return new Set(pathsOf(graph).flatMap(({ origin }) => ('topic' in origin ? [origin] : [])))
+}
+
+function pathsOf({ operators, sinks }: Graph): Path[] {
+  return [...operators.flatMap(({ inputs }) => inputs), ...sinks.map(({ path }) => path)]
 }
 
 function sourceStage(source: SourceNode, partitions: number, earlier: readonly Stage[]): Stage {
@@ -83,7 +100,14 @@ function sourceStage(source: SourceNode, partitions: number, earlier: readonly S
       'invalid-argument',
       `from() is called twice for '${topic}'; call it once, and use that stream twice`,
     )
-  const record = { name, shape: { kind: 'source' } as const, partitions, inputs: [{ topic }], sinks: [] }
+  const record = {
+    name,
+    shape: { kind: 'source' } as const,
+    partitions,
+    inputs: [{ topic }],
+    sinks: [],
+    format,
+  }
   return { record, operator: undefined, inputs: [{ source, steps: [] }], outlets: [] }
 }
 

@@ -2,8 +2,10 @@ import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { keyToBytes } from '../../topics/binary-keys.ts'
 import { partitionOfKey } from '../../topics/murmur2.ts'
-import type { Dated } from '../operators/joins.ts'
-import type { Session } from '../operators/windows.ts'
+import type { Panes } from '../operators/pane-windows.ts'
+import type { Session } from '../operators/session-windows.ts'
+import type { Version } from '../operators/table-join.ts'
+import { slidingOf } from '../operators/windows.ts'
 import { type Cell, KeyedState, valueAt } from '../state/keyed-state.ts'
 import { RunStack } from '../state/run-stack.ts'
 import { plainKey, timedKey } from '../state/state-keys.ts'
@@ -11,7 +13,7 @@ import type { WindowResult } from '../stream-types.ts'
 import { type JobParts, shelfOf, withShelf } from './job-parts.ts'
 import { type Checkpoint, JobView, type StageRecord } from './job-records.ts'
 
-/** The newest open windows of a key that are looked for. */
+/** The newest and the oldest open windows of a key that are looked for. */
 const windowsMax = 2_000
 const attemptsMax = 5
 
@@ -51,11 +53,15 @@ async function valueOf(
   { latestMs }: Pick<Checkpoint, 'latestMs'>,
   key: string,
 ): Promise<unknown> {
-  if (shape.kind === 'window') {
+  if (shape.kind === 'window' && shape.hasPanes !== true) {
     const { sizeMs = 1, everyMs = 1 } = shape
     const lastMs = latestMs - (latestMs % everyMs) + sizeMs - 1
-    const times = Array.from({ length: windowsMax }, (_, i) => lastMs - i * everyMs)
-    const open = times.filter((timeMs) => timeMs >= 0 && timedKey(timeMs, key) >= state.frontier).reverse()
+    const firstMs = slidingOf(shape).firstEndMs(state.passedMs) - 1
+    // From both ends, because one event with a wrong time may be far ahead of the rest.
+    const times = Array.from({ length: windowsMax }, (_, i) => [lastMs - i * everyMs, firstMs + i * everyMs])
+    const isOpen = (timeMs: number): boolean =>
+      timeMs >= 0 && timeMs <= lastMs && timedKey(timeMs, key) >= state.frontier
+    const open = [...new Set(times.flat())].filter(isOpen).sort((a, b) => a - b)
     const cells = await state.cells(open.map((timeMs) => timedKey(timeMs, key)))
     const windows = open.map((timeMs, i) => ({
       key,
@@ -67,9 +73,20 @@ async function valueOf(
   }
   const [cell] = await state.cells([plainKey(key)])
   const value = valueAt(cell as Cell, state.passedMs)
-  if (shape.kind === 'lookup') return (value as Dated[] | undefined)?.at(-1)?.[1]
+  if (shape.kind === 'lookup') return (value as Version[] | undefined)?.at(-1)?.[1]
+  if (shape.kind === 'distinct')
+    return (
+      value === true || (value as number[] | undefined)?.some((endMs) => endMs > state.passedMs) || undefined
+    )
+  if (shape.kind === 'window') {
+    const { paneMs, lastEndMs } = slidingOf(shape)
+    const [, startsMs = [], totals = []] = (value ?? []) as Partial<Panes>
+    const panes = startsMs.map((startMs, i) => ({ key, startMs, endMs: startMs + paneMs, value: totals[i] }))
+    return panes.filter(({ startMs }) => lastEndMs(startMs) > state.passedMs)
+  }
   if (shape.kind !== 'session') return value
-  return ((value ?? []) as Session<unknown>[]).map(([startMs, endMs, total]) => ({
+  const sessions = ((value ?? []) as Session[]).filter(([, , , phase]) => phase !== 'fired')
+  return sessions.map(([startMs, endMs, total]) => ({
     key,
     startMs,
     endMs,

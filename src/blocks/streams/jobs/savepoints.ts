@@ -17,6 +17,7 @@ import type { RunInfo } from '../state/run-format.ts'
 import { copyRun } from '../state/run-stack.ts'
 import { timeOf } from '../state/state-keys.ts'
 import type { SavepointDescription } from '../stream-types.ts'
+import { adoptLayout } from './job-format.ts'
 import { type JobParts, shelfOf, shelvesOf, withShelf } from './job-parts.ts'
 import {
   type Checkpoint,
@@ -127,7 +128,9 @@ export async function checkFits(
       partitions,
       reads: inputs.map((from) => ('topic' in from ? from.topic : 'a keyBy')),
     })
-  for (const before of (await readSavepoint(parts, name, call)).stages) {
+  const saved = (await readSavepoint(parts, name, call)).stages
+  adoptLayout(stages, saved)
+  for (const before of saved) {
     const stage = stages.find((each) => each.name === before.name)
     if (stage === undefined || meaningOf(stage) === meaningOf(before)) continue
     const problem = `'${stage.name}' is ${meaningOf(stage)}, but was ${meaningOf(before)} in the savepoint '${name}'`
@@ -179,7 +182,11 @@ async function trySave(
           for (const run of checkpoint.runs) runs.push(await copyRun(from, run, to, run.name))
         }),
       )
-      const inputs = checkpoint.inputs.map((input) => ({ ...input, receivedBytes: [] }))
+      const inputs = checkpoint.inputs.map((input) => ({
+        ...input,
+        receivedBytes: [],
+        progressMs: undefined,
+      }))
       instances.push([instanceName(id), { ...checkpoint, inputs, runs, sentBytes: {} }])
     }
   } catch (error) {

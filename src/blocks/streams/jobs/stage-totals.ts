@@ -7,6 +7,8 @@ export function totalsOf(instances: readonly InstanceDescription[]): StageTotals
     eventsIn: sum('eventsIn'),
     eventsOut: sum('eventsOut'),
     eventsLate: sum('eventsLate'),
+    eventsBad: sum('eventsBad'),
+    eventsDropped: sum('eventsDropped'),
     eventsPerSecond: sum('eventsPerSecond'),
     busy: Math.max(...all('busy')),
     watermarkMs: Math.min(...all('watermarkMs')) || undefined,

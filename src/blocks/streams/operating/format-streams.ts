@@ -25,9 +25,29 @@ export function formatJob({ name, status, members, checkpoints, failure, stages 
     ...(failure === undefined
       ? []
       : [`${failure.instance} failed at ${formatTime(failure.atMs)}: ${failure.message}`]),
+    ...(failure?.event === undefined
+      ? []
+      : [
+          failure.isSkipped === true
+            ? 'the job will skip this event when it runs again'
+            : `to go on without this event: althing streams skip ${name}`,
+        ]),
   ]
   const table = formatTable([
-    ['STAGE', 'KIND', 'READS', 'PUBLISHES TO', 'EVENTS/S', 'IN', 'OUT', 'LATE', 'LAG', 'STATE', 'WATERMARK'],
+    [
+      'STAGE',
+      'KIND',
+      'READS',
+      'PUBLISHES TO',
+      'EVENTS/S',
+      'IN',
+      'OUT',
+      'LATE',
+      'BAD',
+      'LAG',
+      'STATE',
+      'WATERMARK',
+    ],
     ...stages.map(rowOf),
   ])
   return [textLines(head), table, textLines(stages.flatMap(notesOf))].filter(Boolean).join('\n')
@@ -42,13 +62,14 @@ export function formatSavepoints(savepoints: readonly SavepointDescription[]): s
 }
 
 function rowOf(stage: StageDescription): (string | number)[] {
-  const { eventsPerSecond, eventsIn, eventsOut, eventsLate, lag, stateBytes, watermarkMs } = stage.totals
+  const { eventsPerSecond, eventsIn, eventsOut, eventsLate, eventsBad, lag, stateBytes, watermarkMs } =
+    stage.totals
   return [
     stage.name,
     stage.kind,
     stage.inputs.map((from) => ('topic' in from ? from.topic : from.stage)).join(', '),
     stage.sinks.join(', ') || '-',
-    ...[Math.round(eventsPerSecond), eventsIn, eventsOut, eventsLate, lag],
+    ...[Math.round(eventsPerSecond), eventsIn, eventsOut, eventsLate, eventsBad, lag],
     formatBytes(stateBytes),
     watermarkMs === undefined ? '-' : formatTime(watermarkMs),
   ]

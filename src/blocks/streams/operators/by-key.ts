@@ -1,99 +1,105 @@
-// Operators whose state is one value for each key.
+// Operators whose state is one value for each key. They take their events in the order of time.
 import { type Cell, valueAt } from '../state/keyed-state.ts'
 import { plainKey, timedKey } from '../state/state-keys.ts'
-import { checkedTimeMs, endOfTime, type KeyedEvent } from '../stream-event.ts'
-import type { Aggregate, ProcessContext, Processor } from '../stream-types.ts'
+import { checkedTimeMs, endOfTime, type KeyedEvent, madeAt, withData } from '../stream-event.ts'
+import type { ProcessContext, Processor } from '../stream-types.ts'
 import type { Operator, OperatorParts } from './operator.ts'
-import { added, resultOf } from './windows.ts'
+import { added, type AnyAggregate, resultOf } from './totals.ts'
 
-export function runningAggregate<Data, Total, Result>(
+const inOrder: Pick<Operator, 'holds' | 'needs'> = {
+  holds: () => true,
+  needs: ({ key }, _, keys) => void keys.push(plainKey(key)),
+}
+
+export function runningAggregate(
   { state, emit }: OperatorParts,
-  aggregate: Aggregate<Data, Total, Result>,
+  aggregate: AnyAggregate,
   ttlMs: number | undefined,
 ): Operator {
   return {
-    takesLate: [0],
-    async process(events) {
-      const cells = await state.cells(events.map(({ key }) => plainKey(key)))
-      for (const [i, event] of events.entries()) {
-        const cell = cells[i] as Cell
-        const { key, timeMs, clockMs } = event
-        const total = added(aggregate, valueAt(cell, clockMs) as Total | undefined, event)
-        state.set(cell, total, expiryOf(cell, clockMs, ttlMs))
-        emit({ key, timeMs, clockMs, data: resultOf(aggregate, total) })
-      }
+    ...inOrder,
+    take(event, _, cells, at) {
+      const cell = cells[at] as Cell
+      const total = added(aggregate, valueAt(cell, event.clockMs), event)
+      state.set(cell, total, expiryOf(cell, event, ttlMs))
+      emit(withData(event, resultOf(aggregate, total)))
     },
   }
 }
 
-export function distinct({ state, emit }: OperatorParts, withinMs: number): Operator {
+/** A key keeps when each event that it let pass stops to hide others, for as long as such another can come. The first format has one such time, as the expiry. */
+export function distinct({ state, emit, late }: OperatorParts, withinMs: number): Operator {
   return {
-    takesLate: [],
-    async process(events) {
-      const cells = await state.cells(events.map(({ key }) => plainKey(key)))
-      for (const [i, event] of events.entries()) {
-        const cell = cells[i] as Cell
-        if (valueAt(cell, event.timeMs) !== undefined) continue
-        state.set(cell, true, event.timeMs + withinMs)
-        emit(event)
-      }
+    ...inOrder,
+    take(event, _, cells, at) {
+      const { timeMs, clockMs } = event
+      if (timeMs + withinMs <= clockMs) return late(event)
+      const cell = cells[at] as Cell
+      const endsMs = (cell.value === true ? [cell.expiresMs] : (cell.value ?? [])) as number[]
+      if (endsMs.some((endMs) => Math.abs(endMs - withinMs - timeMs) < withinMs)) return
+      const kept = endsMs.length === 0 ? [] : endsMs.filter((endMs) => endMs + withinMs > state.passedMs)
+      kept.push(timeMs + withinMs)
+      state.set(cell, kept, Math.max(cell.expiresMs, timeMs + 2 * withinMs))
+      emit(event)
     },
   }
 }
 
 export function ownOperator<Data, State, Out>(
-  parts: OperatorParts,
+  { state, emit, time }: OperatorParts,
   processor: Processor<Data, State, Out>,
   ttlMs: number | undefined,
 ): Operator {
-  const { state, emit } = parts
   /** `earliestMs`: a timer before it would never be reached. */
   const call = (
-    { key, timeMs, clockMs }: Omit<KeyedEvent, 'data'>,
+    event: KeyedEvent,
     cell: Cell,
     [earliestMs, latestMs]: readonly [number, number],
     handle: (context: ProcessContext<State, Out>) => void | Promise<void>,
   ): void | Promise<void> => {
+    const { key, timeMs, clockMs } = event
     const context: ProcessContext<State, Out> = {
       key,
       timeMs,
       isLate: clockMs > timeMs,
       state: valueAt(cell, clockMs) as State | undefined,
-      emit: (data) => emit({ key, timeMs, clockMs, data }),
+      emit: (data) => emit(withData(event, data)),
       setTimer(wanted) {
         if (processor.onTimer === undefined) throw new TypeError('setTimer needs onTimer')
         const atMs = Math.max(earliestMs, checkedTimeMs('the time of a timer', wanted))
         if (atMs <= latestMs) state.mark(timedKey(atMs, key))
       },
     }
+    // A function that throws may have changed the state in place, and memory must not differ from the checkpoint.
+    if (context.state !== undefined) state.set(cell, cell.value, cell.expiresMs)
     const keep = (): void => {
       if (context.state !== undefined || cell.value !== undefined)
-        state.set(cell, context.state, expiryOf(cell, clockMs, ttlMs))
+        state.set(cell, context.state, expiryOf(cell, event, ttlMs))
     }
     const handling = handle(context)
     return handling === undefined ? keep() : Promise.resolve(handling).then(keep)
   }
   return {
-    takesLate: [0],
-    async process(events) {
-      const cells = await state.cells(events.map(({ key }) => plainKey(key)))
-      for (const [i, event] of events.entries()) {
-        const onEvent = (context: ProcessContext<State, Out>) =>
-          processor.onEvent(event.data as Data, context)
-        const handling = call(event, cells[i] as Cell, [event.clockMs, endOfTime], onEvent)
-        if (handling !== undefined) await handling
-      }
-    },
-    fire({ timeMs, key }, own) {
-      // A batch run must end, although each timer sets the next.
-      const latestMs = parts.watermarkMs() === endOfTime ? parts.latestMs() : endOfTime
-      return call({ key, timeMs, clockMs: timeMs }, own, [timeMs + 1, latestMs], (context) =>
-        processor.onTimer?.(context),
-      )
-    },
+    ...inOrder,
+    isAsync: true,
+    take: (event, _, cells, at) =>
+      call(event, cells[at] as Cell, [event.clockMs, endOfTime], (context) =>
+        processor.onEvent(event.data as Data, context),
+      ),
+    ownKey: ({ key }) => plainKey(key),
+    fire:
+      processor.onTimer === undefined
+        ? undefined
+        : ({ timeMs, key }, own) => {
+            // A batch run must end, although each timer sets the next.
+            const latestMs = time.watermarkMs === endOfTime ? time.latestMs : endOfTime
+            return call(madeAt(key, timeMs, undefined), own, [timeMs + 1, latestMs], (context) =>
+              processor.onTimer?.(context),
+            )
+          },
   }
 }
 
-function expiryOf({ expiresMs }: Cell, clockMs: number, ttlMs: number | undefined): number {
-  return ttlMs === undefined ? 0 : Math.max(expiresMs, clockMs + ttlMs)
+function expiryOf({ expiresMs }: Cell, { timeMs, clockMs }: KeyedEvent, ttlMs: number | undefined): number {
+  return ttlMs === undefined ? 0 : Math.max(expiresMs, Math.max(timeMs, clockMs) + ttlMs)
 }

@@ -1,28 +1,49 @@
+import type { OperatorShape } from '../graph.ts'
 import type { Cell, KeyedState } from '../state/keyed-state.ts'
 import type { Emit, KeyedEvent } from '../stream-event.ts'
 
 export interface OperatorParts {
   readonly state: KeyedState
+  readonly shape: OperatorShape
   readonly emit: Emit
-  /** Of its instance. */
-  watermarkMs(): number
-  /** The latest time of an event that its instance has had. */
-  latestMs(): number
+  /** Takes an event that came too late for the operator. */
+  readonly late: (event: KeyedEvent) => void
+  /** If the work throws, the event is bad, and other events are not affected. */
+  readonly guarded: (event: KeyedEvent, work: () => void) => void
+  readonly time: InstanceTime
 }
 
-/** One instance of an operator with state. It takes events by the batch, so that their state is fetched in one go. */
+export interface InstanceTime {
+  readonly watermarkMs: number
+  /** The latest time of an event that the instance has had. */
+  readonly latestMs: number
+  /** Timed entries before this may have fired ahead of the watermark, while the sources were silent. */
+  readonly firedAheadMs: number
+  /** Events up to this time may be in the state in the first format. */
+  readonly firstFormatUntilMs: number
+}
+
+/** One instance of an operator with state. It names the keys that events need, so that the state of a whole batch is fetched in one go. */
 export interface Operator {
-  /** The inputs whose late events it takes; those of the others go to its `late` stream. */
-  readonly takesLate: readonly number[]
-  process(events: readonly KeyedEvent[], input: number): Promise<void>
-  /** The watermark has passed the time of a timed entry; `own` is the plain entry of its key. Without it, timed entries just go. */
+  /** The result depends on when the event is taken. So it waits until all events and timers with an earlier clock are done. */
+  holds?(event: KeyedEvent, side: number): boolean
+  /** Held events wait only for the other side, and always. */
+  readonly waitsForTable?: boolean
+  /** It calls asynchronous functions of the user, which may meet an outage. */
+  readonly isAsync?: boolean
+  needs(event: KeyedEvent, side: number, keys: string[]): void
+  /** The cells of the keys that it needs begin at `at`. */
+  take(event: KeyedEvent, side: number, cells: readonly Cell[], at: number): void | Promise<void>
+  /** The time of a timed entry has passed. The entry goes afterwards. Without this, timed entries just go. */
   fire?(entry: DueEntry, own: Cell): void | Promise<void>
-  /** `fire` does not look at `own`. */
-  readonly firesAlone?: boolean
+  /** The key of `own`, if `fire` looks at it. */
+  ownKey?(entry: DueEntry): string | undefined
+  /** The entry is only to go with the watermark, and does not fire. */
+  isPassive?(key: string): boolean
 }
 
 export interface DueEntry {
   readonly timeMs: number
   readonly key: string
-  readonly value: unknown
+  value: unknown
 }

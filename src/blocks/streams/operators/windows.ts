@@ -1,110 +1,81 @@
+import type { OperatorShape } from '../graph.ts'
 import type { Cell } from '../state/keyed-state.ts'
 import { plainKey, timedKey } from '../state/state-keys.ts'
-import { atOnce, type Emit, type KeyedEvent } from '../stream-event.ts'
-import type { Aggregate, WindowResult } from '../stream-types.ts'
 import type { Operator, OperatorParts } from './operator.ts'
+import { added, type AnyAggregate, emitWindow } from './totals.ts'
 
 export interface Sliding {
   readonly sizeMs: number
   readonly everyMs: number
+  readonly latenessMs: number
+  /** No window begins or ends within a pane. */
+  readonly paneMs: number
+  /** Of the earliest and the latest window that hold the time. Between two windows that do not touch, the first is after the last. */
+  firstEndMs(this: void, timeMs: number): number
+  lastEndMs(this: void, timeMs: number): number
 }
 
-export type Session<Total> = [startMs: number, endMs: number, total: Total]
-
-/** A window is a timed entry at its last millisecond. Tumbling windows slide by their size. */
-export function slidingWindows<Data, Total, Result>(
-  { state, emit }: OperatorParts,
-  { sizeMs, everyMs }: Sliding,
-  aggregate: Aggregate<Data, Total, Result>,
-): Operator {
+/** Tumbling windows slide by their size. */
+export function slidingOf({ sizeMs = 1, everyMs = 1, latenessMs = 0 }: OperatorShape): Sliding {
   return {
-    takesLate: [],
-    firesAlone: true,
-    async process(events) {
-      const keys: string[] = []
-      const owners: KeyedEvent[] = []
-      for (const event of events) {
-        const { timeMs } = event
-        for (let startMs = timeMs - (timeMs % everyMs); startMs + sizeMs > timeMs; startMs -= everyMs) {
-          keys.push(timedKey(startMs + sizeMs - 1, event.key))
-          owners.push(event)
+    sizeMs,
+    everyMs,
+    latenessMs,
+    paneMs: commonDivisor(sizeMs, everyMs),
+    firstEndMs: (timeMs) => (Math.floor((timeMs - sizeMs) / everyMs) + 1) * everyMs + sizeMs,
+    lastEndMs: (timeMs) => Math.floor(timeMs / everyMs) * everyMs + sizeMs,
+  }
+}
+
+/** Of a window that has fired, and may still change. */
+export function firedKey(endMs: number, key: string): string {
+  return plainKey(`${endMs}:${key}`)
+}
+
+/** An open window is a timed entry at its last millisecond. If it can change after it has fired, its total moves to a plain entry that expires. */
+export function slidingWindows(
+  { state, shape, emit, late, time }: OperatorParts,
+  aggregate: AnyAggregate,
+): Operator {
+  const { sizeMs, everyMs, latenessMs, firstEndMs, lastEndMs } = slidingOf(shape)
+  const mayHaveFired = (endMs: number, clockMs: number): boolean =>
+    endMs <= clockMs || endMs <= time.firedAheadMs
+  return {
+    holds: latenessMs === 0 ? undefined : ({ timeMs, clockMs }) => clockMs >= firstEndMs(timeMs),
+    needs({ key, timeMs, clockMs }, _, keys) {
+      for (let endMs = lastEndMs(timeMs); endMs > timeMs && endMs + latenessMs > clockMs; endMs -= everyMs) {
+        keys.push(timedKey(endMs - 1, key))
+        if (mayHaveFired(endMs, clockMs)) keys.push(firedKey(endMs, key))
+      }
+    },
+    take(event, _, cells, first) {
+      const { key, timeMs, clockMs } = event
+      let at = first
+      let endMs = lastEndMs(timeMs)
+      if (endMs > timeMs && endMs + latenessMs <= clockMs) return late(event)
+      for (; endMs > timeMs && endMs + latenessMs > clockMs; endMs -= everyMs) {
+        const open = cells[at++] as Cell
+        const fired = mayHaveFired(endMs, clockMs) ? (cells[at++] as Cell) : undefined
+        if (fired === undefined || open.key >= state.frontier) {
+          state.set(open, added(aggregate, open.value === undefined ? fired?.value : open.value, event))
+          continue
         }
-      }
-      const cells = await state.cells(keys)
-      for (let i = 0; i < cells.length; i++) {
-        const cell = cells[i] as Cell
-        state.set(cell, added(aggregate, cell.value as Total | undefined, owners[i] as KeyedEvent))
+        const value = added(aggregate, fired.value, event)
+        state.set(fired, value, endMs + latenessMs)
+        emitWindow(emit, aggregate, { key, startMs: endMs - sizeMs, endMs, value }, clockMs)
       }
     },
-    fire: ({ timeMs, key, value }) =>
-      emitWindow(emit, aggregate, key, [timeMs + 1 - sizeMs, timeMs + 1, value as Total]),
-  }
-}
-
-/** The open sessions of a key are one entry. Each has a timer at or before its last millisecond, which is set again when the session has grown. */
-export function sessionWindows<Data, Total, Result>(
-  { state, emit }: OperatorParts,
-  gapMs: number,
-  aggregate: Aggregate<Data, Total, Result>,
-): Operator {
-  const joined = (a: Session<Total>, b: Session<Total>): Session<Total> => [
-    a[0],
-    b[1],
-    atOnce('merge', aggregate.merge?.(a[2], b[2])) as Total,
-  ]
-  return {
-    takesLate: [],
-    async process(events) {
-      const cells = await state.cells(events.map(({ key }) => plainKey(key)))
-      for (const [i, event] of events.entries()) {
-        const cell = cells[i] as Cell
-        const sessions = (cell.value ?? []) as Session<Total>[]
-        const [fromMs, toMs] = [event.timeMs, event.timeMs + gapMs]
-        const at = sessions.findLastIndex(([, endMs]) => endMs <= fromMs) + 1
-        const met = sessions.slice(at).filter(([startMs]) => startMs < toMs)
-        if (met.length === 0) state.mark(timedKey(toMs - 1, event.key))
-        const [startMs, endMs, total] = met.length === 0 ? [fromMs, toMs] : met.reduce(joined)
-        sessions.splice(at, met.length, [
-          Math.min(startMs, fromMs),
-          Math.max(endMs, toMs),
-          added(aggregate, total, event),
-        ])
-        state.set(cell, sessions)
-      }
-    },
-    fire({ timeMs, key }, own) {
-      const sessions = (own.value ?? []) as Session<Total>[]
-      const [first] = sessions
-      if (first === undefined || first[0] > timeMs) return
-      if (first[1] - 1 > timeMs) return state.mark(timedKey(first[1] - 1, key))
-      state.set(own, sessions.length === 1 ? undefined : sessions.slice(1))
-      emitWindow(emit, aggregate, key, first)
+    ownKey: ({ timeMs, key }) =>
+      latenessMs > 0 || timeMs < time.firedAheadMs ? firedKey(timeMs + 1, key) : undefined,
+    fire({ timeMs, key, value }, fired: Cell | undefined) {
+      const endMs = timeMs + 1
+      const updatedMs = fired?.value === undefined ? undefined : timeMs
+      if (fired !== undefined) state.set(fired, value, endMs + latenessMs)
+      emitWindow(emit, aggregate, { key, startMs: endMs - sizeMs, endMs, value }, updatedMs)
     },
   }
 }
 
-/** Throws where `add` returns nothing, which would start the total anew with each event. */
-export function added<Data, Total>(
-  aggregate: Pick<Aggregate<Data, Total>, 'initial' | 'add'>,
-  total: Total | undefined,
-  event: KeyedEvent,
-): Total {
-  const next = aggregate.add(total === undefined ? aggregate.initial() : total, event.data as Data, event)
-  if (next === undefined || next instanceof Promise)
-    throw new TypeError('add must return the total, and not be async')
-  return next
-}
-
-export function resultOf<Total, Result>(aggregate: Aggregate<never, Total, Result>, total: Total): unknown {
-  return aggregate.result === undefined ? total : atOnce('result', aggregate.result(total))
-}
-
-function emitWindow<Total, Result>(
-  emit: Emit,
-  aggregate: Aggregate<never, Total, Result>,
-  key: string,
-  [startMs, endMs, total]: Session<Total>,
-): void {
-  const data: WindowResult<unknown> = { key, startMs, endMs, value: resultOf(aggregate, total) }
-  emit({ key, data, timeMs: endMs - 1, clockMs: endMs - 1 })
+function commonDivisor(a: number, b: number): number {
+  return b === 0 ? a : commonDivisor(b, a % b)
 }

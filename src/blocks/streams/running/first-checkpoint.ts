@@ -31,12 +31,13 @@ export async function firstCheckpoint(parts: Beginning): Promise<Checkpoint> {
         return { offset: 0, watermarksMs: zeros, receivedBytes: zeros }
       }
       const of = { topic: from.topic, partition: id.partition }
-      const position = stage.inputs[i]?.source.settings.from ?? 'start'
+      const { from: position = 'start', preload = false } = stage.inputs[i]?.source.settings ?? {}
       return (
         saved?.checkpoint.inputs[i] ?? {
           offset: await offsetOf(log, of, position, {}),
           watermarksMs: [0],
           receivedBytes: [],
+          loadUntil: preload ? await offsetOf(log, of, 'end', {}) : undefined,
         }
       )
     }),
@@ -47,7 +48,7 @@ export async function firstCheckpoint(parts: Beginning): Promise<Checkpoint> {
       for (const run of saved.checkpoint.runs)
         runs.push(await copyRun(from, run, shelf, `${token}-saved${runs.length}`))
     })
-  const { watermarkMs = 0, latestMs = 0, frontier = timedKey(0, '') } = saved?.checkpoint ?? {}
+  const empty = { watermarkMs: 0, latestMs: 0, frontier: timedKey(0, ''), firstFormatUntilMs: -1 }
   const figures = { eventsIn: 0, eventsOut: 0, eventsLate: 0, eventsPerSecond: 0, busy: 0, atMs: 0 }
-  return { inputs, watermarkMs, latestMs, frontier, runs, sentBytes: {}, figures }
+  return { ...(saved?.checkpoint ?? empty), inputs, runs, sentBytes: {}, figures }
 }

@@ -9,15 +9,21 @@ import {
   type Checkpoint,
   type InstanceFigures,
   type InstanceId,
+  type JobRecord,
   type JobView,
   shuffleTopic,
+  type StageRecord,
 } from '../jobs/job-records.ts'
 import type { Stage } from '../jobs/plan.ts'
 import { KeyedState } from '../state/keyed-state.ts'
 import type { RunStack } from '../state/run-stack.ts'
 import type { JobSettings } from '../stream-options.ts'
-import { type Input, ShuffleInput, SourceInput } from './inputs.ts'
+import { LostEvents } from './bad-events.ts'
+import { type Input, ShuffleInput } from './inputs.ts'
 import { type FoundTopic, Outputs } from './outputs.ts'
+import { isSameProgress, JointProgress, lowest, type Progress, progressAt } from './progress.ts'
+import { isAheadOfOthers } from './source-alignment.ts'
+import { SourceInput } from './source-input.ts'
 import { StageWork } from './stage-work.ts'
 
 export interface InstanceParts extends JobParts {
@@ -51,6 +57,11 @@ export class Instance {
   readonly #outputs: Outputs
   readonly #state: KeyedState
   readonly #work: StageWork
+  readonly #lostEvents: LostEvents
+  readonly #joint: JointProgress
+  /** All its events come from one partition of a user's topic. */
+  readonly #isSorted: boolean
+  #progress: Progress
   #changed = createDeferred<void>()
   /** The first commit fixes where it begins. */
   #hasUncommitted = true
@@ -65,8 +76,27 @@ export class Instance {
     this.#parts = parts
     this.#state = new KeyedState(runs, saved.frontier, settings.memoryBytes)
     const { sentBytes } = saved
-    this.#outputs = new Outputs({ ...parts, ...id, outlets: stage.outlets, topics: parts.found, sentBytes })
-    this.#work = new StageWork(stage.operator, this.#state, this.#outputs, saved)
+    const lostEvents = (this.#lostEvents = new LostEvents(parts))
+    const outputs = new Outputs({
+      ...parts,
+      ...id,
+      outlets: stage.outlets,
+      topics: parts.found,
+      sentBytes,
+      lostEvents,
+    })
+    this.#outputs = outputs
+    this.#work = new StageWork({
+      stage,
+      state: this.#state,
+      outputs,
+      lostEvents,
+      saved,
+      isOrdered: settings.isOrdered,
+    })
+    this.#joint = new JointProgress(saved.watermarkMs)
+    this.#progress = progressAt(saved.watermarkMs)
+    this.#isSorted = hasOneSource(parts.view().job, id.stage)
     this.#inputs = stage.inputs.map((_, i) => this.#openInput(i))
     this.#figures = saved.figures
     this.#since = { atMs: this.#nowMs, eventsIn: 0, idleMs: 0 }
@@ -80,6 +110,7 @@ export class Instance {
   /** Resolves, after a last commit, when it is not wanted any more. Rejects with `stale-token` when it has another owner. */
   async run(): Promise<void> {
     try {
+      if ((this.#parts.saved.held ?? 0) > 0) await this.#work.held.restore()
       while (this.#parts.isWanted()) await this.#step()
       if (this.#hasUncommitted) await this.#commit()
     } finally {
@@ -100,34 +131,55 @@ export class Instance {
       this.#tendAtMs = this.#nowMs + tendEveryMs
       for (const input of this.#inputs) await input.tend()
     }
-    this.#advanceWatermark()
+    this.#advance()
     const isCommitDue = this.#nowMs >= this.#commitAtMs
     const isFull = this.#outputs.isFull || this.#state.isFull
     if (this.#outputs.isHeld && !(this.#hasUncommitted && isCommitDue)) return await this.#wait()
     if (this.#hasUncommitted && (isCommitDue || isFull)) return await this.#fireAndCommit()
     // What is due fires before more comes in: otherwise the state would grow without end.
-    const input = work.isBehind && !this.#hasUncommitted ? undefined : this.#nextInput(isPaused)
-    if (input !== undefined) {
+    const mustFire = work.isBehind && !this.#hasUncommitted
+    const input = mustFire ? undefined : this.#nextInput(isPaused)
+    if (work.canRelease) {
       this.#hasUncommitted = true
-      await work.process(input.take(), this.#inputs.indexOf(input))
-    } else if (work.isBehind && !this.#hasUncommitted) await this.#fireAndCommit()
+      await work.release()
+      await this.#outputs.settle(0)
+    } else if (input !== undefined) await this.#take(input)
+    else if (mustFire) await this.#fireAndCommit()
     else return await this.#wait()
     if (this.#nowMs < this.#yieldAtMs) return
     await new Promise<void>((resolve) => world.timers.immediate(resolve))
     this.#yieldAtMs = this.#nowMs + yieldEveryMs
   }
 
-  #advanceWatermark(): void {
-    const watermarkMs = Math.min(...this.#inputs.map((input) => input.watermarkMs))
-    if (watermarkMs <= this.#work.watermarkMs) return
-    this.#work.watermarkMs = watermarkMs
+  async #take(input: Input): Promise<void> {
+    const { operator } = this.#parts.stage
     this.#hasUncommitted = true
+    const side = operator?.inputs[this.#inputs.indexOf(input)]?.side ?? 0
+    await this.#work.accept(await input.take(), side, input.isSource)
+    await this.#outputs.settle(operator === undefined ? lowest(input.progress, 'watermarkMs') : 0)
+  }
+
+  #advance(): void {
+    const { world, stage } = this.#parts
+    const progress = this.#joint.of(
+      this.#inputs.flatMap((input) => input.progress),
+      world.clock.wallMs(),
+    )
+    const table = this.#inputs.flatMap((input, i) =>
+      stage.operator?.inputs[i]?.side === 1 ? input.progress : [],
+    )
+    this.#work.advance(progress, lowest(table, 'aheadMs'), this.#isSorted)
+    if (!isSameProgress(progress, this.#progress)) this.#hasUncommitted = true
+    this.#progress = progress
   }
 
   /** The one that is furthest behind in time: the events of the other would only wait in the state. */
   #nextInput(isPaused: boolean): Input | undefined {
-    const ready = this.#inputs.filter((input) => input.isReady && !(isPaused && input.isSource))
-    return ready.sort((a, b) => a.watermarkMs - b.watermarkMs)[0]
+    const { view, id } = this.#parts
+    const ready = this.#inputs.filter(
+      (input, i) => input.isReady && !(input.isSource && (isPaused || isAheadOfOthers(view(), id, i))),
+    )
+    return ready.sort((a, b) => lowest(a.progress, 'watermarkMs') - lowest(b.progress, 'watermarkMs'))[0]
   }
 
   async #wait(): Promise<void> {
@@ -144,7 +196,7 @@ export class Instance {
     const [work, state, outputs] = [this.#work, this.#state, this.#outputs]
     const untilMs = this.#nowMs + this.#parts.settings.commitEveryMs
     if (work.isBehind)
-      do await work.fire()
+      do await work.catchUp().then(() => outputs.settle(0))
       while (work.isBehind && !outputs.isFull && !state.isFull && this.#nowMs < untilMs)
     await this.#commit()
   }
@@ -153,16 +205,20 @@ export class Instance {
     const { view, id, token, jobRevision, topics, settings, runs: stack } = this.#parts
     const { keys } = view()
     const state = this.#state
-    const { watermarkMs, latestMs } = this.#work
+    const { watermarkMs, latestMs, firedAheadMs, firstFormatUntilMs, held, progress } = this.#work
     this.#hasUncommitted = false
     const inputs = this.#inputs.map((input) => input.checkpoint())
-    const { appends, sentBytes } = await this.#outputs.take(state.passedMs)
+    const { appends, sentBytes } = await this.#outputs.take(progress)
+    held.save()
     const { runs, committed } = await state.forCheckpoint()
     const { frontier } = state
     const checkpoint: Checkpoint = {
       inputs,
       watermarkMs,
       latestMs,
+      firedAheadMs,
+      firstFormatUntilMs,
+      held: held.count,
       frontier,
       runs,
       sentBytes,
@@ -197,7 +253,8 @@ export class Instance {
 
   #measure(): InstanceFigures {
     const { saved, world } = this.#parts
-    const { eventsIn, eventsLate } = this.#work
+    const { eventsIn } = this.#work
+    const { late, bad, dropped } = this.#lostEvents
     const elapsedMs = this.#nowMs - this.#since.atMs
     let { eventsPerSecond, busy } = this.#figures
     if (elapsedMs >= figuresOverMs) {
@@ -208,7 +265,9 @@ export class Instance {
     this.#figures = {
       eventsIn: saved.figures.eventsIn + eventsIn,
       eventsOut: saved.figures.eventsOut + this.#outputs.count,
-      eventsLate: saved.figures.eventsLate + eventsLate,
+      eventsLate: saved.figures.eventsLate + late,
+      eventsBad: (saved.figures.eventsBad ?? 0) + bad,
+      eventsDropped: (saved.figures.eventsDropped ?? 0) + dropped,
       eventsPerSecond,
       busy,
       atMs: Math.floor(world.clock.wallMs()),
@@ -234,10 +293,21 @@ export class Instance {
       of: { topic, partition },
       format,
       settings: direct.source.settings,
-      // Without an operator each event goes on at once, so a failure can name its message.
-      steps: stage.operator === undefined ? [() => (event) => this.#work.passOn(event)] : direct.steps,
+      steps: direct.steps,
+      lostEvents: this.#lostEvents,
+      batchMax: this.#outputs.batchMax,
       end: job.ends?.find(([name]) => name === topic)?.[1][partition],
       keyedOver: stage.operator === undefined ? undefined : id.stage.partitions,
     })
   }
+}
+
+function hasOneSource({ stages }: JobRecord, { inputs: [from, other] }: StageRecord): boolean {
+  if (from === undefined || other !== undefined) return false
+  return (
+    'topic' in from ||
+    stages.some(
+      ({ name, shape, partitions }) => name === from.stage && shape.kind === 'source' && partitions === 1,
+    )
+  )
 }

@@ -24,8 +24,8 @@ import {
 import type { Stage } from '../jobs/plan.ts'
 import { RunStack } from '../state/run-stack.ts'
 import type { JobSettings } from '../stream-options.ts'
+import { UserFailure } from './bad-events.ts'
 import { firstCheckpoint } from './first-checkpoint.ts'
-import { UserFailure } from './inputs.ts'
 import { Instance } from './instance.ts'
 import type { FoundTopic } from './outputs.ts'
 
@@ -182,13 +182,23 @@ export class JobMember {
   async #fail(id: InstanceId, error: unknown): Promise<void> {
     const { store, world, keys } = this.#parts
     const [instance, cause] = [instanceName(id), error instanceof UserFailure ? error.cause : error]
-    const message = `${errorText(cause)}${error instanceof UserFailure ? error.message : ''}`
-    const failure = { instance, message: message.slice(0, 2_000), atMs: Math.floor(world.clock.wallMs()) }
+    const [message, event] = [errorText(error), error instanceof UserFailure ? error.event : undefined]
+    const failure = {
+      instance,
+      message: message.slice(0, 3_000),
+      atMs: Math.floor(world.clock.wallMs()),
+      event,
+    }
     await store
       .txn({ compare: [isPresent(keys.job)], then: [putJson(keys.failure, failure)] })
       .catch(() => {})
     const text = `the stream job '${keys.name}' has failed in ${instance}: ${message}`
-    this.#ended.abort(new AlthingError('failed', text, { cause, details: { job: keys.name, instance } }))
+    this.#ended.abort(
+      new AlthingError('failed', text, {
+        cause,
+        details: { job: keys.name, instance, ...(event && { event }) },
+      }),
+    )
   }
 }
 

@@ -1,11 +1,15 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { NewRecord, TopicSettings } from '../../../core/contracts/log.ts'
-import type { Outgoing, Soon } from '../../topics/message-format.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { Outgoing } from '../../topics/message-format.ts'
 import type { Changes, Target } from '../../topics/transaction-draft.ts'
-import { chained } from '../graph.ts'
+import { chained, type WaitingStep } from '../graph.ts'
 import { type Checkpoint, type JobView, shuffleTopic } from '../jobs/job-records.ts'
 import type { Outlet } from '../jobs/plan.ts'
-import type { Emit, KeyedEvent } from '../stream-event.ts'
+import type { Emit, KeyedEvent, StreamEvent } from '../stream-event.ts'
+import type { JobSettings } from '../stream-options.ts'
+import { type LostEvents, UserFailure } from './bad-events.ts'
+import type { Progress } from './progress.ts'
 import { ShuffleWriter } from './shuffle.ts'
 
 /** A topic of the user that a job reads or publishes to. */
@@ -14,6 +18,9 @@ export interface FoundTopic extends Target {
 }
 
 export interface OutputParts {
+  readonly world: World
+  readonly settings: JobSettings
+  readonly lostEvents: LostEvents
   readonly outlets: readonly Outlet[]
   readonly partition: number
   readonly topics: ReadonlyMap<object, FoundTopic>
@@ -29,12 +36,17 @@ const gatheredBytesMax = 256 * 1024 * 1024
 /** What an instance has put out since its last commit. Each event is encoded at once, because its data may be changed afterwards. */
 export class Outputs {
   readonly results: Emit
-  readonly late: Emit
+  /** Absent where nobody uses them. */
+  readonly late: Emit | undefined
   /** Events that it was given as results. */
   count = 0
   readonly #parts: OutputParts
   readonly #shuffles = new Map<ShuffleWriter, Extract<Outlet['to'], { input: number }>>()
-  readonly #sinks = new Map<FoundTopic, Soon<Outgoing>[]>()
+  /** By topic, and by partition. */
+  readonly #sinks = new Map<string, NewRecord[][]>()
+  readonly #waiting: WaitingStep[] = []
+  /** Results whose topic has an asynchronous schema. */
+  #checking: { event: StreamEvent; outgoing: Promise<Outgoing>; add: (outgoing: Outgoing) => void }[] = []
   #bytes = 0
 
   constructor(parts: OutputParts) {
@@ -44,7 +56,23 @@ export class Outputs {
       this.count++
       results(event)
     }
-    this.late = this.#port('late')
+    this.late = parts.outlets.some(({ port }) => port === 'late') ? this.#port('late') : undefined
+    const { onError } = parts.settings
+    if (typeof onError === 'object') parts.lostEvents.deadLetter = this.#sink(onError.deadLetter, true)
+  }
+
+  /** Of the messages that a source reads at once. */
+  get batchMax(): number {
+    return Math.min(...this.#waiting.map(({ batchMax }) => batchMax))
+  }
+
+  /** Waits for the asynchronous steps of what it was given. No later event has a clock before `watermarkMs`. */
+  async settle(watermarkMs: number): Promise<void> {
+    for (const step of this.#waiting) await step.drain()
+    while (this.#checking.length > 0)
+      for (const { event, outgoing, add } of this.#checking.splice(0))
+        await outgoing.then(add).catch((error: unknown) => this.#parts.lostEvents.reject(event, error))
+    for (const writer of this.#shuffles.keys()) writer.watermarkMs = Math.max(writer.watermarkMs, watermarkMs)
   }
 
   get isFull(): boolean {
@@ -64,43 +92,50 @@ export class Outputs {
     )
   }
 
-  /** Rejects with `invalid-argument` for a result that its topic refuses. */
-  async take(watermarkMs: number): Promise<Pick<Changes, 'appends'> & Pick<Checkpoint, 'sentBytes'>> {
+  async take(progress: Progress): Promise<Pick<Changes, 'appends'> & Pick<Checkpoint, 'sentBytes'>> {
+    await this.settle(progress.watermarkMs)
     const writers = [...this.#shuffles.keys()]
-    const appends = writers.flatMap((writer) => writer.take(watermarkMs))
-    const byPlace = new Map<string, Changes['appends'][number] & { records: NewRecord[] }>()
-    for (const [{ name: topic, format, settings }, messages] of this.#sinks)
-      for (const soon of messages.splice(0)) {
-        const outgoing = soon instanceof Promise ? await soon : soon
-        const partition =
-          format.partitionOf(outgoing, settings) ?? this.#parts.partition % settings.partitions
-        const place = `${topic}/${partition}`
-        if (byPlace.get(place)?.records.push(outgoing.record) === undefined)
-          byPlace.set(place, { topic, partition, records: [outgoing.record] })
-      }
+    const appends = writers.flatMap((writer) => writer.take(progress))
+    for (const [topic, partitions] of this.#sinks)
+      for (const [partition, records] of partitions.entries())
+        if (records.length > 0) appends.push({ topic, partition, records: records.splice(0) })
     this.#bytes = 0
     const sentBytes = Object.fromEntries(writers.map((writer) => [writer.topic, [...writer.sentBytes]]))
-    return { appends: [...appends, ...byPlace.values()], sentBytes }
+    return { appends, sentBytes }
   }
 
   #port(port: Outlet['port']): Emit {
+    const { world, lostEvents } = this.#parts
+    const reject = (event: StreamEvent, error: unknown): void => lostEvents.reject(event, error)
+    const context = { world, reject, waiting: this.#waiting }
     const outlets = this.#parts.outlets.filter((outlet) => outlet.port === port)
     const emits = outlets.map(({ steps, to }) =>
-      chained(steps, 'sink' in to ? this.#sink(to.sink) : this.#shuffle(to)),
+      chained(steps, 'sink' in to ? this.#sink(to.sink) : this.#shuffle(to), context),
     )
     return emits.length === 1 ? (emits[0] as Emit) : (event) => emits.forEach((emit) => emit(event))
   }
 
-  #sink(handle: object): Emit {
-    const topic = this.#parts.topics.get(handle) as FoundTopic
-    const messages = this.#sinks.get(topic) ?? []
-    this.#sinks.set(topic, messages)
-    return ({ key, data }) => {
-      const outgoing = topic.format.encode({ key, data })
-      // The commit reports it.
-      if (outgoing instanceof Promise) outgoing.catch(() => {})
-      messages.push(outgoing)
-      this.#gathered(outgoing instanceof Promise ? 1_024 : outgoing.bytes)
+  /** A dead letter that its topic refuses has nowhere to go, and ends the job. */
+  #sink(handle: object, isLastResort = false): Emit {
+    const { name, format, settings } = this.#parts.topics.get(handle) as FoundTopic
+    const partitions = this.#sinks.get(name) ?? []
+    this.#sinks.set(name, partitions)
+    while (partitions.length < settings.partitions) partitions.push([])
+    const add = (outgoing: Outgoing): void => {
+      const partition = format.partitionOf(outgoing, settings) ?? this.#parts.partition % settings.partitions
+      partitions[partition]?.push(outgoing.record)
+      this.#gathered(outgoing.bytes)
+    }
+    const refused = (error: unknown): never => {
+      throw isLastResort ? new UserFailure(error) : error
+    }
+    return (event) => {
+      const encoded = format.encode({ key: event.key, data: event.data })
+      if (!(encoded instanceof Promise)) return add(encoded)
+      const outgoing = encoded.catch(refused)
+      // `settle` reports it.
+      outgoing.catch(() => {})
+      this.#checking.push({ event, outgoing, add })
     }
   }
 
@@ -108,7 +143,7 @@ export class Outputs {
     const view = this.#parts.view()
     const topic = shuffleTopic(view.keys.name, view.job, to.stage, to.input)
     const sentBytes = this.#parts.sentBytes[topic] ?? Array<number>(to.stage.partitions).fill(0)
-    const writer = new ShuffleWriter(topic, this.#parts.partition, sentBytes)
+    const writer = new ShuffleWriter(topic, this.#parts.partition, sentBytes, to.combining)
     this.#shuffles.set(writer, to)
     return (event) => this.#gathered(writer.add(event as KeyedEvent))
   }
@@ -116,9 +151,8 @@ export class Outputs {
   #gathered(bytes: number): void {
     this.#bytes += bytes
     if (this.#bytes > gatheredBytesMax)
-      throw refusal(
-        'too-large',
-        `one batch of events has given more than ${gatheredBytesMax} bytes of results`,
+      throw new UserFailure(
+        refusal('too-large', `one batch of events has given more than ${gatheredBytesMax} bytes of results`),
       )
   }
 }

@@ -1,98 +1,98 @@
-/**
- * How events pass from one stage to the next: many in one record of a topic, with the sender's watermark behind them.
- *
- *     record   the sender's partition, its watermark, then for each event: key, time, how late it is, data
- */
-import { BinaryReader, BinaryWriter } from '../../../core/contracts/binary.ts'
-import { refusal } from '../../../core/contracts/errors.ts'
 import type { NewRecord } from '../../../core/contracts/log.ts'
-import { keyFromBytes, keyToBytes } from '../../topics/binary-keys.ts'
+import { keyToBytes } from '../../topics/binary-keys.ts'
 import { partitionOfKey } from '../../topics/murmur2.ts'
 import type { Changes } from '../../topics/transaction-draft.ts'
-import { packValue, unpackValue } from '../state/value-codec.ts'
+import type { Combining } from '../graph.ts'
+import { added } from '../operators/totals.ts'
 import type { KeyedEvent } from '../stream-event.ts'
+import { isSameProgress, type Progress, progressAt } from './progress.ts'
+import { progressRecord, RecordWriter } from './shuffle-format.ts'
 
-export interface Shuffled {
-  readonly sender: number
-  /** Holds after its events. */
-  readonly watermarkMs: number
-  readonly events: readonly KeyedEvent[]
-  readonly bytes: number
-}
+type PaneTotal = { -readonly [Field in keyof KeyedEvent]-?: KeyedEvent[Field] }
 
 const recordBytes = 64 * 1024
-const eventBytesMax = 900_000
+/** What a total is taken to weigh until it is written. */
+const totalBytes = 32
 
 /** Gathers what one instance sends to the partitions of one topic. */
 export class ShuffleWriter {
   readonly topic: string
   /** For each partition, since the job began. */
   readonly sentBytes: number[]
+  /** No event that is added from now on has an earlier clock. */
+  watermarkMs = 0
   readonly #sender: number
-  readonly #open: (BinaryWriter | undefined)[] = []
+  readonly #combining: Combining | undefined
+  /** By the start of their pane, and by key. */
+  readonly #totals = new Map<number, Map<string, PaneTotal>>()
+  readonly #open: (RecordWriter | undefined)[] = []
   #records: NewRecord[][]
-  #watermarkMs = 0
+  /** At the last `take`. */
+  #told = progressAt(0)
 
-  constructor(topic: string, sender: number, sentBytes: readonly number[]) {
+  constructor(topic: string, sender: number, sentBytes: readonly number[], combining?: Combining) {
     this.topic = topic
     this.#sender = sender
+    this.#combining = combining
     this.sentBytes = [...sentBytes]
     this.#records = sentBytes.map(() => [])
   }
 
   /** Returns the bytes that the event takes. */
-  add({ key, timeMs, clockMs, data }: KeyedEvent): number {
-    const keyBytes = keyToBytes(key)
-    const packed = packValue(data)
-    if (packed.byteLength > eventBytesMax)
-      throw refusal(
-        'too-large',
-        `an event has ${packed.byteLength} bytes, but may have ${eventBytesMax} at a keyBy`,
-      )
-    const partition = partitionOfKey(keyBytes, this.sentBytes.length)
-    const writer = (this.#open[partition] ??= new BinaryWriter(4_096))
-    writer.bytes(keyBytes)
-    writer.uint(timeMs)
-    writer.uint(clockMs - timeMs)
-    writer.bytes(packed)
-    if (writer.length >= recordBytes) this.#endRecord(partition)
-    return keyBytes.length + packed.byteLength
+  add(event: KeyedEvent): number {
+    if (this.#combining === undefined) return this.#write(event)
+    const { paneMs, aggregate } = this.#combining
+    const { key, timeMs, clockMs, origin } = event
+    const startMs = Math.floor(timeMs / paneMs) * paneMs
+    // One of its windows may have closed, which the receiver decides.
+    if (clockMs >= startMs + paneMs) return this.#write(event)
+    let totals = this.#totals.get(startMs)
+    if (totals === undefined) this.#totals.set(startMs, (totals = new Map()))
+    const total = totals.get(key)
+    const data = added(aggregate, total?.data, event)
+    if (total === undefined) {
+      totals.set(key, { key, data, timeMs, clockMs, origin, count: 1 })
+      return totalBytes
+    }
+    total.data = data
+    total.count++
+    if (timeMs > total.timeMs) total.timeMs = timeMs
+    if (clockMs > total.clockMs) total.clockMs = clockMs
+    return 0
   }
 
-  /** What has gathered, followed by the watermark in every partition if that has moved. */
-  take(watermarkMs: number): Changes['appends'] {
-    const hasMoved = watermarkMs > this.#watermarkMs
-    this.#watermarkMs = watermarkMs
-    for (const partition of this.sentBytes.keys())
-      if (hasMoved || this.#open[partition] !== undefined) this.#endRecord(partition)
+  /** What has gathered, followed by the progress in every partition that has not been told it. */
+  take(progress: Progress): Changes['appends'] {
+    for (const totals of this.#totals.values()) for (const total of totals.values()) this.#write(total)
+    this.#totals.clear()
+    const isNews = !isSameProgress(progress, this.#told)
+    this.#told = progress
+    for (const [partition, records] of this.#records.entries())
+      if (isNews || records.length > 0 || this.#open[partition] !== undefined)
+        this.#endRecord(partition, progress)
     const appends = this.#records.map((records, partition) => ({ topic: this.topic, partition, records }))
     this.#records = this.sentBytes.map(() => [])
     return appends.filter(({ records }) => records.length > 0)
   }
 
-  #endRecord(partition: number): void {
-    const events = this.#open[partition]?.finish() ?? new Uint8Array(0)
-    this.#open[partition] = undefined
-    const writer = new BinaryWriter(16 + events.length)
-    writer.uint(this.#sender)
-    writer.uint(this.#watermarkMs)
-    writer.raw(events)
-    this.#records[partition]?.push({ value: writer.finish() })
-    this.sentBytes[partition] = (this.sentBytes[partition] as number) + writer.length
+  #write(event: KeyedEvent): number {
+    const partitions = this.sentBytes.length
+    const partition = partitions === 1 ? 0 : partitionOfKey(keyToBytes(event.key), partitions)
+    const writer = (this.#open[partition] ??= new RecordWriter())
+    const before = writer.bytes
+    writer.add(event)
+    const { bytes } = writer
+    // Totals that wait here may be behind the newest watermark.
+    const watermarkMs = this.#combining === undefined ? this.watermarkMs : this.#told.watermarkMs
+    if (bytes >= recordBytes) this.#endRecord(partition, progressAt(watermarkMs))
+    return bytes - before
   }
-}
 
-/** Throws `corrupt`. */
-export function readShuffled(bytes: Uint8Array): Shuffled {
-  const reader = new BinaryReader(bytes, 'a record between two stages')
-  const sender = reader.uint()
-  const watermarkMs = reader.uint()
-  const events: KeyedEvent[] = []
-  while (!reader.isAtEnd) {
-    const key = keyFromBytes(reader.bytes())
-    const timeMs = reader.uint()
-    const clockMs = timeMs + reader.uint()
-    events.push({ key, timeMs, clockMs, data: unpackValue(reader.bytes()) })
+  #endRecord(partition: number, progress: Progress): void {
+    const value =
+      this.#open[partition]?.finish(this.#sender, progress) ?? progressRecord(this.#sender, progress)
+    this.#open[partition] = undefined
+    this.#records[partition]?.push({ value })
+    this.sentBytes[partition] = (this.sentBytes[partition] as number) + value.length
   }
-  return { sender, watermarkMs, events, bytes: bytes.byteLength }
 }

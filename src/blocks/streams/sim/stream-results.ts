@@ -108,16 +108,16 @@ function sessions(clicks: readonly Click[]): string[] {
 }
 
 function pairs(clicks: readonly Click[], price: Arrived<Price>): string[] {
-  if (price.isLate) return [`unjoined ${price.id}`]
+  if (price.timeMs + spansMs.join < price.fromMs) return [`unjoined ${price.id}`]
   return clicks
     .filter(({ page, timeMs }) => page === price.page && Math.abs(timeMs - price.timeMs) <= spansMs.join)
     .map(({ id }) => `near ${id} ${price.id}`)
 }
 
-/** Of changes that count from the same time, the later in its partition wins. */
+/** Of the changes that have come by the time of the click, the newest counts; of equally new ones, the later in its partition. */
 function priceAt(prices: readonly Arrived<Price>[], click: Click): string | undefined {
   const earlier = prices.filter(({ page, fromMs }) => page === click.page && fromMs <= click.timeMs)
-  const last = earlier.sort((a, b) => a.fromMs - b.fromMs).at(-1)
+  const last = earlier.sort((a, b) => a.timeMs - b.timeMs).at(-1)
   return last?.isWithdrawn === false ? last.id : undefined
 }
 

@@ -63,7 +63,10 @@ test('is a sorted map, through checkpoints, merges, evictions and crashes', asyn
             .filter((key) => key < timedKey(nowMs, ''))
             .sort()
             .slice(0, 3)
-          expect(await state.due(nowMs, 3)).toEqual(due.map((key) => [key, model.get(key)?.[0]]))
+          const { keys, values } = await state.due(nowMs, 3)
+          expect(keys.map((key) => [key, values.get(key)])).toEqual(
+            due.map((key) => [key, model.get(key)?.[0]]),
+          )
           state.frontier = due.length === 0 ? timedKey(nowMs, '') : keyAfter(due.at(-1) as string)
           for (const key of due) model.delete(key)
         } else {

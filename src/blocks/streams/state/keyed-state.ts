@@ -1,8 +1,8 @@
 import { hashOfKey } from './bloom-filter.ts'
 import type { RunInfo } from './run-format.ts'
-import { scanRuns } from './run-scan.ts'
+import { scanRuns, type Visit } from './run-scan.ts'
 import { type Expiry, isExpired, type RunStack } from './run-stack.ts'
-import { keyAfter, timedKey, timeOf } from './state-keys.ts'
+import { isTimed, keyAfter, timedKey, timeOf } from './state-keys.ts'
 import { unpackValue } from './value-codec.ts'
 
 /** One key of the state, in memory. Change it with {@link KeyedState.set}. */
@@ -16,6 +16,13 @@ export interface Cell {
   isDirty: boolean
   /** When it was last read or written. */
   bytes: number
+}
+
+export interface Due {
+  readonly keys: readonly string[]
+  readonly values: ReadonlyMap<string, unknown>
+  /** There is no other entry below this key. */
+  readonly until: string
 }
 
 /** A cell, its key and its place in a map. Values take about three times their stored size. */
@@ -35,10 +42,11 @@ export class KeyedState implements Expiry {
   #old = new Map<string, Cell>()
   #youngBytes = 0
   #dirty: Cell[] = []
+  #dirtyTimed: Cell[] = []
   /** Timed keys below it have fired, and count as gone. */
   frontier: string
-  /** The lowest timed key that was marked since {@link KeyedState.due}. */
-  lowestMarked: string | undefined
+  /** While it is set, it gets each timed key that is given a value. */
+  added: string[] | undefined
 
   constructor(runs: RunStack, frontier: string, memoryBytes: number) {
     this.#runs = runs
@@ -70,47 +78,62 @@ export class KeyedState implements Expiry {
     return cells
   }
 
+  /** Its cell, if that has been asked for since the last checkpoint or is still in memory. */
+  cached(key: string): Cell | undefined {
+    return this.#young.get(key)
+  }
+
   /** Also after a change in place. */
   set(cell: Cell, value: unknown, expiresMs = 0): void {
+    if (this.added !== undefined && cell.value === undefined && isTimed(cell.key)) this.added.push(cell.key)
     cell.value = value
     cell.expiresMs = expiresMs
     if (cell.isDirty) return
     cell.isDirty = true
-    this.#dirty.push(cell)
+    if (isTimed(cell.key)) this.#dirtyTimed.push(cell)
+    else this.#dirty.push(cell)
   }
 
   /** A timed entry without content: a timer. */
   mark(timed: string): void {
     const cell = this.#young.get(timed) ?? this.#admit(timed, [])
     if (cell.value === undefined) this.set(cell, true)
-    if (this.lowestMarked === undefined || timed < this.lowestMarked) this.lowestMarked = timed
   }
 
-  /** The first timed entries from the frontier to before `untilMs`, in order: at most `max`. */
-  async due(untilMs: number, max: number): Promise<(readonly [key: string, value: unknown])[]> {
-    const { frontier } = this
+  /** Without reading it first. */
+  replace(key: string, value: unknown): void {
+    this.set(this.#young.get(key) ?? this.#admit(key, []), value)
+  }
+
+  /** The timed entries from `from` to before `untilMs`, in order. At about `max` it stops early, and `until` tells where. */
+  async due(untilMs: number, max: number, from = this.frontier): Promise<Due> {
     let until = timedKey(untilMs, '')
-    const due = new Map<string, unknown>()
-    const runs = this.#runs.all.filter((run) => run.scannedFrom < until && run.lastKey >= frontier)
-    await scanRuns(runs, frontier, (key, entry) => {
+    const values = new Map<string, unknown>()
+    const runs = this.#runs.all.filter((run) => run.scannedFrom < until && run.lastKey >= from)
+    const visit: Visit = (key, entry) => {
       if (key >= until) return false
-      due.set(key, this.#young.get(key)?.value ?? unpackValue(entry.value))
-      if (due.size === max) until = keyAfter(key)
+      if (!entry.isDeleted) values.set(key, this.#young.get(key)?.value ?? unpackValue(entry.value))
+      if (values.size === max) until = keyAfter(key)
       return true
-    })
-    const stored = due.size
-    for (const { key, value } of this.#dirty) if (key >= frontier && key < until) due.set(key, value)
-    this.lowestMarked = undefined
-    const keys = due.size === stored ? [...due.keys()] : [...due.keys()].sort()
-    return keys.slice(0, max).map((key) => [key, due.get(key)])
+    }
+    await scanRuns(runs, from, visit, from === this.frontier)
+    const stored = values.size
+    const { frontier } = this
+    this.#dirtyTimed = this.#dirtyTimed.filter(({ key }) => key >= frontier)
+    for (const { key, value } of this.#dirtyTimed) if (key >= from && key < until) values.set(key, value)
+    const all = values.size === stored ? [...values.keys()] : [...values.keys()].sort()
+    const keys = all.filter((key) => values.get(key) !== undefined)
+    return { keys: keys.slice(0, max), values, until: keys[max] ?? until }
   }
 
   /** Makes the changes durable. They count once a checkpoint names the runs. */
   async forCheckpoint(): Promise<{ runs: RunInfo[]; committed(): Promise<void> }> {
     const { frontier } = this
-    const changed = this.#dirty.map(({ key }) => key).filter((key) => key >= frontier)
-    for (const cell of this.#dirty) cell.isDirty = false
+    const dirty = this.#dirtyTimed.filter(({ key }) => key >= frontier).concat(this.#dirty)
+    const changed = dirty.map(({ key }) => key)
+    for (const cell of dirty) cell.isDirty = false
     this.#dirty = []
+    this.#dirtyTimed = []
     // Texts sort by themselves in half the time that a function takes.
     if (changed.length > 0) await this.#write(changed.sort().map((key) => this.#young.get(key) as Cell))
     if (this.isFull) {

@@ -50,11 +50,17 @@ class Cursor {
 /** `false` ends the scan; it waits for a promise. The entry is valid until the function returns. */
 export type Visit = (key: string, entry: BlockReader) => boolean | Promise<boolean>
 
-/** Visits the newest entry of each key from `from` on, in order. `runs`: the newest first. No later scan of them begins before `from`. */
-export async function scanRuns(runs: readonly Run[], from: string, visit: Visit): Promise<void> {
+/** Visits the newest entry of each key from `from` on, in order. `runs`: the newest first. `isFinal`: no later scan of them begins before `from`. */
+export async function scanRuns(
+  runs: readonly Run[],
+  from: string,
+  visit: Visit,
+  isFinal = true,
+): Promise<void> {
   const cursors = runs.map((run) => new Cursor(run, from))
   await Promise.all(cursors.map((cursor) => cursor.fill(from)))
-  for (const { run, key } of cursors) if (key !== undefined && key > run.scannedFrom) run.scannedFrom = key
+  for (const { run, key } of cursors)
+    if (isFinal && key !== undefined && key > run.scannedFrom) run.scannedFrom = key
   for (;;) {
     let lowest: Cursor | undefined
     for (const cursor of cursors)

@@ -9,6 +9,11 @@ export function plainKey(key: string): string {
   return plainPrefix + key
 }
 
+/** Of the events that wait for their turn. */
+export function heldKey(name: string): string {
+  return `h${name}`
+}
+
 export function timedKey(timeMs: number, key: string): string {
   const known = prefixes[timeMs % prefixes.length] as (typeof prefixes)[number]
   if (known.timeMs !== timeMs) {
@@ -16,6 +21,10 @@ export function timedKey(timeMs: number, key: string): string {
     known.text = `@${timeMs.toString(36).padStart(timeDigits, '0')}`
   }
   return known.text + key
+}
+
+export function isTimed(stateKey: string): boolean {
+  return stateKey.charCodeAt(0) === 0x40
 }
 
 export function timeOf(timed: string): number {

@@ -20,7 +20,7 @@ class FunctionRefused extends TypeError {}
 export function packValue(value: unknown): Uint8Array {
   try {
     const packed = packr.pack(value)
-    if (!packed.includes(protoName)) return packed
+    if (!hasProtoName(packed)) return packed
   } catch (error) {
     if (error instanceof FunctionRefused) throw error
   }
@@ -34,6 +34,65 @@ export function unpackValue(bytes: Uint8Array): unknown {
   } catch (cause) {
     throw new AlthingError('corrupt', 'an event or a value of a stream job cannot be read', { cause })
   }
+}
+
+/** As it would come back from the state. */
+export function copyOf<Value>(value: Value): Value {
+  return typeof value === 'object' && value !== null ? (unpackValue(packValue(value)) as Value) : value
+}
+
+const storedKinds: ReadonlySet<unknown> = new Set(
+  [Date, Map, Set, Uint8Array, Buffer].map(({ prototype }) => prototype),
+)
+
+/** It has no function and no instance of a user's class, which the state would not give back. */
+export function isStorable(value: unknown, depth = 0): boolean {
+  if (typeof value !== 'object' || value === null)
+    return typeof value !== 'function' && typeof value !== 'symbol'
+  const kind: unknown = Object.getPrototypeOf(value)
+  if (depth > 32 || (kind !== Object.prototype && kind !== Array.prototype)) return storedKinds.has(kind)
+  for (const field of Object.values(value)) if (!isStorable(field, depth + 1)) return false
+  return true
+}
+
+/** Packs values that are read one after the other, so that the names of their fields are written once. */
+export class SequencePacker {
+  #packr: Packr | undefined = new Packr({
+    ...options,
+    sequential: true,
+    writeFunction: refuseFunction,
+  } as typeof options)
+
+  /** `undefined`: it needs {@link packValue}, as do all later values. */
+  pack(value: unknown, bytesMax: number): Uint8Array | undefined {
+    try {
+      const packed = this.#packr?.pack(value)
+      if (packed === undefined || (packed.length <= bytesMax && !hasProtoName(packed))) return packed
+    } catch {
+      // `packValue` tells why, if it fails too.
+    }
+    this.#packr = undefined
+    return undefined
+  }
+}
+
+/** Throws `corrupt`. */
+export function unpackSequence(bytes: Uint8Array): unknown[] {
+  try {
+    return bytes.length === 0 ? [] : new Unpackr({ ...options, sequential: true }).unpackMultiple(bytes)
+  } catch (cause) {
+    throw new AlthingError('corrupt', 'the events of a stream job cannot be read', { cause })
+  }
+}
+
+/** A call into Node.js costs more than a look at a short value. */
+function hasProtoName(packed: Buffer): boolean {
+  if (packed.length > 200) return packed.includes(protoName)
+  // Every second byte is enough to meet one of two underscores in a row.
+  for (let i = 1; i < packed.length; i += 2)
+    if (packed[i] === 0x5f && (packed[i - 1] === 0x5f || packed[i + 1] === 0x5f))
+      return packed.includes(protoName)
+  return false
 }
 
 function refuseFunction(): never {

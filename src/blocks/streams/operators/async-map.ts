@@ -1,0 +1,91 @@
+import { createDeferred } from '../../../core/base/deferred.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { isOutage } from '../../topics/outages.ts'
+import type { Step, StepContext, WaitingStep } from '../graph.ts'
+import { type Emit, type StreamEvent, withData } from '../stream-event.ts'
+import type { AsyncMapOptions, EventInfo } from '../stream-types.ts'
+
+export type AsyncChange = (data: unknown, event: EventInfo & { readonly signal: AbortSignal }) => unknown
+
+type Outcome = { readonly data: unknown } | { readonly error: unknown }
+
+interface Calls {
+  readonly change: AsyncChange
+  readonly concurrency: number
+  readonly timeoutMs: number
+}
+
+/** A batch is so many rounds of calls: enough that a slow call costs little, and few enough that commits keep coming. */
+const rounds = 16
+
+/** Throws `invalid-argument`. */
+export function asyncMap(change: AsyncChange, options: AsyncMapOptions): Step {
+  assertKnownOptions(options, ['concurrency', 'timeout'])
+  const { concurrency = 16, timeout = '1m' } = options
+  const calls = {
+    change,
+    concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
+    timeoutMs: durationArgument('timeout', timeout, 1),
+  }
+  return (next, context) => {
+    const step = new AsyncMap(calls, next, context)
+    context.waiting.unshift(step)
+    return (event) => void step.events.push(event)
+  }
+}
+
+/** Gathers the events of a batch. No call is in flight at a checkpoint. */
+class AsyncMap implements WaitingStep {
+  readonly batchMax: number
+  readonly events: StreamEvent[] = []
+  readonly #calls: Calls
+  readonly #next: Emit
+  readonly #context: StepContext
+
+  constructor(calls: Calls, next: Emit, context: StepContext) {
+    this.batchMax = rounds * calls.concurrency
+    this.#calls = calls
+    this.#next = next
+    this.#context = context
+  }
+
+  /** Rejects with an outage that a call has met: the instance then goes back to its checkpoint. */
+  async drain(): Promise<void> {
+    while (this.events.length > 0) {
+      const events = this.events.splice(0, this.batchMax)
+      const outcomes: Outcome[] = []
+      const left = events.entries()
+      const work = async (): Promise<void> => {
+        for (const [i, event] of left) outcomes[i] = await this.#call(event)
+      }
+      await Promise.all(Array.from({ length: Math.min(this.#calls.concurrency, events.length) }, work))
+      for (const [i, event] of events.entries()) {
+        const outcome = outcomes[i] as Outcome
+        if ('data' in outcome) this.#next(withData(event, outcome.data))
+        else if (isOutage(outcome.error)) throw outcome.error
+        else this.#context.reject(event, outcome.error)
+      }
+    }
+  }
+
+  async #call({ data, key, timeMs }: StreamEvent): Promise<Outcome> {
+    const { change, timeoutMs } = this.#calls
+    const [stop, ended] = [new AbortController(), createDeferred<Outcome>()]
+    const expire = (): void => {
+      const error = refusal('failed', `the function of mapAsync took more than ${timeoutMs} ms`)
+      ended.resolve({ error })
+      stop.abort(error)
+    }
+    const timer = this.#context.world.timers.after(timeoutMs, expire, true)
+    new Promise((resolve) => resolve(change(data, { key, timeMs, signal: stop.signal }))).then(
+      (result) => ended.resolve({ data: result }),
+      (error: unknown) => ended.resolve({ error }),
+    )
+    const outcome = await ended.promise
+    timer.cancel()
+    return outcome
+  }
+}

@@ -1,0 +1,74 @@
+import { firstWhere } from '../../../core/base/first-where.ts'
+import type { Cell } from '../state/keyed-state.ts'
+import { plainKey, timedKey } from '../state/state-keys.ts'
+import { copyOf } from '../state/value-codec.ts'
+import type { Operator, OperatorParts } from './operator.ts'
+import { added, type AnyAggregate, emitWindow, merged } from './totals.ts'
+import { slidingOf } from './windows.ts'
+
+/** The end of the key's last window that has fired, and its panes in order. */
+export type Panes = [firedMs: number, startsMs: number[], totals: unknown[]]
+
+/**
+ * Sliding windows with many steps. An event is added to one pane, and a window is merged from its panes when it fires (Li and others, "No pane, no gain", 2005). An event sets
+ * the timer of its first open window, and each window that of the next.
+ */
+export function paneWindows({ state, shape, emit, late }: OperatorParts, aggregate: AnyAggregate): Operator {
+  const { sizeMs, everyMs, latenessMs, paneMs, firstEndMs, lastEndMs } = slidingOf(shape)
+  const from = (startsMs: readonly number[], timeMs: number): number =>
+    firstWhere(startsMs.length, (i) => (startsMs[i] as number) >= timeMs)
+  const keep = (cell: Cell, panes: Panes): void =>
+    state.set(cell, panes, lastEndMs(panes[1].at(-1) ?? 0) + latenessMs)
+  const emitOne = (key: string, [, startsMs, totals]: Panes, endMs: number, updatedMs?: number): void => {
+    let value: unknown
+    const startMs = endMs - sizeMs
+    for (let i = from(startsMs, startMs); (startsMs[i] ?? endMs) < endMs; i++)
+      value = merged(aggregate, value, copyOf(totals[i]))
+    if (value !== undefined) emitWindow(emit, aggregate, { key, startMs, endMs, value }, updatedMs)
+  }
+  return {
+    holds: ({ timeMs, clockMs }) => clockMs >= firstEndMs(timeMs),
+    needs: ({ key }, _, keys) => void keys.push(plainKey(key)),
+    take(event, _, cells, at) {
+      const { key, timeMs, clockMs } = event
+      const lastMs = lastEndMs(timeMs)
+      if (lastMs + latenessMs <= clockMs) return late(event)
+      const cell = cells[at] as Cell
+      const panes = (cell.value ?? [0, [], []]) as Panes
+      const [, startsMs, totals] = panes
+      const startMs = timeMs - (timeMs % paneMs)
+      const i = from(startsMs, startMs)
+      if (startsMs[i] === startMs) totals[i] = added(aggregate, totals[i], event)
+      else {
+        totals.splice(i, 0, added(aggregate, undefined, event))
+        startsMs.splice(i, 0, startMs)
+      }
+      keep(cell, panes)
+      for (
+        let endMs = firstEndMs(Math.max(timeMs, clockMs - latenessMs));
+        endMs <= lastMs;
+        endMs += everyMs
+      ) {
+        const timer = timedKey(endMs - 1, key)
+        if (timer >= state.frontier) return state.mark(timer)
+        emitOne(key, panes, endMs, clockMs)
+      }
+    },
+    ownKey: ({ key }) => plainKey(key),
+    fire({ timeMs, key }, own) {
+      const panes = own.value as Panes | undefined
+      if (panes === undefined) return
+      const [firedMs, startsMs, totals] = panes
+      const endMs = timeMs + 1
+      const over = from(startsMs, Math.min(timeMs, state.passedMs) - latenessMs - sizeMs)
+      startsMs.splice(0, over)
+      totals.splice(0, over)
+      panes[0] = Math.max(firedMs, endMs)
+      keep(own, panes)
+      const nextMs = endMs + everyMs
+      if ((startsMs[from(startsMs, nextMs - sizeMs)] ?? nextMs) < nextMs)
+        state.mark(timedKey(nextMs - 1, key))
+      emitOne(key, panes, endMs, endMs <= firedMs ? timeMs : undefined)
+    },
+  }
+}

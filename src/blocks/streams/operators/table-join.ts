@@ -1,0 +1,56 @@
+import type { Cell } from '../state/keyed-state.ts'
+import { plainKey } from '../state/state-keys.ts'
+import { atOnce, type KeyedEvent, madeAt, withData } from '../stream-event.ts'
+import type { Operator, OperatorParts } from './operator.ts'
+
+/** A row from its time on. Events with an earlier clock do not see it, and all see it if its clock is 0. The clock defaults to the time. */
+export type Version = readonly [timeMs: number, row: unknown, clockMs?: number]
+
+/** Replaced versions that a key keeps for events that are out of order. An event that needs an older one is late. */
+const historyMax = 8
+const deletedKeptMs = 86_400_000
+
+/** An event waits until the table's watermark has passed its clock: then the table has every version that the event may see. */
+export function tableJoin(
+  { state, emit, late }: OperatorParts,
+  combine: (data: never, row: never) => unknown,
+): Operator {
+  const change = (cell: Cell, { data, timeMs, clockMs }: KeyedEvent): void => {
+    const all = (cell.value ?? []) as Version[]
+    const version: Version = clockMs === timeMs ? [timeMs, data] : [timeMs, data, clockMs]
+    all.splice(all.findLastIndex(([fromMs]) => fromMs <= timeMs) + 1, 0, version)
+    const versions = all.length === 1 ? all : stillNeeded(all, state.passedMs)
+    const [lastMs, last] = versions.at(-1) as Version
+    state.set(cell, versions, last === undefined ? Math.max(lastMs, clockMs) + deletedKeptMs : 0)
+  }
+  const enrich = (event: KeyedEvent, { value }: Cell): void => {
+    const { timeMs, clockMs } = event
+    const seen = ((value ?? []) as Version[]).filter((each) => clockOf(each) <= Math.max(timeMs, clockMs))
+    const at = seen.findLastIndex((each) => each[0] <= timeMs || clockOf(each) === 0)
+    if (seen.length - 1 - at > historyMax) return late(event)
+    emit(withData(event, atOnce('lookup', combine(event.data as never, seen[at]?.[1] as never))))
+  }
+  return {
+    holds: (_, side) => side === 0,
+    waitsForTable: true,
+    needs: ({ key }, _, keys) => void keys.push(plainKey(key)),
+    take: (event, side, cells, at) =>
+      side === 0 ? enrich(event, cells[at] as Cell) : change(cells[at] as Cell, event),
+    // In the first format, events wait in timed entries.
+    ownKey: ({ key }) => plainKey(key),
+    fire({ timeMs, key, value }, own) {
+      for (const data of value as unknown[]) enrich(madeAt(key, timeMs, data), own)
+    },
+  }
+}
+
+function clockOf([timeMs, , clockMs = timeMs]: Version): number {
+  return clockMs
+}
+
+function stillNeeded(all: readonly Version[], passedMs: number): Version[] {
+  const loaded = all.findLast((each) => clockOf(each) === 0)
+  const versions = all.filter((each) => clockOf(each) > 0 || each === loaded)
+  let surplus = versions.filter((each) => clockOf(each) <= passedMs).length - 1 - historyMax
+  return versions.filter((each) => clockOf(each) > passedMs || surplus-- <= 0)
+}

@@ -1,0 +1,40 @@
+// Calls of a user's aggregate.
+import { copyOf } from '../state/value-codec.ts'
+import { atOnce, type Emit, type KeyedEvent, madeAt } from '../stream-event.ts'
+import type { Aggregate, WindowResult } from '../stream-types.ts'
+
+export type AnyAggregate = Aggregate<unknown, unknown, unknown>
+
+/** Throws where `add` returns nothing, which would start the total anew with each event. */
+export function added(aggregate: AnyAggregate, total: unknown, event: KeyedEvent): unknown {
+  // A sender's total may go into several windows.
+  if (event.count !== undefined) return merged(aggregate, total, copyOf(event.data))
+  const next = aggregate.add(total === undefined ? aggregate.initial() : total, event.data, event)
+  if (next === undefined || next instanceof Promise)
+    throw new TypeError('add must return the total, and not be async')
+  return next
+}
+
+export function merged(aggregate: AnyAggregate, earlier: unknown, later: unknown): unknown {
+  if (earlier === undefined) return later
+  const total = atOnce('merge', aggregate.merge?.(earlier, later))
+  if (total === undefined) throw new TypeError('merge must return the total')
+  return total
+}
+
+export function resultOf(aggregate: AnyAggregate, total: unknown): unknown {
+  return aggregate.result === undefined ? total : atOnce('result', aggregate.result(total))
+}
+
+/** `updatedMs`: the clock at which the result replaces an earlier one. */
+export function emitWindow(
+  emit: Emit,
+  aggregate: AnyAggregate,
+  { key, startMs, endMs, value: total }: WindowResult<unknown>,
+  updatedMs?: number,
+): void {
+  const isUpdate = updatedMs !== undefined
+  const value = resultOf(aggregate, total)
+  const data = isUpdate ? { key, startMs, endMs, value, isUpdate } : { key, startMs, endMs, value }
+  emit(madeAt(key, endMs - 1, data, Math.max(endMs - 1, updatedMs ?? 0)))
+}

@@ -1,0 +1,151 @@
+import { firstWhere } from '../../../core/base/first-where.ts'
+import type { Cell, KeyedState } from '../state/keyed-state.ts'
+import { heldKey } from '../state/state-keys.ts'
+import { packValue, unpackValue } from '../state/value-codec.ts'
+import type { KeyedEvent } from '../stream-event.ts'
+
+/** `arrival` orders those that come from one message. */
+interface Held {
+  readonly event: KeyedEvent
+  readonly arrival: number
+}
+
+/** Events in order, under the key of their first. That one stands here without its key and data. */
+interface Chunk extends Held {
+  readonly count: number
+}
+
+const indexKey = heldKey('')
+const chunkEvents = 500
+const chunkBytesMax = 1024 * 1024
+const chunksAtOnce = 8
+
+/** Events that wait for their turn, in the order of their clocks and then of their messages. A checkpoint moves them from memory to the state, and they come back when they are due. */
+export class HeldEvents {
+  readonly #state: KeyedState
+  #inMemory: Held[] = []
+  #isSorted = true
+  #earliestMs = Number.POSITIVE_INFINITY
+  /** In the order of their first events. */
+  #chunks: Chunk[] = []
+  #hasIndexChanged = false
+  #arrivals = 0
+
+  constructor(state: KeyedState) {
+    this.#state = state
+  }
+
+  get count(): number {
+    return this.#chunks.reduce((sum, { count }) => sum + count, this.#inMemory.length)
+  }
+
+  /** Infinity without events. */
+  get earliestMs(): number {
+    return Math.min(this.#earliestMs, this.#chunks[0]?.event.clockMs ?? Number.POSITIVE_INFINITY)
+  }
+
+  /** Before any other call, if the checkpoint has held events. */
+  async restore(): Promise<void> {
+    const [{ value }] = (await this.#state.cells([indexKey])) as [Cell]
+    ;[this.#arrivals, this.#chunks] = value as [number, Chunk[]]
+  }
+
+  add(event: KeyedEvent): void {
+    this.#push({ event, arrival: this.#arrivals++ })
+  }
+
+  /** The next events with clocks before `untilMs`. They stay until `drop`. */
+  async next(untilMs: number, max: number): Promise<KeyedEvent[]> {
+    this.#sort()
+    const last = this.#inMemory[max - 1]
+    const isNeeded = (chunk: Chunk): boolean =>
+      chunk.event.clockMs < untilMs && (last === undefined || order(chunk, last) < 0)
+    await this.#load(this.#chunks.slice(0, chunksAtOnce).filter(isNeeded))
+    const [all, [stored]] = [this.#inMemory, this.#chunks]
+    const isLater = (held: Held): boolean =>
+      held.event.clockMs >= untilMs || (stored !== undefined && order(stored, held) < 0)
+    const count = firstWhere(Math.min(max, all.length), (i) => isLater(all[i] as Held))
+    return all.slice(0, count).map(({ event }) => event)
+  }
+
+  drop(count: number): void {
+    this.#inMemory.splice(0, count)
+    this.#earliestMs = this.#inMemory[0]?.event.clockMs ?? Number.POSITIVE_INFINITY
+  }
+
+  /** Before a checkpoint. */
+  save(): void {
+    this.#sort()
+    const all = this.#inMemory
+    for (let at = 0; at < all.length; at += chunkEvents) this.#store(all.slice(at, at + chunkEvents))
+    this.drop(all.length)
+    if (!this.#hasIndexChanged) return
+    this.#hasIndexChanged = false
+    this.#chunks.sort(order)
+    this.#state.replace(indexKey, this.#chunks.length === 0 ? undefined : [this.#arrivals, this.#chunks])
+  }
+
+  #push(held: Held): void {
+    const last = this.#inMemory.at(-1)
+    if (this.#isSorted && last !== undefined && order(held, last) < 0) this.#isSorted = false
+    this.#inMemory.push(held)
+    if (held.event.clockMs < this.#earliestMs) this.#earliestMs = held.event.clockMs
+  }
+
+  #sort(): void {
+    if (!this.#isSorted) this.#inMemory.sort(order)
+    this.#isSorted = true
+  }
+
+  #store(all: readonly Held[]): void {
+    const stored = all.map(({ event, arrival }) => ({ event: bare(event, event.key, event.data), arrival }))
+    const bytes = Buffer.from(packValue(stored))
+    if (bytes.length > chunkBytesMax && all.length > 1) {
+      this.#store(all.slice(0, all.length >> 1))
+      return this.#store(all.slice(all.length >> 1))
+    }
+    const [{ event, arrival }] = all as [Held]
+    this.#state.replace(keyOf(arrival), bytes)
+    this.#chunks.push({ event: bare(event, '', undefined), arrival, count: all.length })
+    this.#hasIndexChanged = true
+  }
+
+  async #load(first: readonly Chunk[]): Promise<void> {
+    if (first.length === 0) return
+    for (const cell of await this.#state.cells(first.map(({ arrival }) => keyOf(arrival)))) {
+      for (const held of unpackValue(cell.value as Uint8Array) as Held[]) this.#push(held)
+      this.#state.set(cell, undefined)
+    }
+    this.#chunks.splice(0, first.length)
+    this.#hasIndexChanged = true
+    this.#sort()
+  }
+}
+
+function keyOf(arrival: number): string {
+  return heldKey(arrival.toString(36))
+}
+
+/** The origin of an event may be its whole message. */
+function bare({ timeMs, clockMs, origin: from, count }: KeyedEvent, key: string, data: unknown): KeyedEvent {
+  const origin =
+    typeof from === 'string' ? from : { topic: from.topic, partition: from.partition, offset: from.offset }
+  return count === undefined
+    ? { key, data, timeMs, clockMs, origin }
+    : { key, data, timeMs, clockMs, origin, count }
+}
+
+function order(a: Held, b: Held): number {
+  const [x, y] = [a.event, b.event]
+  return x.clockMs - y.clockMs || originOrder(x.origin, y.origin) || a.arrival - b.arrival
+}
+
+function originOrder(a: KeyedEvent['origin'], b: KeyedEvent['origin']): number {
+  if (typeof a === 'string') return typeof b === 'string' ? textOrder(a, b) : 1
+  if (typeof b === 'string') return -1
+  return textOrder(a.topic, b.topic) || a.partition - b.partition || a.offset - b.offset
+}
+
+function textOrder(a: string, b: string): number {
+  return a === b ? 0 : a < b ? -1 : 1
+}

@@ -1,0 +1,165 @@
+/**
+ * How events pass from one stage to the next: many in one record of a topic, with the sender's progress behind them.
+ *
+ *     record   127, the sender's partition, its progress, all keys as one text, the data as one sequence, then the rest of each event
+ *     event    length of the key, change of time, flags, then what the flags name: clock, count, origin, change of offset, data
+ *
+ * A record of the first format begins with the sender, which is below 127: sender, watermark, then for each event key, time, how late it is, data.
+ */
+import { BinaryReader, BinaryWriter } from '../../../core/contracts/binary.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { keyFromBytes } from '../../topics/binary-keys.ts'
+import { packValue, SequencePacker, unpackSequence, unpackValue } from '../state/value-codec.ts'
+import type { KeyedEvent, MessagePlace } from '../stream-event.ts'
+import { type Progress, progressAt } from './progress.ts'
+
+export interface Shuffled {
+  readonly sender: number
+  /** Holds after its events. */
+  readonly progress: Progress
+  readonly events: readonly KeyedEvent[]
+}
+
+const formatMark = 127
+const eventBytesMax = 900_000
+const [hasClock, hasCount, hasNewPlace, isMade, hasOwnData] = [1, 2, 4, 8, 16]
+const nowhere: MessagePlace = { topic: '', partition: -1, offset: 0 }
+
+export class RecordWriter {
+  readonly #keys: string[] = []
+  readonly #rest = new BinaryWriter(1_024)
+  readonly #data = new BinaryWriter(1_024)
+  readonly #packer = new SequencePacker()
+  #keyChars = 0
+  #timeMs = 0
+  #place = nowhere
+
+  /** At most. */
+  get bytes(): number {
+    return 3 * this.#keyChars + this.#rest.length + this.#data.length
+  }
+
+  /** Throws, and stays as it was, for data that cannot be sent. */
+  add({ key, data, timeMs, clockMs, origin, count }: KeyedEvent): void {
+    const inSequence = this.#packer.pack(data, eventBytesMax)
+    const packed = inSequence ?? packValue(data)
+    if (packed.byteLength > eventBytesMax)
+      throw refusal(
+        'too-large',
+        `an event has ${packed.byteLength} bytes, but may have ${eventBytesMax} at a keyBy`,
+      )
+    const [rest, last] = [this.#rest, this.#place]
+    const place = typeof origin === 'string' ? undefined : origin
+    const isElsewhere =
+      place !== undefined && (place.topic !== last.topic || place.partition !== last.partition)
+    this.#keys.push(key)
+    this.#keyChars += key.length
+    rest.uint(key.length)
+    writeChange(rest, timeMs - this.#timeMs)
+    this.#timeMs = timeMs
+    rest.byte(
+      (clockMs === timeMs ? 0 : hasClock) |
+        (count === undefined ? 0 : hasCount) |
+        (isElsewhere ? hasNewPlace : 0) |
+        (place === undefined ? isMade : 0) |
+        (inSequence === undefined ? hasOwnData : 0),
+    )
+    if (clockMs !== timeMs) writeChange(rest, clockMs - timeMs)
+    if (count !== undefined) rest.uint(count)
+    if (place === undefined) rest.text(origin as string)
+    else {
+      if (isElsewhere) {
+        rest.text(place.topic)
+        rest.uint(place.partition)
+      }
+      writeChange(rest, place.offset - last.offset)
+      this.#place = place
+    }
+    if (inSequence === undefined) rest.bytes(packed)
+    else this.#data.raw(packed)
+  }
+
+  finish(sender: number, progress: Progress): Uint8Array {
+    const writer = headOf(sender, progress, this.bytes - 2 * this.#keyChars)
+    writer.text(this.#keys.join(''))
+    writer.bytes(this.#data.finish())
+    writer.raw(this.#rest.finish())
+    return writer.finish()
+  }
+}
+
+export function progressRecord(sender: number, progress: Progress): Uint8Array {
+  return headOf(sender, progress, 0).finish()
+}
+
+/** Throws `corrupt`. */
+export function readShuffled(bytes: Uint8Array): Shuffled {
+  const reader = new BinaryReader(bytes, 'a record between two stages')
+  const first = reader.uint()
+  if (first !== formatMark) return readFirstFormat(first, reader)
+  const sender = reader.uint()
+  const progress = {
+    watermarkMs: reader.uint(),
+    readMs: reader.uint(),
+    aheadMs: reader.uint(),
+    quietMs: reader.uint(),
+  }
+  return { sender, progress, events: reader.isAtEnd ? [] : readEvents(reader) }
+}
+
+function headOf(
+  sender: number,
+  { watermarkMs, readMs, aheadMs, quietMs }: Progress,
+  bytes: number,
+): BinaryWriter {
+  const writer = new BinaryWriter(64 + bytes)
+  for (const each of [formatMark, sender, watermarkMs, readMs, aheadMs, quietMs]) writer.uint(each)
+  return writer
+}
+
+function readEvents(reader: BinaryReader): KeyedEvent[] {
+  const keys = reader.text()
+  const sequence = unpackSequence(reader.bytes())
+  const events: KeyedEvent[] = []
+  let [keyAt, dataAt, timeMs] = [0, 0, 0]
+  let { topic, partition, offset } = nowhere
+  while (!reader.isAtEnd) {
+    const key = keys.slice(keyAt, (keyAt += reader.uint()))
+    timeMs += readChange(reader)
+    const flags = reader.byte()
+    const clockMs = flags & hasClock ? timeMs + readChange(reader) : timeMs
+    const count = flags & hasCount ? reader.uint() : undefined
+    if (flags & hasNewPlace) [topic, partition] = [reader.text(), reader.uint()]
+    const origin =
+      flags & isMade ? reader.text() : { topic, partition, offset: (offset += readChange(reader)) }
+    const data = flags & hasOwnData ? unpackValue(reader.bytes()) : sequence[dataAt++]
+    events.push(
+      count === undefined
+        ? { key, data, timeMs, clockMs, origin }
+        : { key, data, timeMs, clockMs, origin, count },
+    )
+  }
+  if (keyAt !== keys.length || dataAt !== sequence.length) throw reader.corrupt('has parts that do not match')
+  return events
+}
+
+function readFirstFormat(sender: number, reader: BinaryReader): Shuffled {
+  const progress = progressAt(reader.uint())
+  const events: KeyedEvent[] = []
+  while (!reader.isAtEnd) {
+    const key = keyFromBytes(reader.bytes())
+    const timeMs = reader.uint()
+    const clockMs = timeMs + reader.uint()
+    events.push({ key, data: unpackValue(reader.bytes()), timeMs, clockMs, origin: key })
+  }
+  return { sender, progress, events }
+}
+
+function writeChange(writer: BinaryWriter, change: number): void {
+  writer.uint(change < 0 ? -2 * change - 1 : 2 * change)
+}
+
+function readChange(reader: BinaryReader): number {
+  const code = reader.uint()
+  return code % 2 === 0 ? code / 2 : -(code + 1) / 2
+}

@@ -1,0 +1,27 @@
+import { type InstanceId, instancesOf, type JobView } from '../jobs/job-records.ts'
+
+/** While an instance holds more events than this, only the partitions that are furthest behind are read. */
+const heldMax = 100_000
+
+const slowest = new WeakMap<JobView, number>()
+
+/**
+ * Whether an input that reads a user's topic is to wait: its events would only be held until the others have come as far. This goes by checkpoints alone, so the slowest
+ * partition never waits.
+ */
+export function isAheadOfOthers(view: JobView, id: InstanceId, input: number): boolean {
+  if (!slowest.has(view)) slowest.set(view, slowestMs(view))
+  const { watermarksMs: [watermarkMs = 0] = [], progressMs: [[readMs = 0] = []] = [] } =
+    view.checkpointOf(id)?.inputs[input] ?? {}
+  return Math.min(watermarkMs, readMs) > (slowest.get(view) as number)
+}
+
+function slowestMs(view: JobView): number {
+  const ids = instancesOf(view.job.stages)
+  if (ids.every((id) => (view.checkpointOf(id)?.held ?? 0) <= heldMax)) return Number.POSITIVE_INFINITY
+  const readMs = (id: InstanceId, input: number): number =>
+    view.checkpointOf(id)?.inputs[input]?.progressMs?.[0]?.[0] ?? 0
+  return Math.min(
+    ...ids.flatMap((id) => id.stage.inputs.flatMap((from, i) => ('topic' in from ? [readMs(id, i)] : []))),
+  )
+}

@@ -1,0 +1,175 @@
+import { errorText } from '../../../core/base/error-text.ts'
+import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { keyToBytes } from '../../topics/binary-keys.ts'
+import type { MessageFormat } from '../../topics/message-format.ts'
+import { partitionOfKey } from '../../topics/murmur2.ts'
+import type { PartitionReader } from '../../topics/partition-reader.ts'
+import type { TopicMessage } from '../../topics/topic-types.ts'
+import { chained, type Step, type WaitingStep } from '../graph.ts'
+import type { InputCheckpoint } from '../jobs/job-records.ts'
+import { checkedTimeMs, type Emit, endOfTime, type StreamEvent } from '../stream-event.ts'
+import type { SourceSettings } from '../stream-options.ts'
+import type { LostEvents } from './bad-events.ts'
+import { type Input, type InputParts, readerOf, savedProgress } from './inputs.ts'
+import { type Progress, progressAt } from './progress.ts'
+import { SourceTime } from './source-time.ts'
+
+export interface SourceParts extends InputParts {
+  readonly format: MessageFormat<unknown>
+  readonly settings: SourceSettings
+  readonly steps: readonly Step[]
+  readonly lostEvents: LostEvents
+  /** Of the steps that come after its own. */
+  readonly batchMax: number
+  /** Of a batch run. */
+  readonly end: number | undefined
+  /** Where an operator relies on it: the number of partitions that the messages are spread over by their keys. */
+  readonly keyedOver: number | undefined
+}
+
+const batchSize = 1_000
+
+/** Stands for the data of a message that cannot be decoded. */
+class Undecoded {
+  readonly bytes: Uint8Array | undefined
+  readonly error: AlthingError
+
+  constructor(bytes: Uint8Array | undefined, cause: unknown) {
+    this.bytes = bytes
+    this.error = new AlthingError('corrupt', `a message cannot be read: ${errorText(cause)}`, { cause })
+  }
+}
+
+/** A partition of a user's topic. */
+export class SourceInput implements Input {
+  readonly isSource = true
+  readonly #parts: SourceParts
+  readonly #reader: PartitionReader<unknown>
+  readonly #time: SourceTime
+  readonly #emit: Emit
+  readonly #waiting: WaitingStep[] = []
+  readonly #batchMax: number
+  #taken: StreamEvent[] = []
+  #heardMs: number
+
+  constructor(parts: SourceParts) {
+    const { saved, settings, end, world, format, lostEvents, onChange } = parts
+    this.#parts = parts
+    this.#time = new SourceTime(settings, saved)
+    this.#heardMs = world.clock.monotonicMs()
+    const reject = (event: StreamEvent, error: unknown): void => lostEvents.reject(event, error)
+    this.#emit = chained(parts.steps, (event) => this.#taken.push(event), {
+      world,
+      reject,
+      waiting: this.#waiting,
+    })
+    this.#batchMax = Math.min(batchSize, parts.batchMax, ...this.#waiting.map(({ batchMax }) => batchMax))
+    const decode = (bytes: Uint8Array | undefined): ReturnType<typeof format.decode> => {
+      try {
+        const decoded = format.decode(bytes)
+        return decoded instanceof Promise
+          ? decoded.catch((error: unknown) => ({ data: new Undecoded(bytes, error) }))
+          : decoded
+      } catch (error) {
+        return { data: new Undecoded(bytes, error) }
+      }
+    }
+    const store = { store: parts.store, world, log: parts.log, of: parts.of }
+    this.#reader = readerOf({
+      ...store,
+      saved,
+      format: { decode },
+      until: end,
+      onChange,
+      onCaughtUp: onChange,
+    })
+  }
+
+  get isReady(): boolean {
+    return this.#reader.isReady
+  }
+
+  get progress(): readonly Progress[] {
+    const { end, saved } = this.#parts
+    const { position, isCaughtUp } = this.#reader
+    if (position >= (end ?? Number.POSITIVE_INFINITY)) return [progressAt(endOfTime)]
+    if (position < (saved.loadUntil ?? 0)) return [progressAt(0)]
+    const { watermarkMs, aheadMs, quietMs } = this.#time
+    if (!isCaughtUp || end !== undefined) return [progressAt(watermarkMs)]
+    return [{ watermarkMs, readMs: endOfTime, aheadMs: Math.max(watermarkMs, aheadMs), quietMs }]
+  }
+
+  async take(): Promise<readonly StreamEvent[]> {
+    const messages = this.#reader.takeMany(this.#batchMax)
+    this.#checkPartition(messages[0] as TopicMessage<unknown>)
+    this.#heardMs = this.#parts.world.clock.monotonicMs()
+    this.#taken = []
+    for (const message of messages) this.#enter(message)
+    for (const step of this.#waiting) await step.drain()
+    return this.#taken
+  }
+
+  /** Silence counts only if the log confirms it: a reader is silent in an outage too. */
+  async tend(): Promise<void> {
+    const { world, log, of, end } = this.#parts
+    const silentMs = world.clock.monotonicMs() - this.#heardMs
+    if (end !== undefined || silentMs < this.#time.patienceMs) return
+    const wallMs = Math.floor(world.clock.wallMs())
+    const state = await log.state(of).catch(() => undefined)
+    if (state?.highWatermark === this.#reader.position) this.#time.silence(silentMs, wallMs)
+  }
+
+  checkpoint(): InputCheckpoint {
+    const { watermarkMs, wrongSinceMs, futureMs } = this.#time
+    const { progressMs } = savedProgress(this.progress)
+    const { loadUntil } = this.#parts.saved
+    const { position: offset } = this.#reader
+    return {
+      offset,
+      watermarksMs: [watermarkMs],
+      progressMs,
+      receivedBytes: [],
+      wrongSinceMs,
+      futureMs,
+      loadUntil,
+    }
+  }
+
+  committed(): void {}
+
+  stop(): void {
+    this.#reader.stop()
+  }
+
+  #enter(message: TopicMessage<unknown>): void {
+    const { settings, saved, lostEvents } = this.#parts
+    const { key, data } = message
+    const time = this.#time
+    let { timeMs } = message
+    if (data instanceof Undecoded) {
+      const event = { key, data: data.bytes, timeMs, clockMs: timeMs, origin: message }
+      return lostEvents.reject(event, data.error, settings.unreadable === 'skip')
+    }
+    try {
+      if (settings.time !== undefined)
+        timeMs = checkedTimeMs('the time of an event', settings.time(data, message))
+    } catch (error) {
+      return lostEvents.reject({ key, data, timeMs, clockMs: timeMs, origin: message }, error)
+    }
+    const clockMs = message.offset < (saved.loadUntil ?? 0) ? 0 : Math.max(timeMs, time.watermarkMs)
+    time.event(timeMs, message.timeMs)
+    this.#emit({ key, data, timeMs, clockMs, origin: message })
+  }
+
+  #checkPartition({ key, topic, partition }: TopicMessage<unknown>): void {
+    const { keyedOver } = this.#parts
+    if (
+      keyedOver === undefined ||
+      key === undefined ||
+      partitionOfKey(keyToBytes(key), keyedOver) === partition
+    )
+      return
+    const problem = `'${topic}' is not partitioned by the keys of its messages; give keyBy a function`
+    throw refusal('invalid-argument', problem)
+  }
+}
