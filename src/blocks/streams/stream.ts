@@ -5,7 +5,7 @@ import type { Topic } from '../topics/topic.ts'
 import type { Graph, OperatorNode, Path, Step } from './graph.ts'
 import { asyncMap, type AsyncChange } from './operators/async-map.ts'
 import { distinct, ownOperator, runningAggregate } from './operators/by-key.ts'
-import { intervalJoin } from './operators/interval-join.ts'
+import { IntervalJoin, OuterJoin } from './operators/interval-join.ts'
 import { tableJoin } from './operators/table-join.ts'
 import { windowNode } from './operators/window-node.ts'
 import { copyOf } from './state/value-codec.ts'
@@ -246,7 +246,11 @@ export class KeyedStream<Data> extends Stream<Data> {
   ): Results<Out, Data | Other> {
     const shape = { kind: 'join', withinMs: withinMsOf(options, 0), ...(outer && { outer }) } as const
     checkFunction('combine', combine)
-    return this.#operator(name, { shape, create: (parts) => intervalJoin(parts, shape, combine) }, other)
+    return this.#operator(
+      name,
+      { shape, create: (parts) => new (outer === undefined ? IntervalJoin : OuterJoin)(parts, combine) },
+      other,
+    )
   }
 
   #operator<Out, Late>(

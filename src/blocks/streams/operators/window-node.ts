@@ -4,7 +4,7 @@ import type { OperatorNode } from '../graph.ts'
 import { checkFunction, spanMs } from '../stream-options.ts'
 import type { WindowShape } from '../stream-types.ts'
 import { paneWindows } from './pane-windows.ts'
-import { sessionWindows } from './session-windows.ts'
+import { SessionWindows } from './session-windows.ts'
 import type { AnyAggregate } from './totals.ts'
 import { slidingOf, slidingWindows } from './windows.ts'
 
@@ -27,7 +27,7 @@ export function windowNode(
     checkFunction('aggregate.merge', Reflect.get(aggregate, 'merge'))
   if (isSession) {
     const shape = { kind: 'session', gapMs: spanMs('gap', given.gap), ...lateness } as const
-    return { shape, create: (parts) => sessionWindows(parts, aggregate) }
+    return { shape, create: (parts) => new SessionWindows(parts, aggregate) }
   }
   const sizeMs = spanMs('size', given.size)
   const everyMs = spanMs('every', given.every ?? sizeMs)

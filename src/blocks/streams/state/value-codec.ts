@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import { deserialize, serialize } from 'node:v8'
 import { Packr, Unpackr } from 'msgpackr'
 import { AlthingError } from '../../../core/contracts/errors.ts'
@@ -42,7 +43,7 @@ export function copyOf<Value>(value: Value): Value {
 }
 
 const storedKinds: ReadonlySet<unknown> = new Set(
-  [Date, Map, Set, Uint8Array, Buffer].map(({ prototype }) => prototype),
+  [Map, Set, Uint8Array, Buffer].map(({ prototype }) => prototype),
 )
 
 /** It has no function and no instance of a user's class, which the state would not give back. */
@@ -50,7 +51,8 @@ export function isStorable(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object' || value === null)
     return typeof value !== 'function' && typeof value !== 'symbol'
   const kind: unknown = Object.getPrototypeOf(value)
-  if (depth > 32 || (kind !== Object.prototype && kind !== Array.prototype)) return storedKinds.has(kind)
+  if (depth > 32 || (kind !== Object.prototype && kind !== Array.prototype))
+    return storedKinds.has(kind) || types.isDate(value)
   for (const field of Object.values(value)) if (!isStorable(field, depth + 1)) return false
   return true
 }
