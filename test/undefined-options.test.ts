@@ -181,10 +181,12 @@ describe('an option that is `undefined` counts as not given, by', () => {
         (flow) =>
           flow
             .from(topics.topic('a'), none('SourceOptions'))
+            .mapAsync(Number, none('AsyncMapOptions'))
             .keyBy()
-            .aggregate('b', aggregates.count(), none('StateOptions')),
+            .aggregate('b', aggregates.top(1, Number, none('TopOptions')), none('StateOptions')),
         none('JobOptions'),
       )
+      await expect(streams.skip('a', none('SkipOptions'))).rejects.toMatchObject({ code: 'conflict' })
       expect(await streams.savepoint('a', 'c', none('SavepointOptions'))).toMatchObject({ job: 'a' })
     })
   })
