@@ -9,6 +9,7 @@ export {
   type TasksOf,
 } from './compute-service.ts'
 export type { DataSet } from './map-reduce/data-set.ts'
+export type { FileFormat } from './map-reduce/file-format.ts'
 export type { Key, MapContext, MapReduceJob } from './map-reduce/job-definition.ts'
 export type { JobInput } from './map-reduce/job-input.ts'
 export type { MapReduceOptions } from './map-reduce/job-run.ts'

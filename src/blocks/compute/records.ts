@@ -100,6 +100,8 @@ export interface WorkerRecord {
   readonly program: string
   /** Of its address. A worker of an earlier release has none. */
   readonly host?: string
+  /** The newer format of map-reduce's chunks. */
+  readonly readsColumns?: true
   readonly zone?: string
   readonly labels: Labels
   readonly functions: readonly string[]

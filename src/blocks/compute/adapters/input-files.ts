@@ -1,6 +1,8 @@
 import { createReadStream } from 'node:fs'
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { isAbsolute, join, relative, resolve, sep } from 'node:path'
+import { pipeline } from 'node:stream'
+import { createGunzip } from 'node:zlib'
 import type { InputFiles } from '../workers/machine.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { expandHome } from '../../../world/home-folder.ts'
@@ -25,6 +27,8 @@ export function inputFiles(folders: readonly string[]): InputFiles {
         )
       yield* createReadStream(real, { start, highWaterMark: pieceBytes })
     },
+    // An error ends the last stream, and so reaches its reader.
+    gunzip: (pieces) => pipeline(pieces, createGunzip({ chunkSize: pieceBytes }), () => {}),
   }
 }
 

@@ -2,8 +2,10 @@ import type { Command } from 'commander'
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { visibleJson } from '../../../core/base/visible-text.ts'
+import { checkedFormat, type FileFormat, formatOptions } from '../map-reduce/file-format.ts'
 import { progressBar } from '../map-reduce/progress-bar.ts'
 import { formatBytes } from '../../../core/contracts/byte-size.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import { jsonFrom } from '../../../core/block/operation-fields.ts'
 import { parseInnerPath } from '../../files/file-path.ts'
@@ -15,21 +17,32 @@ import { withStore } from '../../../cli/target.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
 import { coresIn } from './work-command.ts'
 
+const takes = {
+  '<job>': "its name in the workers' module",
+  '<files...>': 'files or folders that the workers see at the same path',
+  '--stored': 'the paths are those of `althing fs`; tasks run where the blocks are stored',
+  '--format <name>': 'what map gets: lines (default), jsonl, csv or tsv',
+  '--encoding <name>': 'of the files, such as windows-1252 or gbk (default utf-8)',
+  '--delimiter <character>': 'between cells (default: the one that the file uses)',
+  '--skip-lines <number>': 'lines to ignore at the top of each file',
+  '--input <json>': 'other options of the input, such as {"header":false}',
+  '--save <path>': 'write the results to this path of `althing fs` instead',
+  '--params <json>': 'for map and reduce',
+  '--partitions <number>': 'how many reduce tasks',
+  '--cpu <cores>': 'for each task (default 1)',
+  '--memory <size>': 'for each task (default 512MiB)',
+  '--compress': 'deflate the data that travel',
+} as const
+
+type FormatFlags = Partial<
+  Record<'format' | 'encoding' | 'delimiter' | 'skipLines' | 'input', string | undefined>
+>
+
 /** `althing compute map-reduce wordCount ./books > counts.jsonl`. */
 export function registerMapReduceCommand(compute: Command): void {
   addCommand(compute, 'map-reduce', {
     about: 'run a map-reduce job over text files, and print each result as a line of JSON',
-    takes: {
-      '<job>': "its name in the workers' module",
-      '<files...>': 'files or folders that the workers see at the same path',
-      '--stored': 'the paths are those of `althing fs`; tasks run where the blocks are stored',
-      '--save <path>': 'write the results to this path of `althing fs` instead',
-      '--params <json>': 'for map and reduce',
-      '--partitions <number>': 'how many reduce tasks',
-      '--cpu <cores>': 'for each task (default 1)',
-      '--memory <size>': 'for each task (default 512MiB)',
-      '--compress': 'deflate the data that travel',
-    },
+    takes,
     run: ({
       job,
       rest: files,
@@ -44,6 +57,7 @@ export function registerMapReduceCommand(compute: Command): void {
     }) =>
       withStore(target, async (althing) => {
         if (save !== undefined) parseInnerPath('--save', save)
+        const reading = formatOf(target)
         const needs = { cpu: coresIn(cpu), memory }
         const { reason, summary } = await althing.compute.dryRun(job, needs)
         if (reason !== 'starting' && target.json !== true)
@@ -54,7 +68,7 @@ export function registerMapReduceCommand(compute: Command): void {
         try {
           const results = await althing.compute.mapReduce(job, {
             ...needs,
-            input: stored === true ? { stored: files } : { files },
+            input: { ...reading, ...(stored === true ? { stored: files } : { files }) },
             params: params === undefined ? undefined : jsonFrom('--params', params),
             partitions: wholeNumber('--partitions', partitions),
             compress,
@@ -74,5 +88,21 @@ export function registerMapReduceCommand(compute: Command): void {
           progress.end()
         }
       }),
+  })
+}
+
+function formatOf({
+  format,
+  encoding,
+  delimiter,
+  skipLines,
+  input = '{}',
+}: FormatFlags): FileFormat | undefined {
+  const others = jsonFrom('--input', input) as FileFormat
+  assertKnownOptions(others, formatOptions)
+  const flags = { format, encoding, delimiter, skipLines: wholeNumber('--skip-lines', skipLines) }
+  return checkedFormat({
+    ...others,
+    ...Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== undefined)),
   })
 }

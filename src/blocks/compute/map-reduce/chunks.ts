@@ -1,13 +1,8 @@
-// Intermediate data: pairs in chunks of JSON. A chunk's first byte says whether the rest is deflated.
-import { deflateRawSync, inflateRawSync } from 'node:zlib'
-import { textFromBytes } from '../../../core/base/bytes.ts'
-import { parseExactJson } from '../../../core/base/exact-json.ts'
+// Intermediate data: pairs in chunks, and chunks in segments.
 import { refusal } from '../../../core/contracts/errors.ts'
-import { dataText } from '../../../core/messages/message.ts'
 import type { ShelfFile, TaskServices } from '../workers/machine.ts'
-
-/** Key, value, key, value: no array for each pair. */
-export type Pairs = unknown[]
+import { type Chunk, type ChunkStyle, draftChunk, readChunk } from './chunk-format.ts'
+import type { Key } from './job-definition.ts'
 
 /** The chunks `from <= index < to` of a file. */
 export interface Segment extends ShelfFile {
@@ -26,16 +21,17 @@ export class LostData extends Error {
   }
 }
 
-const chunkChars = 128 * 1024
 /** In UTF-8 this still fits a frame. */
 const chunkCharsMax = 4 * 1024 * 1024
 
 /** Writes segments to one file, one after the other. */
 export class ChunkWriter {
   readonly #shelve: TaskServices['shelve']
-  readonly #compress: boolean
+  readonly #style: ChunkStyle
+  readonly #chunkChars: number
   #file: ShelfFile | undefined
-  #pending: Pairs = []
+  #keys: Key[] = []
+  #values: unknown[] = []
   /** Follows the size of the values seen. */
   #pairsPerChunk = 64
   #from = 0
@@ -47,44 +43,45 @@ export class ChunkWriter {
   /** Of the JSON in the segment that is being written. */
   chars = 0
 
-  constructor(shelve: TaskServices['shelve'], compress: boolean) {
+  constructor(shelve: TaskServices['shelve'], style: ChunkStyle, chunkChars = 256 * 1024) {
+    this.#chunkChars = chunkChars
     this.#shelve = shelve
-    this.#compress = compress
+    this.#style = style
   }
 
   /** Time to {@link flush}. */
   get isFull(): boolean {
-    return this.#pending.length >= 2 * this.#pairsPerChunk
+    return this.#keys.length >= this.#pairsPerChunk
   }
 
-  add(key: unknown, value: unknown): void {
-    this.#pending.push(key, value)
+  add(key: Key, value: unknown): void {
+    this.#keys.push(key)
+    this.#values.push(value)
     this.records += 1
   }
 
   async flush(): Promise<void> {
-    const pairs = this.#pending
-    this.#pending = []
-    for (let at = 0; at < pairs.length; ) {
+    const [keys, values] = [this.#keys, this.#values]
+    this.#keys = []
+    this.#values = []
+    for (let at = 0; at < keys.length; ) {
       // A little over the aim is better than a tiny chunk for the rest.
-      const part = pairs.slice(at, at + 2 * Math.floor(1.5 * this.#pairsPerChunk))
-      const text = dataText(part, 'a value')
-      this.#pairsPerChunk = Math.max(1, Math.floor(((part.length / 2) * chunkChars) / text.length))
-      if (text.length > chunkCharsMax) {
-        if (part.length > 2) continue
+      const end = Math.min(keys.length, at + Math.floor(1.5 * this.#pairsPerChunk))
+      const draft = draftChunk({ keys: keys.slice(at, end), values: values.slice(at, end) }, this.#style)
+      this.#pairsPerChunk = Math.max(1, Math.floor(((end - at) * this.#chunkChars) / draft.chars))
+      if (draft.chars > chunkCharsMax) {
+        if (end - at > 1) continue
         throw refusal(
           'too-large',
-          `a value has ${text.length} characters as JSON, but may have at most ${chunkCharsMax}`,
+          `a value has ${draft.chars} characters as JSON, but may have at most ${chunkCharsMax}`,
         )
       }
-      const chunk = this.#compress
-        ? Buffer.concat([Buffer.from('z'), deflateRawSync(text, { level: 1 })])
-        : Buffer.from(text)
+      const chunk = draft.bytes()
       this.#file = await this.#shelve(chunk, this.isKept)
       this.#to += 1
-      this.chars += text.length
+      this.chars += draft.chars
       this.#bytes += chunk.length
-      at += part.length
+      at = end
     }
   }
 
@@ -101,15 +98,13 @@ export class ChunkWriter {
 }
 
 /** Throws {@link LostData}. Fetches the next chunk while the caller works on this one. */
-export async function* readSegment(fetch: TaskServices['fetch'], segment: Segment): AsyncGenerator<Pairs> {
+export async function* readSegment(fetch: TaskServices['fetch'], segment: Segment): AsyncGenerator<Chunk> {
   const ask = (index: number) =>
     index < segment.to ? fetch(segment, index).catch(() => undefined) : undefined
   for (let index = segment.from, next = ask(index); next !== undefined; ) {
     const chunk = await next
     if (chunk === undefined) throw new LostData(segment.address)
     next = ask(++index)
-    yield parseExactJson(
-      textFromBytes(chunk[0] === 'z'.charCodeAt(0) ? inflateRawSync(chunk.subarray(1)) : chunk),
-    ) as Pairs
+    yield readChunk(chunk)
   }
 }

@@ -45,11 +45,8 @@ export class DataSet<K extends Key = string, Value = unknown> {
 
   /** All pairs, sorted by key, a few thousand at a time. Faster than one by one. */
   async *batches(): AsyncGenerator<[K, Value][]> {
-    for await (const pairs of this.#run.pairs()) {
-      const batch: [K, Value][] = []
-      for (let at = 0; at < pairs.length; at += 2) batch.push([pairs[at] as K, pairs[at + 1] as Value])
-      yield batch
-    }
+    for await (const { keys, values } of this.#run.pairs())
+      yield keys.map((key, at) => [key as K, values[at] as Value])
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<[K, Value]> {

@@ -9,11 +9,11 @@ export interface MapContext<Params = unknown> {
 }
 
 /**
- * A map-reduce job, exported by the workers' module. Values are JSON. The functions are synchronous and must give the same result each time, because lost parts
+ * A map-reduce job, exported by the workers' module. Values are JSON. The functions are synchronous, except `reduceStream`. They must give the same result each time, because lost parts
  * are computed again.
  */
 export interface MapReduceJob<Item = string, K extends Key = string, Value = unknown, Params = unknown> {
-  /** An item is a line of a file, an element of an iterable, or `[key, value]` of a data set. */
+  /** An item is a line or record of a file, an element of an iterable, or `[key, value]` of a data set. */
   map(item: Item, emit: (key: K, value: Value) => void, context: MapContext<Params>): void
   /** Merges two values of a key before they travel. Must be associative. */
   combine?(a: Value, b: Value): Value
@@ -21,6 +21,13 @@ export interface MapReduceJob<Item = string, K extends Key = string, Value = unk
   partition?(key: K, partitions: number): number
   /** Gets the values of a key in the order of the inputs, or the one that `combine` has left. Default: emits each. */
   reduce?(key: K, values: readonly Value[], emit: (result: unknown) => void, params: Params): void
+  /** In place of `reduce`, for keys whose values do not fit in memory. They are fetched as the loop asks for them. Slower for small keys. */
+  reduceStream?(
+    key: K,
+    values: AsyncIterable<Value>,
+    emit: (result: unknown) => void,
+    params: Params,
+  ): Promise<void>
   /**
    * For joins: the values of this input may be divided among several calls of `reduce`. Each call gets all values of the other inputs. This lets several workers
    * share a key that is far larger than the others.

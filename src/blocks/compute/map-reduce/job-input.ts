@@ -2,15 +2,16 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { FileService } from '../../files/file-service.ts'
 import type { InputFiles } from '../workers/machine.ts'
 import type { ChunkWriter } from './chunks.ts'
+import { checkedFormat, type FileFormat, spansLines } from './file-format.ts'
 import { splitFiles } from './lines.ts'
 import { snapshot } from './snapshot.ts'
-import type { Split } from './step.ts'
+import { type Split, withFormat } from './step.ts'
 import { splitBlocks, storedBlocks, type StoredSplit } from './stored-files.ts'
 
 /** Text files or folders, which all workers see at the same path. Or files and directories of `althing.files`. Or JSON values, which the caller hands to the workers. */
 export type JobInput =
-  | { readonly files: string | readonly string[] }
-  | { readonly stored: string | readonly string[] }
+  | ({ readonly files: string | readonly string[] } & FileFormat)
+  | ({ readonly stored: string | readonly string[] } & FileFormat)
   | Iterable<unknown>
   | AsyncIterable<unknown>
 
@@ -26,7 +27,7 @@ export function checkInput(input: JobInput): void {
   if (isObject && (Symbol.iterator in input || Symbol.asyncIterator in input)) return
   if (isObject && !('files' in input && 'stored' in input)) {
     const paths = 'stored' in input ? input.stored : input.files
-    if ([paths].flat().every((path) => typeof path === 'string')) return
+    if ([paths].flat().every((path) => typeof path === 'string')) return void checkedFormat(input)
   }
   const allowed = "{ files: ['a.txt'] }, { stored: ['/logs'] }, an array, an async iterable or a data set"
   throw invalidArgument('input', input, allowed)
@@ -36,10 +37,15 @@ export async function fileSplits(
   files: InputFiles,
   paths: readonly string[],
   splitBytes: number | undefined,
+  format?: FileFormat,
 ): Promise<Split[]> {
   const listed = (await Promise.all(paths.map((path) => files.list(path)))).flat()
   const total = listed.reduce((sum, { bytes }) => sum + bytes, 0)
-  return splitFiles(listed, splitBytesFor(total, splitBytes)).map((ranges) => ({ kind: 'lines', ranges }))
+  // Workers go by the bytes. The name only spares tasks that would find nothing to do.
+  const staysWhole = (path: string): boolean => spansLines(format ?? {}) || path.endsWith('.gz')
+  return splitFiles(listed, splitBytesFor(total, splitBytes), staysWhole).map((ranges) =>
+    withFormat({ kind: 'lines', ranges }, format),
+  )
 }
 
 export async function storedSplits(

@@ -2,21 +2,29 @@ import { byteCount, type ByteSize } from '../../../core/contracts/byte-size.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import type { FileService } from '../../files/file-service.ts'
 import { boundedJson } from '../../../core/messages/bounded-json.ts'
 import { jsonIn } from '../../queues/job-record.ts'
-import type { StageProgress, TaskSpec } from '../records.ts'
+import { keys } from '../compute-keys.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
+import type { StageProgress, TaskSpec, WorkerRecord } from '../records.ts'
 import { type TaskOptions, taskSpec } from '../task-options.ts'
 import type { Machine, OpenMachine } from '../workers/machine.ts'
-import { ChunkWriter, LostData, type Pairs, readSegment } from './chunks.ts'
+import type { Chunk, ChunkStyle, Pairs } from './chunk-format.ts'
+import { ChunkWriter, LostData, readSegment } from './chunks.ts'
+import { copyItems, lengthOf } from './column.ts'
+import { checkedFormat } from './file-format.ts'
 import { checkSplitCount, fileSplits, type JobInput, storedSplits, valueSplits } from './job-input.ts'
 import { JobPresence, type PresenceParts } from './job-presence.ts'
 import { lossesMax, Part, unreachable } from './lineage.ts'
 import { merge } from './merge.ts'
 import { Shelf } from './shelf.ts'
 import { bytesOf, reducePieces } from './skew.ts'
-import type { Split, StepResult, StepWork } from './step.ts'
+import { type Split, type StepResult, type StepWork, withFormat } from './step.ts'
 
 /** The options of tasks hold for each map and reduce task. `memory` is 512 MiB by default, and `speculate` is on. */
 export interface MapReduceOptions extends Omit<TaskOptions, 'near' | 'keepFor'> {
@@ -59,6 +67,8 @@ const ownOptions = [
   'address',
   'onProgress',
 ]
+/** The smallest split of an iterable. */
+const inputChunkChars = 128 * 1024
 const lossPauseMs = 200
 
 /**
@@ -81,6 +91,7 @@ export class JobRun {
   readonly #hosts = new Map<Part, readonly string[]>()
   #reduces: readonly Part[] = []
   #partitions = 1
+  #style: ChunkStyle = { compress: false }
   #presence: JobPresence | undefined
   #isClosed = false
   /** Itself while it is open, and each data set that may have to be computed from it. */
@@ -131,7 +142,8 @@ export class JobRun {
   }
 
   async compute(inputs: readonly (JobInput | JobRun)[], signal: AbortSignal): Promise<void> {
-    const { partitions, cache: isKept = false, splitSize } = this.#options
+    const { partitions, cache: isKept = false, splitSize, compress = false } = this.#options
+    this.#style = { compress, hasColumns: await this.#allReadColumns(signal) }
     for (const [input, each] of inputs.entries())
       for (const part of await this.#mapsOf(each, input, signal)) this.#maps.push({ part, input })
     const { length } = this.#maps
@@ -156,13 +168,21 @@ export class JobRun {
     for (const part of [...this.#reduces, ...this.#maps.map((map) => map.part)]) part.onMade = undefined
   }
 
+  /** False during an upgrade, while a worker of an earlier release is in the pool. */
+  async #allReadColumns(signal: AbortSignal): Promise<boolean> {
+    const { store, world } = this.#parts
+    const read = () => readWholeRange(store, prefixRange(keys.workers), { signal })
+    const { kvs } = await insist(world, signal, read)
+    return kvs.every((kv) => recordIn<WorkerRecord>(kv).readsColumns === true)
+  }
+
   async #awaitPart(part: Part): ReturnType<Part['get']> {
     part.onMade = () => this.#options.onProgress?.(this.stages)
     return await part.get()
   }
 
   async #mapsOf(given: JobInput | JobRun, input: number, signal: AbortSignal): Promise<Part[]> {
-    const { splitSize, compress = false } = this.#options
+    const { splitSize } = this.#options
     const map = (split: Split, near?: TaskSpec['near']) =>
       this.#run({ stage: 'map', split, input, partitions: this.#partitions }, near)
     this.#assertOpen()
@@ -180,21 +200,27 @@ export class JobRun {
     const bytes = splitSize === undefined ? undefined : byteCount('splitSize', splitSize)
     if ('stored' in given) {
       const stored = await storedSplits(this.#parts.files(), [given.stored].flat(), bytes, signal)
+      const format = checkedFormat(given)
       return stored.map(({ ranges, near }) => {
-        const part = new Part([], () => map({ kind: 'stored', ranges }, near))
+        const part = new Part([], () => map(withFormat({ kind: 'stored', ranges }, format), near))
         if (near?.hosts !== undefined) this.#hosts.set(part, near.hosts)
         return part
       })
     }
     const splits =
       'files' in given
-        ? await fileSplits(this.#machine.files, [given.files].flat(), bytes)
-        : await valueSplits(given, new ChunkWriter(this.#shelf.writer(undefined), compress), bytes, signal)
+        ? await fileSplits(this.#machine.files, [given.files].flat(), bytes, checkedFormat(given))
+        : await valueSplits(
+            given,
+            new ChunkWriter(this.#shelf.writer(undefined), this.#style, inputChunkChars),
+            bytes,
+            signal,
+          )
     return splits.map((split) => new Part([], () => map(split)))
   }
 
   async #run(work: StepWork, near?: TaskSpec['near']): Promise<StepResult> {
-    const { params, compress = false } = this.#options
+    const { params } = this.#options
     for (;;) {
       if (this.#users === 0) this.#assertOpen()
       const record = () => ({ name: this.#spec.name, atMs: this.#atMs, stages: this.stages })
@@ -202,7 +228,7 @@ export class JobRun {
         this.#presence?.isLost === false ? this.#presence : new JobPresence(this.#parts, record)
       this.#presence = presence
       try {
-        const result = await presence.run({ ...this.#spec, near }, { ...work, params, compress })
+        const result = await presence.run({ ...this.#spec, near }, { ...work, ...this.#style, params })
         if ('lost' in result) await pause(this.#parts.world, lossPauseMs, undefined, true)
         return result
       } catch (error) {
@@ -214,7 +240,7 @@ export class JobRun {
   }
 
   /** After a loss it goes on behind the pairs that it has given already. */
-  async *#read(part: Part): AsyncGenerator<Pairs> {
+  async *#read(part: Part): AsyncGenerator<Chunk> {
     for (let given = 0, losses = 1; ; losses++) {
       this.#assertOpen()
       const output = await part.get()
@@ -222,9 +248,12 @@ export class JobRun {
       if (segment === undefined) return
       try {
         let seen = 0
-        for await (const pairs of readSegment((file, index) => this.#shelf.fetch(file, index), segment)) {
-          if (seen + pairs.length > given) yield seen < given ? pairs.slice(given - seen) : pairs
-          seen += pairs.length
+        for await (const chunk of readSegment((file, index) => this.#shelf.fetch(file, index), segment)) {
+          const [from, length] = [given - seen, lengthOf(chunk.keys)]
+          if (from <= 0) yield chunk
+          else if (from < length)
+            yield { keys: copyItems(chunk.keys, [], from), values: copyItems(chunk.values, [], from) }
+          seen += length
           given = Math.max(given, seen)
         }
         return

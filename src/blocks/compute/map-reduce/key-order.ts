@@ -1,50 +1,122 @@
 import { compareKeys, type Key } from './job-definition.ts'
 
-/** Characters behind the common prefix that are looked at. */
+/** Fewer keys than this are compared. */
+const radixMin = 48
+const digitBits = 11
+const leadMax = 2 ** 32
+/** Characters behind the common prefix that are looked at in one round. */
 const leadChars = 12
+const depthMax = 8
 
 /**
  * The indexes of the keys in sorted order. Equal keys keep theirs.
  *
- * Comparing texts is slow. So the start of each key and its index are packed into one number, and the numbers are sorted natively. Only ties are compared.
+ * Comparing keys is slow. So the start of each is packed into 32 bits, and these are sorted by their digits. Ties are then sorted by what follows.
  */
-export function keyOrder(keys: readonly Key[]): number[] {
-  const { length } = keys
-  const byKey = (a: number, b: number): number => compareKeys(keys[a] as Key, keys[b] as Key)
-  if (length < 2 || !keys.every((key) => typeof key === 'string')) return keys.map((_, i) => i).sort(byKey)
-  const indexes = 2 ** Math.ceil(Math.log2(length))
-  const codes = packed(keys, indexes).sort()
-  const order: number[] = []
-  for (let at = 0; at < length; ) {
+export function keyOrder(keys: readonly Key[], depth = 0): Uint32Array {
+  const packed = keys.length < radixMin || depth === depthMax ? undefined : pack(keys)
+  if (packed === undefined) {
+    const indexes = keys.map((_, i) => i)
+    return Uint32Array.from(indexes.sort((a, b) => compareKeys(keys[a] as Key, keys[b] as Key)))
+  }
+  const { leads, isWhole } = packed
+  const order = radixOrder(leads)
+  for (let at = 0; at < order.length && !isWhole; ) {
     const from = at
-    const lead = Math.floor((codes[at] as number) / indexes) * indexes
-    for (; at < length && (codes[at] as number) < lead + indexes; at++)
-      order.push(((codes[at] as number) - lead) | 0)
-    if (at - from > 1) for (const index of order.splice(from).sort(byKey)) order.push(index)
+    const first = order[from] as number
+    let isEqual = true
+    for (at++; at < order.length && leads[order[at] as number] === leads[first]; at++)
+      isEqual &&= keys[order[at] as number] === keys[first]
+    if (isEqual) continue
+    const tied = Array.from(order.subarray(from, at))
+    const inner = keyOrder(
+      tied.map((index) => keys[index] as Key),
+      depth + 1,
+    )
+    for (let i = 0; i < inner.length; i++) order[from + i] = tied[inner[i] as number] as number
   }
   return order
 }
 
+interface Packed {
+  /** A smaller key never has a larger lead. */
+  readonly leads: Uint32Array
+  /** Equal leads are equal keys. */
+  readonly isWhole: boolean
+}
+
+function pack(keys: readonly Key[]): Packed | undefined {
+  if (keys.every((key) => typeof key === 'string')) return packTexts(keys)
+  return keys.every((key) => typeof key === 'number') ? packNumbers(keys) : undefined
+}
+
+function packNumbers(keys: readonly number[]): Packed | undefined {
+  let [low, high] = [Infinity, -Infinity]
+  for (const key of keys) [low, high] = [Math.min(low, key), Math.max(high, key)]
+  const isWhole = high - low < leadMax && keys.every((key) => Number.isSafeInteger(key))
+  const scale = isWhole ? 1 : (leadMax - 2) / (high - low)
+  if (!(scale > 0 && scale < Infinity)) return undefined
+  const leads = new Uint32Array(keys.length)
+  for (let at = 0; at < keys.length; at++) leads[at] = ((keys[at] as number) - low) * scale
+  return { leads, isWhole }
+}
+
 /** Each character is a digit in the smallest base that holds those in use. 0 is the end of a key. */
-function packed(keys: readonly string[], indexes: number): Float64Array {
-  let prefix = keys[0] as string
-  for (const key of keys)
-    while (!key.startsWith(prefix)) prefix = prefix.slice(0, Math.min(256, prefix.length - 1))
-  const from = prefix.length
-  let [low, high] = [0xffff, 0]
-  for (const key of keys)
-    for (let at = from; at < key.length && at < from + leadChars; at++) {
-      low = Math.min(low, key.charCodeAt(at))
-      high = Math.max(high, key.charCodeAt(at))
+function packTexts(keys: readonly string[]): Packed {
+  const from = commonLength(keys)
+  let [low, high, longest] = [0xffff, 0, 0]
+  for (const key of keys) {
+    if (key.length > longest) longest = key.length
+    for (let at = from, end = Math.min(key.length, from + leadChars); at < end; at++) {
+      const code = key.charCodeAt(at)
+      if (code < low) low = code
+      if (code > high) high = code
     }
+  }
   const base = Math.max(2, high - low + 2)
-  const to = from + Math.min(leadChars, Math.floor((52 - Math.log2(indexes)) / Math.log2(base)))
-  const codes = new Float64Array(keys.length)
-  keys.forEach((key, index) => {
+  const to = Math.min(longest, from + Math.min(leadChars, Math.floor(32 / Math.log2(base))))
+  const leads = new Uint32Array(keys.length)
+  for (let index = 0; index < keys.length; index++) {
+    const key = keys[index] as string
     let lead = 0
     for (let at = from; at < to; at++)
-      lead = lead * base + (at < key.length ? key.charCodeAt(at) - low + 1 : 0)
-    codes[index] = lead * indexes + index
-  })
-  return codes
+      lead = (Math.imul(lead, base) + (at < key.length ? key.charCodeAt(at) - low + 1 : 0)) | 0
+    leads[index] = lead
+  }
+  return { leads, isWhole: to === longest }
+}
+
+function commonLength(keys: readonly string[]): number {
+  const first = keys[0] as string
+  let { length } = first
+  for (let index = 1; index < keys.length && length > 0; index++) {
+    const key = keys[index] as string
+    const end = Math.min(length, key.length)
+    for (length = 0; length < end && key.charCodeAt(length) === first.charCodeAt(length); ) length++
+  }
+  return length
+}
+
+/** A stable sort from the lowest digit up. */
+function radixOrder(leads: Uint32Array): Uint32Array {
+  const { length } = leads
+  const mask = 2 ** digitBits - 1
+  let [order, next] = [new Uint32Array(length), new Uint32Array(length)]
+  let used = 0
+  for (let at = 0; at < length; at++) {
+    order[at] = at
+    used |= leads[at] as number
+  }
+  const starts = new Uint32Array(mask + 2)
+  for (let shift = 0; shift < 32 && used >>> shift !== 0; shift += digitBits) {
+    starts.fill(0)
+    for (let at = 0; at < length; at++) (starts[(((leads[at] as number) >>> shift) & mask) + 1] as number)++
+    for (let digit = 1; digit <= mask; digit++) (starts[digit] as number) += starts[digit - 1] as number
+    for (let at = 0; at < length; at++) {
+      const index = order[at] as number
+      next[(starts[((leads[index] as number) >>> shift) & mask] as number)++] = index
+    }
+    ;[order, next] = [next, order]
+  }
+  return order
 }

@@ -15,6 +15,10 @@ type Job = MapReduceJob<any, any, any, any>
 const numbers = (length: number) => Array.from({ length }, (_, i) => i)
 const sum = (values: readonly number[]) => values.reduce((a, b) => a + b, 0)
 
+function fail(message: string): never {
+  throw new Error(message)
+}
+
 /** Three workers on machines of their own. */
 async function poolOf(app: App, bed: TestBed, tasks: Record<string, Job>) {
   const worlds: App['world'][] = []
@@ -115,6 +119,59 @@ describe('map-reduce', () => {
       expect(largest).toBeLessThan(40_000)
     }))
 
+  test('streams the values of a key that is larger than memory, and may leave them early', () =>
+    simulate(async (app, bed) => {
+      const job: Job = {
+        map: (n, emit) => emit(n % 100 === 0 ? n % 300 : 'huge', n),
+        async reduceStream(key, values, emit) {
+          let [count, last] = [0, -1]
+          for await (const n of values) {
+            if (n > last) count++
+            last = n
+            if (key === 100) break
+          }
+          emit([count, last])
+        },
+      }
+      const { compute } = await poolOf(app, bed, { job })
+      const set = await compute.mapReduce('job', { input: numbers(60_000), memory: '1MiB' })
+      expect(await set.toArray()).toEqual([
+        [0, [200, 59_700]],
+        [100, [1, 100]],
+        [200, [200, 59_900]],
+        ['huge', [59_400, 59_999]],
+      ])
+    }))
+
+  test('a reduceStream that catches the loss of its values does not shorten the result', () =>
+    simulate(async (app, bed) => {
+      const job: Job = {
+        map: (n, emit) => emit('all', n),
+        async reduceStream(_, values, emit) {
+          let count = 0
+          try {
+            for await (const _value of values) count++
+          } catch {}
+          emit(count)
+        },
+      }
+      const { compute, worlds } = await poolOf(app, bed, { job })
+      const damage = async () => {
+        for (const { disk } of worlds)
+          for (const name of await disk.list('shelf').catch(() => [])) {
+            const file = await disk.open(`shelf/${name}`)
+            await file.write((await file.size()) - 100, [Buffer.from('damage')])
+          }
+      }
+      let damaged: Promise<void> | undefined
+      const set = await compute.mapReduce('job', {
+        input: numbers(60_000),
+        onProgress: () => void (damaged ??= damage()),
+      })
+      expect(await set.toArray()).toEqual([['all', 60_000]])
+      expect(set.stages[0]?.repeated).toBe(1)
+    }))
+
   test('repeats only the share of a worker that dies, and counts each record once', () =>
     simulate(async (app, bed) => {
       let mapped = 0
@@ -203,6 +260,10 @@ describe('map-reduce', () => {
   test.each<[string, Job]>([
     ['key is undefined', { map: (_, emit) => emit(undefined, 1) }],
     ['the result of partition is 7', { map: (n, emit) => emit(n, 1), partition: () => 7 }],
+    ['item 1: no map', { map: () => fail('no map') }],
+    ['key "a": no reduce', { map: (n, emit) => emit('a', n), reduce: () => fail('no reduce') }],
+    ['key 1: no stream', { map: (n, emit) => emit(n, n), reduceStream: async () => fail('no stream') }],
+    ['left out of a job that has reduce', { map() {}, reduce() {}, async reduceStream() {} }],
     ['neither async', { map: (async () => {}) as () => void }],
     ['a value cannot be written as JSON', { map: (n, emit) => emit(n, 1n) }],
     ['may have at most', { map: (n, emit) => emit(n, 'x'.repeat(5e6)) }],

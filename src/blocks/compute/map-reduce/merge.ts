@@ -1,51 +1,71 @@
-import type { Pairs } from './chunks.ts'
+import type { Chunk, Pairs } from './chunk-format.ts'
+import { copyItems, type Column, itemAt, lengthOf } from './column.ts'
 import { compareKeys, type Key } from './job-definition.ts'
+import { keyOrder } from './key-order.ts'
 
 interface Cursor {
-  readonly source: AsyncIterator<Pairs>
-  readonly rank: number
-  readonly pairs: Pairs
-  key: Key
+  readonly source: AsyncIterator<Chunk>
+  /** Absent once the source has ended. */
+  chunk?: Chunk
+  length: number
   at: number
 }
 
-const batchLength = 4_096
-
-/** Merges sources that are sorted by key. Equal keys keep the order of the sources. Holds one batch of each. */
-export async function* merge(sources: readonly AsyncIterator<Pairs>[]): AsyncGenerator<Pairs> {
-  const cursors: Cursor[] = []
-  const refill = async (source: Cursor['source'], rank: number): Promise<void> => {
-    const { done, value: pairs } = await source.next()
-    if (done !== true) insert(cursors, { source, rank, pairs, key: pairs[0] as Key, at: 0 })
-  }
-  await Promise.all(sources.map(refill))
-  let batch: Pairs = []
-  for (let cursor = cursors.pop(); cursor !== undefined; cursor = cursors.pop()) {
-    const { pairs, key } = cursor
-    let { at } = cursor
-    for (; at < pairs.length && pairs[at] === key; at += 2) batch.push(key, pairs[at + 1])
-    if (at === pairs.length || batch.length >= batchLength) {
-      yield batch
-      batch = []
-    }
-    if (at === pairs.length) await refill(cursor.source, cursor.rank)
-    else {
-      cursor.at = at
-      cursor.key = pairs[at] as Key
-      insert(cursors, cursor)
-    }
+/**
+ * Merges sources that are sorted by key. Equal keys keep the order of the sources. Holds one batch of each.
+ *
+ * A round takes all pairs that no later batch can precede, and sorts them together. That is faster than comparing the heads of the sources for each pair.
+ */
+export async function* merge(sources: readonly AsyncIterator<Chunk>[]): AsyncGenerator<Pairs> {
+  let cursors = sources.map((source): Cursor => ({ source, length: 0, at: 0 }))
+  for (;;) {
+    await Promise.all(cursors.filter(({ length, at }) => at === length).map(refill))
+    cursors = cursors.filter(({ chunk }) => chunk !== undefined)
+    if (cursors.length === 0) return
+    yield nextRound(cursors)
   }
 }
 
-/** Keeps the next cursor last. A binary search compares half as many keys as a heap would. */
-function insert(cursors: Cursor[], cursor: Cursor): void {
-  let low = 0
-  for (let high = cursors.length; low < high; ) {
+async function refill(cursor: Cursor): Promise<void> {
+  const next = await cursor.source.next()
+  cursor.chunk = next.done === true ? undefined : next.value
+  cursor.length = lengthOf(cursor.chunk?.keys ?? [])
+  cursor.at = 0
+}
+
+function nextRound(cursors: readonly Cursor[]): Pairs {
+  const lasts = cursors.map(({ chunk, length }) => itemAt((chunk as Chunk).keys, length - 1))
+  const bound = lasts.reduce((a, b) => (compareKeys(b, a) < 0 ? b : a))
+  // Its next batch may go on with the same key, so later sources must keep theirs.
+  const bounding = lasts.indexOf(bound)
+  const keys: Key[] = []
+  const values: unknown[] = []
+  let runs = 0
+  for (const [rank, cursor] of cursors.entries()) {
+    const [chunk, from] = [cursor.chunk as Chunk, cursor.at]
+    cursor.at = endOf(chunk.keys, from, bound, rank <= bounding)
+    copyItems(chunk.keys, keys, from, cursor.at)
+    copyItems(chunk.values, values, from, cursor.at)
+    if (cursor.at > from) runs++
+  }
+  if (runs === 1) return { keys, values }
+  const order = keyOrder(keys)
+  return { keys: picked(keys, order), values: picked(values, order) }
+}
+
+function picked<T>(items: readonly T[], order: Uint32Array): T[] {
+  const result = items.slice()
+  for (let at = 0; at < order.length; at++) result[at] = items[order[at] as number] as T
+  return result
+}
+
+/** The index of the first key beyond the bound. */
+function endOf(keys: Column<Key>, from: number, bound: Key, includesBound: boolean): number {
+  let low = from
+  for (let high = lengthOf(keys); low < high; ) {
     const middle = (low + high) >> 1
-    const { key, rank } = cursors[middle] as Cursor
-    if ((compareKeys(cursor.key, key) || cursor.rank - rank) < 0) low = middle + 1
+    if (compareKeys(itemAt(keys, middle), bound) < (includesBound ? 1 : 0)) low = middle + 1
     else high = middle
   }
-  for (let at = cursors.length; at > low; at--) cursors[at] = cursors[at - 1] as Cursor
-  cursors[low] = cursor
+  return low
 }

@@ -4,11 +4,12 @@ import { parseAddress } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import type { DiskFile, Listener, World } from '../../../core/contracts/world.ts'
+import type { Listener, World } from '../../../core/contracts/world.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { keys } from '../compute-keys.ts'
 import type { Machine, ShelfFile, TaskServices } from '../workers/machine.ts'
+import { OpenFiles } from './open-files.ts'
 import { ChunkClient, serveChunks } from './shelf-link.ts'
 
 /** Serves on one machine. */
@@ -42,6 +43,7 @@ export class Shelf {
   readonly #options: ShelfOptions
   readonly #address: string
   readonly #client: ChunkClient
+  readonly #open: OpenFiles
   readonly #files = new Map<string, Stored>()
   readonly #closing = new AbortController()
   #keptBytes = 0
@@ -54,6 +56,7 @@ export class Shelf {
       throw invalidArgument('address', address, "one that other machines can reach, such as '10.0.0.5:7500'")
     this.#options = options
     this.#address = address
+    this.#open = new OpenFiles(machine.disk)
     this.#client = new ChunkClient(machine.network, world.timers)
   }
 
@@ -79,7 +82,7 @@ export class Shelf {
         const offset = stored.diskBytes
         stored.diskBytes += sealed.length
         stored.chunks.push({ offset, length: sealed.length })
-        await this.#withFile(made.file, offset === 0, (file) => file.write(offset, [sealed]))
+        await this.#open.use(`shelf/${made.file}`, offset === 0, (file) => file.write(offset, [sealed]))
       }
       return made
     }
@@ -125,18 +128,9 @@ export class Shelf {
     const [file = '', index] = name.split('/')
     const chunk = this.#files.get(file)?.chunks[Number(index)]
     if (chunk === undefined || chunk instanceof Uint8Array) return chunk
-    return await this.#withFile(file, false, (opened) => opened.read(chunk.offset, chunk.length)).catch(
-      () => undefined,
-    )
-  }
-
-  async #withFile<T>(name: string, create: boolean, use: (file: DiskFile) => Promise<T>): Promise<T> {
-    const file = await this.#options.machine.disk.open(`shelf/${name}`, { create })
-    try {
-      return await use(file)
-    } finally {
-      await file.close()
-    }
+    return await this.#open
+      .use(`shelf/${file}`, false, (opened) => opened.read(chunk.offset, chunk.length))
+      .catch(() => undefined)
   }
 
   async #keepTidy(): Promise<void> {
@@ -161,6 +155,7 @@ export class Shelf {
     const { machine, world } = this.#options
     if (!this.#files.delete(file)) return
     for (const chunk of chunks) if (chunk instanceof Uint8Array) this.#keptBytes -= chunk.length
+    await this.#open.close(`shelf/${file}`)
     await machine.disk.remove(`shelf/${file}`).catch((error: unknown) => {
       world.logger.log('warn', 'intermediate data could not be removed', { error: String(error) })
     })

@@ -1,27 +1,34 @@
 import { textHash } from '../../../core/base/text-hash.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { dataText } from '../../../core/messages/message.ts'
+import type { Chunk, Pairs } from './chunk-format.ts'
 import type { ChunkWriter, Segment } from './chunks.ts'
+import { type Column, copyItems, itemAt, lengthOf, textsOf } from './column.ts'
 import type { AnyJob, Key } from './job-definition.ts'
 import { keyOrder } from './key-order.ts'
 import { snapshot } from './snapshot.ts'
 
-/** Of a pair in the heap, beside its text. */
-const overheadBytes = 80
+/** Of a key or a value in the heap, beside its text. */
+const overheadBytes = 40
 const samples = 16
+/** So many pairs are still in the processor's cache when they are dealt out. */
+const freshMax = 8_192
 
 /** What `map` has emitted and is not written yet. */
 export class SortBuffer {
   readonly emit: (key: Key, value: unknown) => void
   readonly #job: AnyJob
-  readonly #keys: Key[] = []
-  readonly #values: unknown[] = []
+  /** Not dealt out to the partitions yet. With `combine`, all stay here until they are written. */
+  readonly #fresh: Pairs = { keys: [], values: [] }
   readonly #places = new Map<Key, number>()
+  readonly #dealt: Chunk[][]
+  #dealtBytes = 0
   #estimated = 0
 
-  constructor(job: AnyJob) {
+  constructor(job: AnyJob, partitions: number) {
     this.#job = job
-    const [keys, values, places] = [this.#keys, this.#values, this.#places]
+    this.#dealt = Array.from({ length: partitions }, () => [])
+    const [{ keys, values }, places] = [this.#fresh, this.#places]
     const combine = job.combine?.bind(job)
     const append = (key: Key, value: unknown): number => {
       if (typeof key !== 'string' && !Number.isFinite(key))
@@ -41,47 +48,86 @@ export class SortBuffer {
 
   /** By a quarter since the last estimate, so a new one is due. */
   get hasGrown(): boolean {
-    return this.#keys.length > 1.25 * this.#estimated
+    return this.#fresh.keys.length > 1.25 * this.#estimated
   }
 
-  /** Estimated from a few pairs, since measuring each would cost as much as the job. */
-  estimateBytes(): number {
-    const { length } = this.#keys
-    this.#estimated = length
-    const step = Math.ceil(length / samples)
-    let chars = 0
-    for (let at = 0; at < length; at += step)
-      chars += dataText([this.#keys[at], this.#values[at]], 'a value').length
-    return length * overheadBytes + 2 * chars * step
+  /** Compacts what it can. The size is estimated from a few pairs, since measuring each would cost as much as the job. */
+  settledBytes(): number {
+    const { keys, values } = this.#fresh
+    this.#estimated = keys.length
+    const freshBytes = bytesOf(keys) + bytesOf(values)
+    if (this.#job.combine !== undefined || keys.length < freshMax) return this.#dealtBytes + freshBytes
+    this.#deal(true)
+    return this.#dealtBytes
   }
 
   /** Adds one sorted segment to each partition that has pairs, and empties the buffer. */
   async spill(writer: ChunkWriter, partitions: readonly Segment[][]): Promise<void> {
-    const [keys, values] = [this.#keys, this.#values]
     this.#places.clear()
-    const places = partitions.map(() => ({ keys: [] as Key[], values: [] as unknown[] }))
-    const count = partitions.length
+    this.#deal(false)
+    for (const [index, chunks] of this.#dealt.entries()) {
+      const pairs: Pairs = { keys: [], values: [] }
+      for (const { keys, values } of chunks.splice(0)) {
+        copyItems(keys, pairs.keys)
+        copyItems(values, pairs.values)
+      }
+      const order = keyOrder(pairs.keys)
+      for (let at = 0; at < order.length; await writer.flush()) at = fill(writer, pairs, order, at)
+      partitions[index]?.push(...(await writer.cut()))
+    }
+    this.#dealtBytes = 0
+    this.#estimated = 0
+  }
+
+  #deal(isKept: boolean): void {
+    const { keys, values } = this.#fresh
+    const shares = this.#dealt.map((): Pairs => ({ keys: [], values: [] }))
+    const count = shares.length
     for (let at = 0; at < keys.length; at++) {
       const key = keys[at] as Key
       const index =
         this.#job.partition === undefined
           ? (textHash(String(key)) >>> 0) % count
           : this.#job.partition(key, count)
-      const partition = places[index]
-      if (partition === undefined)
+      const share = shares[index]
+      if (share === undefined)
         throw invalidArgument('the result of partition', index, `a whole number from 0 to ${count - 1}`)
-      partition.keys.push(key)
-      partition.values.push(values[at])
-    }
-    for (const [index, partition] of places.entries()) {
-      for (const at of keyOrder(partition.keys)) {
-        writer.add(partition.keys[at], partition.values[at])
-        if (writer.isFull) await writer.flush()
-      }
-      partitions[index]?.push(...(await writer.cut()))
+      share.keys.push(key)
+      share.values.push(values[at])
     }
     keys.length = 0
     values.length = 0
-    this.#estimated = 0
+    for (const [index, share] of shares.entries()) {
+      const chunk = isKept ? { keys: compact(share.keys), values: compact(share.values) } : share
+      this.#dealt[index]?.push(chunk)
+      if (isKept) this.#dealtBytes += bytesOf(chunk.keys) + bytesOf(chunk.values)
+    }
   }
+}
+
+/** Until the writer is full. Returns where it stopped. */
+function fill(writer: ChunkWriter, { keys, values }: Pairs, order: Uint32Array, from: number): number {
+  let place = from
+  for (; place < order.length && !writer.isFull; place++) {
+    const at = order[place] as number
+    writer.add(keys[at] as Key, values[at])
+  }
+  return place
+}
+
+function compact<T>(items: readonly T[]): Column<T> {
+  return textsOf(items) ?? items
+}
+
+/** Joined strings count as if they were cut, which they will be. */
+function bytesOf(column: Column): number {
+  const length = lengthOf(column)
+  if ('text' in column) return length * overheadBytes + 2 * column.text.length
+  const step = Math.ceil(length / samples)
+  let chars = 0
+  for (let at = 0; at < length; at += step) {
+    const item = itemAt(column, at)
+    chars += typeof item === 'string' ? item.length : dataText([item], 'a value').length
+  }
+  return length * overheadBytes + 2 * chars * step
 }

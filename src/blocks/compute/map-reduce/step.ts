@@ -1,26 +1,40 @@
 // One map or reduce task, as it runs on a worker.
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { InputFiles, TaskServices } from '../workers/machine.ts'
-import { ChunkWriter, LostData, type Pairs, readSegment, type Segment } from './chunks.ts'
-import type { AnyJob, Key } from './job-definition.ts'
-import { type FileRange, readLines } from './lines.ts'
+import type { Chunk, ChunkStyle } from './chunk-format.ts'
+import { ChunkWriter, LostData, readSegment, type Segment } from './chunks.ts'
+import { copyItems, itemAt } from './column.ts'
+import type { FileFormat } from './file-format.ts'
+import { type Items, readRecords } from './file-records.ts'
+import type { AnyJob, MapContext } from './job-definition.ts'
+import { notEmitted, shown, thrownAt } from './job-errors.ts'
+import type { FileRange } from './lines.ts'
 import { merge } from './merge.ts'
+import { reduceAll, streamAll } from './reducing.ts'
 import { bytesOf } from './skew.ts'
-import { snapshot } from './snapshot.ts'
 import { SortBuffer } from './sort-buffer.ts'
 import { type StoredRange, storedReader } from './stored-files.ts'
 
-/** What one map task reads: lines, the values of segments, or their pairs. */
-export type Split =
+type Lines =
   | { readonly kind: 'lines'; readonly ranges: readonly FileRange[] }
   | { readonly kind: 'stored'; readonly ranges: readonly StoredRange[] }
+
+/** What one map task reads: lines, records of a format, the values of segments, or their pairs. */
+export type Split =
+  | Lines
+  | { readonly kind: 'records'; readonly of: Lines; readonly format: FileFormat }
   | { readonly kind: 'values' | 'pairs'; readonly segments: readonly Segment[] }
+
+/** A kind of its own, so that a worker of an earlier release fails instead of ignoring the format. */
+export function withFormat(lines: Lines, format: FileFormat | undefined): Split {
+  return format === undefined ? lines : { kind: 'records', of: lines, format }
+}
 
 export type StepWork =
   | { readonly stage: 'map'; readonly split: Split; readonly input: number; readonly partitions: number }
   | { readonly stage: 'reduce'; readonly segments: readonly Segment[]; readonly isKept: boolean }
 
-export type StepInput = StepWork & { readonly params: unknown; readonly compress: boolean }
+export type StepInput = StepWork & ChunkStyle & { readonly params: unknown }
 
 export interface StepOutput {
   readonly worker: string
@@ -69,7 +83,7 @@ class Step {
   constructor(input: StepInput, parts: StepParts) {
     this.#input = input
     this.#parts = parts
-    this.#writer = new ChunkWriter((chunk, isKept) => parts.services.shelve(chunk, isKept), input.compress)
+    this.#writer = new ChunkWriter((chunk, isKept) => parts.services.shelve(chunk, isKept), input)
   }
 
   async run(): Promise<StepOutput> {
@@ -79,6 +93,12 @@ class Step {
       const kind = job[name]?.constructor.name ?? 'Function'
       if (kind !== 'Function')
         throw invalidArgument(name, kind, 'a plain function, neither async nor a generator')
+    }
+    if (job.reduceStream !== undefined) {
+      if (job.reduce !== undefined || job.combine !== undefined)
+        throw invalidArgument('reduceStream', 'given', 'left out of a job that has reduce or combine')
+      if (job.reduceStream.constructor.name.includes('Generator'))
+        throw invalidArgument('reduceStream', 'a generator', 'an async function that calls emit')
     }
     const partitions =
       input.stage === 'map'
@@ -97,37 +117,40 @@ class Step {
   async #map(split: Split, input: number, count: number): Promise<Segment[][]> {
     const { job, memory, signal } = this.#parts
     const partitions = Array.from({ length: count }, (): Segment[] => [])
-    const buffer = new SortBuffer(job)
+    const buffer = new SortBuffer(job, count)
     const context = { params: this.#input.params, input }
-    const lacksEmit = job.map.length === 1
-    for await (const items of this.#itemsOf(split)) {
+    for await (const batch of this.#itemsOf(split)) {
       signal.throwIfAborted()
-      for (let at = 0; at < items.length; ) {
-        do {
-          if (job.map(items[at++], buffer.emit, context) !== undefined && lacksEmit) throw notEmitted('map')
-        } while (at < items.length && !buffer.hasGrown)
-        if (buffer.estimateBytes() > memory * bufferShare) await buffer.spill(this.#writer, partitions)
+      const cursor = { at: 0 }
+      while (cursor.at < batch.items.length) {
+        try {
+          mapSome(job, batch.items, cursor, buffer, context)
+        } catch (error) {
+          throw thrownAt(await batch.placeOf(cursor.at), error)
+        }
+        if (buffer.settledBytes() > memory * bufferShare) await buffer.spill(this.#writer, partitions)
       }
     }
     await buffer.spill(this.#writer, partitions)
     return partitions
   }
 
-  async *#itemsOf(split: Split): AsyncGenerator<readonly unknown[]> {
-    if (split.kind === 'lines') {
-      for (const range of split.ranges) yield* readLines(this.#parts.files, range)
-      return
-    }
-    if (split.kind === 'stored') {
-      for (const range of split.ranges) yield* readLines(storedReader(this.#parts.services, range), range)
-      return
-    }
-    for (const segment of split.segments)
-      for await (const pairs of this.#read(segment)) {
-        const itemAt = (at: number): unknown =>
-          split.kind === 'pairs' ? [pairs[at], pairs[at + 1]] : pairs[at + 1]
-        yield Array.from({ length: pairs.length / 2 }, (_, i) => itemAt(2 * i))
-      }
+  async *#itemsOf(split: Split, format?: FileFormat): AsyncGenerator<Items> {
+    const { files, services } = this.#parts
+    if (split.kind === 'records') yield* this.#itemsOf(split.of, split.format)
+    else if (split.kind === 'lines')
+      for (const range of split.ranges) yield* readRecords(files, range, format)
+    else if (split.kind === 'stored')
+      for (const range of split.ranges)
+        yield* readRecords({ ...files, ...storedReader(services, range) }, range, format)
+    else
+      for (const segment of split.segments)
+        for await (const { keys, values } of this.#read(segment)) {
+          const items = copyItems(values, []).map((value, at) =>
+            split.kind === 'pairs' ? [itemAt(keys, at), value] : value,
+          )
+          yield { items, placeOf: (at) => `item ${shown(items[at])}` }
+        }
   }
 
   /** An external merge sort: with more segments than fit in memory, neighbours are merged first. */
@@ -147,42 +170,28 @@ class Step {
 
   async #pass(segments: readonly Segment[], isLast: boolean): Promise<Segment[]> {
     const { job, signal } = this.#parts
-    const writer = this.#writer
-    const reduce = isLast ? job.reduce?.bind(job) : undefined
-    const isGrouped = reduce !== undefined || job.combine !== undefined
-    let key: unknown
-    let values: unknown[] = []
-    const emit = (result: unknown): void => writer.add(key, snapshot(result))
-    const endKey = (): void => {
-      if (values.length === 0) return
-      if (reduce === undefined) writer.add(key, values[0])
-      else if (reduce(key as Key, values, emit, this.#input.params) !== undefined && reduce.length === 2)
-        throw notEmitted('reduce')
-      values = []
-    }
-    for await (const pairs of merge(segments.map((segment) => this.#read(segment)))) {
-      signal.throwIfAborted()
-      for (let at = 0; at < pairs.length; at += 2) {
-        if (pairs[at] !== key || !isGrouped) endKey()
-        key = pairs[at]
-        if (job.combine === undefined || values.length === 0) values.push(pairs[at + 1])
-        else values[0] = job.combine(values[0], pairs[at + 1])
-        if (writer.isFull) await writer.flush()
-      }
-    }
-    endKey()
-    return await writer.cut()
+    const batches = merge(segments.map((segment) => this.#read(segment)))
+    const parts = { job, signal, params: this.#input.params, writer: this.#writer }
+    if (isLast && job.reduceStream !== undefined) await streamAll(batches, parts)
+    else await reduceAll(batches, parts, isLast)
+    return await this.#writer.cut()
   }
 
-  #read(segment: Segment): AsyncGenerator<Pairs> {
+  #read(segment: Segment): AsyncGenerator<Chunk> {
     return readSegment((file, index) => this.#parts.services.fetch(file, index), segment)
   }
 }
 
-/** Other products take what these functions return. Here the job would succeed with no results. */
-function notEmitted(name: 'map' | 'reduce'): Error {
-  const parameters = name === 'map' ? 'item, emit' : 'key, values, emit'
-  return new Error(
-    `${name} returned a value, but only emitted ones count: write ${name}(${parameters}) and call emit`,
-  )
+/** Until the buffer is due for an estimate. If `map` throws, the cursor stays at its item. */
+function mapSome(
+  job: AnyJob,
+  items: readonly unknown[],
+  cursor: { at: number },
+  buffer: SortBuffer,
+  context: MapContext,
+): void {
+  const lacksEmit = job.map.length === 1
+  do {
+    if (job.map(items[cursor.at], buffer.emit, context) !== undefined && lacksEmit) throw notEmitted('map')
+  } while (++cursor.at < items.length && !buffer.hasGrown)
 }

@@ -46,6 +46,8 @@ export interface InputFiles {
   list(path: string): Promise<readonly { readonly path: string; readonly bytes: number }[]>
   /** The file from `offset` on, in pieces. */
   read(path: string, offset: number): AsyncIterable<Uint8Array>
+  /** Absent: a file is unpacked at once, in memory. A simulated machine must not wait for the threads of zlib. */
+  readonly gunzip?: (pieces: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
 }
 
 /** One attempt. Structured-cloneable. */

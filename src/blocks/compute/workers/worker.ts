@@ -226,6 +226,7 @@ function factsOf(
     name: checkedName('name', name),
     program,
     host: hostOf(address),
+    readsColumns: true,
     zone: zone === undefined ? undefined : checkedName('zone', zone),
     labels: checkedLabels(options.labels),
     functions,

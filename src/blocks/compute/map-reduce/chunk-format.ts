@@ -1,0 +1,106 @@
+// The bytes of a chunk. The first says what follows:
+//
+//     [   JSON: key, value, key, value. Every release reads it.
+//     c   two columns, the keys and the values. Each is a kind (1 byte), its bytes (4), and JSON or texts.
+//     z   one of these, deflated
+//
+// Texts are their count (4 bytes), the length of each (7 bits to a byte), and all of them in UTF-8. Cutting one string is several times as fast as parsing JSON.
+import { deflateRawSync, inflateRawSync } from 'node:zlib'
+import { asBuffer } from '../../../core/base/bytes.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { dataText } from '../../../core/messages/message.ts'
+import { type Column, type Texts, textsOf } from './column.ts'
+import type { Key } from './job-definition.ts'
+
+/** The value at an index belongs to the key there: no array for each pair. */
+export interface Pairs {
+  readonly keys: Key[]
+  readonly values: unknown[]
+}
+
+/** Pairs as they were read. */
+export interface Chunk {
+  readonly keys: Column<Key>
+  readonly values: Column
+}
+
+export interface ChunkStyle {
+  readonly compress: boolean
+  /** Absent while a caller or a worker of the job is of a release that reads only JSON. */
+  readonly hasColumns?: boolean
+}
+
+type Written = Pick<Texts, 'text'> & Partial<Texts>
+
+const [columns, deflated, json, texts] = Buffer.from('czjt') as unknown as [number, number, number, number]
+
+/** `chars` is about its size as JSON, known before the bytes are made. */
+export function draftChunk(pairs: Pairs, style: ChunkStyle): { chars: number; bytes(): Uint8Array } {
+  const packed = (bytes: Uint8Array) =>
+    style.compress ? Buffer.concat([Buffer.of(deflated), deflateRawSync(bytes, { level: 1 })]) : bytes
+  if (style.hasColumns !== true) {
+    const flat: unknown[] = []
+    for (const [at, key] of pairs.keys.entries()) flat.push(key, pairs.values[at])
+    const text = dataText(flat, 'a value')
+    return { chars: text.length, bytes: () => packed(Buffer.from(text)) }
+  }
+  const both = [columnOf(pairs.keys), columnOf(pairs.values)]
+  return {
+    chars: both.reduce((sum, { text, ends }) => sum + text.length + 3 * (ends?.length ?? 0), 0),
+    bytes: () => packed(Buffer.concat([Buffer.of(columns), ...both.flatMap(bytesOfColumn)])),
+  }
+}
+
+export function readChunk(given: Uint8Array): Chunk {
+  const chunk = given[0] === deflated ? inflateRawSync(given.subarray(1)) : asBuffer(given)
+  if (chunk[0] !== columns) {
+    const flat = parseExactJson(chunk.toString()) as unknown[]
+    return { keys: flat.filter((_, i) => i % 2 === 0) as Key[], values: flat.filter((_, i) => i % 2 === 1) }
+  }
+  const second = 6 + chunk.readUInt32LE(2)
+  return {
+    keys: readColumn(chunk.subarray(1, second)) as Column<Key>,
+    values: readColumn(chunk.subarray(second)),
+  }
+}
+
+function columnOf(items: readonly unknown[]): Written {
+  const joined = textsOf(items)
+  // UTF-8 cannot hold half of a surrogate pair.
+  return joined === undefined || hasHalfPair(joined.text) ? { text: dataText(items, 'a value') } : joined
+}
+
+function hasHalfPair(text: string): boolean {
+  return !(text as string & { isWellFormed(): boolean }).isWellFormed()
+}
+
+function bytesOfColumn({ text, ends }: Written): Uint8Array[] {
+  const body = Buffer.from(text)
+  const head = Buffer.allocUnsafe(ends === undefined ? 5 : 9 + 5 * ends.length)
+  let end = 5
+  if (ends !== undefined) {
+    end = head.writeUInt32LE(ends.length, end)
+    for (let at = 0, start = 0; at < ends.length; start = ends[at++] as number) {
+      let length = (ends[at] as number) - start
+      for (; length >= 0x80; length >>>= 7) head[end++] = length | 0x80
+      head[end++] = length
+    }
+  }
+  head[0] = ends === undefined ? json : texts
+  head.writeUInt32LE(end - 5 + body.length, 1)
+  return [head.subarray(0, end), body]
+}
+
+function readColumn(bytes: Buffer): Column {
+  if (bytes[0] === json) return parseExactJson(bytes.toString('utf8', 5)) as unknown[]
+  const ends = new Uint32Array(bytes.readUInt32LE(5))
+  let offset = 9
+  for (let at = 0, end = 0; at < ends.length; at++) {
+    for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) {
+      byte = bytes[offset++] as number
+      end += (byte & 0x7f) << shift
+    }
+    ends[at] = end
+  }
+  return { text: bytes.toString('utf8', offset), ends }
+}

@@ -1,0 +1,69 @@
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+
+/** How a job reads its files. Gzip is recognised by itself, and lines may end in LF, CRLF or CR. */
+export interface FileFormat {
+  /**
+   * What `map` gets. `'lines'`, the default: each line as a string. `'jsonl'`: each line parsed as JSON. `'csv'` and `'tsv'`: each row as an object of strings, keyed
+   * by the header.
+   */
+  readonly format?: 'lines' | 'jsonl' | 'csv' | 'tsv'
+  /** Of files without a byte-order mark, as `TextDecoder` names it: `'windows-1252'`, `'gbk'`. Default: UTF-8. */
+  readonly encoding?: string
+  /** Lines to ignore at the top of each file, such as a title. Default 0. */
+  readonly skipLines?: number
+  /** Between cells. Default for CSV: the comma, semicolon, tab or bar that the file uses. */
+  readonly delimiter?: string
+  /** False: the first row is data, and `map` gets each row as an array. Default true. */
+  readonly header?: boolean
+  /** The character around cells, or false if quotes are ordinary text. Default `'"'`. */
+  readonly quote?: string | false
+  /** False: no cell has a line break, so several tasks can share a file. A cell that has one is refused. Default true. */
+  readonly multiline?: boolean
+}
+
+const formats = ['lines', 'jsonl', 'csv', 'tsv']
+const tableOptions = ['delimiter', 'header', 'quote', 'multiline'] as const
+export const formatOptions = ['format', 'encoding', 'skipLines', ...tableOptions]
+
+/** `undefined` for plain lines with no options. Throws `invalid-argument`. */
+export function checkedFormat(input: FileFormat): FileFormat | undefined {
+  warnOfUnknownOptions(input, ['files', 'stored', ...formatOptions])
+  const { format = 'lines', encoding, skipLines, delimiter, header, quote, multiline } = input
+  if (!formats.includes(format)) throw invalidArgument('format', format, "'lines', 'jsonl', 'csv' or 'tsv'")
+  if (skipLines !== undefined) wholeNumber('skipLines', skipLines, 0, 1_000)
+  for (const name of tableOptions)
+    if (input[name] !== undefined && !isTable(input))
+      throw invalidArgument(name, input[name], "left out unless format is 'csv' or 'tsv'")
+  for (const name of ['header', 'multiline'] as const)
+    if (typeof (input[name] ?? true) !== 'boolean') throw invalidArgument(name, input[name], 'true or false')
+  if (quote !== undefined && quote !== false && !isMark(quote))
+    throw invalidArgument('quote', quote, 'one character, or false')
+  if (delimiter !== undefined && (!isMark(delimiter) || delimiter === '"' || delimiter === quote))
+    throw invalidArgument('delimiter', delimiter, "one character other than a quote, such as ';'")
+  if (format === 'lines' && encoding === undefined && skipLines === undefined) return undefined
+  const name = encoding === undefined ? undefined : encodingName(encoding)
+  return { format, encoding: name, skipLines, delimiter, header, quote, multiline }
+}
+
+export function isTable({ format }: FileFormat): boolean {
+  return format === 'csv' || format === 'tsv'
+}
+
+/** Whether a record may span lines. Then nothing tells where one begins, except reading from the top. */
+export function spansLines(format: FileFormat): boolean {
+  return isTable(format) && format.multiline !== false && format.quote !== false
+}
+
+function isMark(text: unknown): boolean {
+  return typeof text === 'string' && /^[^\r\n\ufeff]$/.test(text)
+}
+
+function encodingName(label: string): string {
+  try {
+    return new TextDecoder(label).encoding
+  } catch {
+    throw invalidArgument('encoding', label, "one that TextDecoder knows, such as 'windows-1252' or 'gbk'")
+  }
+}

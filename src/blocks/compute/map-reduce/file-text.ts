@@ -1,0 +1,183 @@
+// From the bytes of a file to its text: compression, encoding, and where a task's share begins and ends.
+import { isUtf8 } from 'node:buffer'
+import { gunzipSync } from 'node:zlib'
+import { asBuffer } from '../../../core/base/bytes.ts'
+import { decodeText } from '../../../core/base/decode-text.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { InputFiles } from '../workers/machine.ts'
+
+export type Reader = Pick<InputFiles, 'read' | 'gunzip'>
+
+/** Throws at bytes that are no text. Without bytes: the input has ended. */
+type Decode = (bytes?: Uint8Array) => string
+
+/** The text before it was delivered. */
+export class Undecodable extends Error {}
+
+const headBytes = 4_096
+const [lf, cr] = [0x0a, 0x0d]
+const marks = [
+  ['efbbbf', 'utf-8'],
+  ['fffe', 'utf-16le'],
+  ['feff', 'utf-16be'],
+] as const
+const otherKinds = [
+  [/^504b0304/, 'a ZIP archive or a workbook: unpack it, or save it as CSV'],
+  [/^d0cf11e0/, 'an Excel workbook: save it as CSV'],
+  [/^(28b52ffd|fd377a585a00|425a683.314159)/, 'compressed, but not with gzip: unpack it'],
+  [/^5041523115/, 'a Parquet file: export it as CSV or JSON Lines'],
+  [/^(fffe0000|0000feff)/, 'UTF-32: save it as UTF-8'],
+] as const
+
+/** One file. Every task that opens it comes to the same view, from its first bytes. */
+export class FileText {
+  readonly path: string
+  /** False: it can be read only from its start. */
+  readonly isDivisible: boolean
+  readonly #files: Reader
+  readonly #isPacked: boolean
+  readonly #encoding: string
+  readonly #markBytes: number
+  /** Shares end behind this byte. */
+  readonly #lineEnd: number
+
+  static async open(files: Reader, path: string, encoding: string | undefined): Promise<FileText> {
+    const raw = await headOf(files.read(path, 0))
+    const isPacked = raw.toString('hex', 0, 2) === '1f8b'
+    return new FileText(files, path, isPacked ? await headOf(unpacked(files, path)) : raw, isPacked, encoding)
+  }
+
+  private constructor(files: Reader, path: string, head: Buffer, isPacked: boolean, given?: string) {
+    const start = head.toString('hex', 0, 8)
+    const isTar = head.toString('latin1', 257, 263) === 'ustar\0' || head.includes('ustar  \0')
+    const kind = isTar ? 'a tar archive: unpack it' : otherKinds.find(([magic]) => magic.test(start))?.[1]
+    if (kind !== undefined) throw refusal('invalid-argument', `${path} is ${kind}`)
+    const [mark = '', marked] = marks.find(([bytes]) => start.startsWith(bytes)) ?? []
+    const isWide = decodeText(head.subarray(0, 64)).encoding === 'UTF-16'
+    this.path = path
+    this.#files = files
+    this.#isPacked = isPacked
+    this.#markBytes = mark.length / 2
+    this.#encoding = marked ?? given ?? (isWide ? `utf-16${head[0] === 0 ? 'be' : 'le'}` : 'utf-8')
+    this.#lineEnd = head.includes(cr) && !head.includes(lf) ? cr : lf
+    // In all other encodings, the byte of a line end is never part of a character.
+    this.isDivisible = !isPacked && !/^(utf-16|iso-2022)/.test(this.#encoding)
+  }
+
+  /** The lines that begin at `from <= offset < to`, in pieces. Ranges that adjoin give all of the text once. Throws {@link Undecodable}. */
+  async *read(from: number, to: number): AsyncGenerator<string> {
+    const decode = decoderOf(this.#encoding)
+    let goodBytes = 0
+    for await (const bytes of this.#share(from, to)) {
+      const text = attempt(decode, bytes)
+      if (text === undefined) return yield* this.#upToFault(from, to, goodBytes, bytes)
+      goodBytes += bytes.length
+      yield text
+    }
+    const rest = attempt(decode)
+    if (rest === undefined) throw new Undecodable(`it ends within a character of ${this.#encoding}`)
+    yield rest
+  }
+
+  /** A decoder does not say where it failed. So a second one reads the same, and the last piece byte by byte. */
+  async *#upToFault(from: number, to: number, goodBytes: number, last: Uint8Array): AsyncGenerator<string> {
+    const decode = decoderOf(this.#encoding)
+    let left = goodBytes
+    for await (const bytes of this.#share(from, to)) {
+      if (left <= 0) break
+      decode(bytes.subarray(0, left))
+      left -= bytes.length
+    }
+    let text = ''
+    for (const byte of last) {
+      const more = attempt(decode, Uint8Array.of(byte))
+      if (more === undefined) break
+      text += more
+    }
+    yield text
+    throw new Undecodable(
+      `its bytes are not ${this.#encoding}. Set the input's encoding, such as 'windows-1252' or 'gbk', or save the file as UTF-8`,
+    )
+  }
+
+  async *#share(from: number, to: number): AsyncGenerator<Uint8Array> {
+    const source = (offset: number) => this.#files.read(this.path, offset)
+    let offset = Math.max(0, from - 1)
+    let hasBegun = from === 0
+    let isFirst = from > 0
+    for await (const bytes of this.#isPacked ? unpacked(this.#files, this.path) : source(offset)) {
+      let start = hasBegun ? 0 : bytes.indexOf(this.#lineEnd) + 1
+      hasBegun ||= start > 0
+      const last = bytes.indexOf(this.#lineEnd, Math.max(0, to - 1 - offset))
+      if (hasBegun && start < bytes.length) {
+        // The rest of a CRLF, in a file whose other lines end in CR.
+        if (isFirst && this.#lineEnd === cr && bytes[start] === lf) start++
+        isFirst = false
+        yield bytes.subarray(Math.max(start, this.#markBytes - offset), last < 0 ? undefined : last + 1)
+      }
+      offset += bytes.length
+      if (last >= 0 || (!hasBegun && offset >= to)) return
+    }
+  }
+}
+
+async function* unpacked(files: Reader, path: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* (files.gunzip ?? gunzipAtOnce)(files.read(path, 0))
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    if (code?.startsWith('Z_') !== true) throw error
+    throw refusal('invalid-argument', `${path} is a damaged gzip file: ${message}`)
+  }
+}
+
+async function* gunzipAtOnce(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const all: Uint8Array[] = []
+  for await (const piece of pieces) all.push(piece)
+  yield gunzipSync(Buffer.concat(all))
+}
+
+async function headOf(pieces: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  let head = Buffer.alloc(0)
+  for await (const bytes of pieces) {
+    head = Buffer.concat([head, bytes.subarray(0, headBytes - head.length)])
+    if (head.length === headBytes) break
+  }
+  return head
+}
+
+function attempt(decode: Decode, bytes?: Uint8Array): string | undefined {
+  try {
+    return decode(bytes)
+  } catch {
+    return undefined
+  }
+}
+
+function decoderOf(encoding: string): Decode {
+  if (encoding === 'utf-8') return utf8Decoder()
+  const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: true })
+  return (bytes) => decoder.decode(bytes, { stream: bytes !== undefined })
+}
+
+/** Several times as fast as a streaming `TextDecoder`. */
+function utf8Decoder(): Decode {
+  let open: Uint8Array = new Uint8Array()
+  return (bytes) => {
+    const all = asBuffer(open.length === 0 ? (bytes ?? open) : Buffer.concat([open, bytes ?? Buffer.of()]))
+    const whole = all.subarray(0, bytes === undefined ? all.length : wholeCharacters(all))
+    if (!isUtf8(whole)) throw new Undecodable()
+    open = all.subarray(whole.length)
+    return whole.toString()
+  }
+}
+
+/** The length without a last character that lacks bytes. */
+function wholeCharacters(bytes: Uint8Array): number {
+  for (let back = 1; back <= 3; back++) {
+    const byte = bytes[bytes.length - back] ?? 0
+    if (byte < 0x80) break
+    if (byte >= 0xc0) return Math.clz32(~byte << 24) > back ? bytes.length - back : bytes.length
+  }
+  return bytes.length
+}
