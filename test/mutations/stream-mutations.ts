@@ -5,7 +5,7 @@ const wrongResults = { expected: ['stream-results'], recipe: 'streams' } as cons
 export const streamMutations: readonly Mutation[] = [
   {
     name: 'stream-commits-without-its-token',
-    file: 'blocks/streams/running/instance.ts',
+    file: 'blocks/streams/running/commits.ts',
     find: 'writtenAt(keys.owner(id), token), ',
     replace: '',
     source: 'a former owner that wakes up commits what its successor has done too',
@@ -55,11 +55,18 @@ export const streamMutations: readonly Mutation[] = [
     ...wrongResults,
   },
   {
+    name: 'stream-ignores-what-kafka-decided',
+    file: 'blocks/streams/running/commits.ts',
+    find: 'committed === prepared.number ? prepared.checkpoint : before',
+    replace: 'before',
+    source: 'a process dies between the commit in Kafka and that in the store',
+    test: 'blocks/streams/running/commits.test.ts',
+  },
+  {
     name: 'stream-publishes-outside-its-commit',
-    file: 'blocks/streams/running/instance.ts',
-    find: 'const revision = await topics.commit({\n      appends: await this.#appendAhead(appends),',
-    replace:
-      'await topics.commit({ appends, compare: [], then: [] }); const revision = await topics.commit({ appends: [],',
+    file: 'blocks/streams/running/commits.ts',
+    find: '(await topics.commit({ appends, ',
+    replace: '(await topics.commit({ appends, compare: [], then: [] }), await topics.commit({ appends: [], ',
     source: 'results that are committed apart from the offsets come again after a crash',
     ...wrongResults,
   },

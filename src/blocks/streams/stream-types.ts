@@ -128,8 +128,8 @@ export interface JobOptions {
   /** `'end'`: a batch run. It reads what the topics held when the job first ran, closes all windows, and finishes. */
   readonly until?: 'end'
   /**
-   * `'at-least-once'` lets the job run on a log that cannot commit together with the store: Kafka, Redis or NATS. There, events since the last commit may count twice after a
-   * crash. On the built-in logs they count once all the same. Default `'exactly-once'`.
+   * `'at-least-once'` lets the job run on a log without transactions: Redis or NATS. There, events since the last commit may count twice after a crash. On Kafka, a
+   * job that first runs with it does without transactions. On the built-in logs events count once all the same. Default `'exactly-once'`.
    */
   readonly delivery?: 'exactly-once' | 'at-least-once'
   /** What a bad event does: it ends the job (default), is skipped, or is published to a dead-letter topic. */

@@ -44,6 +44,8 @@ export interface JobRecord {
   /** That its instances begin from. */
   readonly savepoint?: string
   readonly isStopped?: true
+  /** It has always committed through the log's own transactions. */
+  readonly isTransactional?: true
 }
 
 export interface InputCheckpoint {
@@ -77,6 +79,8 @@ export interface Checkpoint {
   /** By the topic between the stages, for each of its partitions. */
   readonly sentBytes: Readonly<Record<string, readonly number[]>>
   readonly figures: InstanceFigures
+  /** Takes its place if the log has committed this number: see `commits.ts`. */
+  readonly prepared?: { readonly number: number; readonly checkpoint: Checkpoint }
 }
 
 export interface InstanceFigures {

@@ -42,10 +42,10 @@ export async function openJob(
     settings.partitions,
   )
   const publishes = deadLetters.length > 0 || stages.some(({ outlets }) => outlets.length > 0)
-  if (publishes && log.capabilities.transactions !== 'markers' && !settings.mayRepeat)
+  if (publishes && log.capabilities.transactions === 'none' && !settings.mayRepeat)
     throw refusal(
       'missing-guarantee',
-      "stream jobs publish in transactions with the store, which only the built-in logs have; if events may count twice after a crash, pass delivery: 'at-least-once'",
+      "stream jobs publish in transactions, which only Kafka and the built-in logs have; if events may count twice after a crash, pass delivery: 'at-least-once'",
     )
   const wanted = { checkpoints: settings.checkpoints, stages: stages.map(({ record }) => record) }
   let view = await JobView.read(store, name, call)
@@ -59,7 +59,8 @@ export async function openJob(
           call,
         )
       : undefined
-    const record: JobRecord = { id: randomId(world, 6), ...wanted, ends, savepoint }
+    const isTransactional = (log.native !== undefined && !settings.mayRepeat) || undefined
+    const record: JobRecord = { id: randomId(world, 6), ...wanted, ends, savepoint, isTransactional }
     await store.txn({ compare: [isAbsent(view.keys.job)], then: [putJson(view.keys.job, record)] }, call)
     view = await JobView.read(store, name, call)
   }

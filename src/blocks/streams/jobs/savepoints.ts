@@ -57,7 +57,9 @@ export async function takeSavepoint(
     throw refusal('conflict', `'${request.job}' is a batch run, which has no savepoints`)
   const hasShuffles = job.stages.some(({ inputs }) => inputs.some((from) => 'stage' in from))
   // Repeated events are taken without having been counted as sent, so nobody can tell when none is on its way.
-  if (hasShuffles && (await parts.topics.catalog.log()).capabilities.transactions !== 'markers')
+  const isExact = async () =>
+    job.isTransactional ?? (await parts.topics.catalog.log()).capabilities.transactions === 'markers'
+  if (hasShuffles && !(await isExact()))
     throw refusal('missing-guarantee', `'${request.job}' delivers at least once, so it has no savepoints`)
   // A process that may not open the state must not pause the job.
   shelvesOf(parts, job)
@@ -152,6 +154,7 @@ export async function savedInstance(
 function isAtRest(view: JobView): boolean {
   return instancesOf(view.job.stages).every((id) => {
     const checkpoint = view.checkpointOf(id)
+    if (checkpoint?.prepared !== undefined) return false
     if (checkpoint === undefined || timeOf(checkpoint.frontier) < checkpoint.watermarkMs) return false
     return id.stage.inputs.every((_, i) => view.backlogs(id, i).every((bytes) => bytes === 0))
   })

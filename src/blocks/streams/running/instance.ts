@@ -1,9 +1,5 @@
 import { createDeferred } from '../../../core/base/deferred.ts'
-import { refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
-import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
-import type { Changes } from '../../topics/transaction-draft.ts'
-import { inBatches } from '../../topics/transaction-writer.ts'
 import type { JobParts } from '../jobs/job-parts.ts'
 import {
   type Checkpoint,
@@ -19,6 +15,7 @@ import { KeyedState } from '../state/keyed-state.ts'
 import type { RunStack } from '../state/run-stack.ts'
 import type { JobSettings } from '../stream-options.ts'
 import { LostEvents } from './bad-events.ts'
+import type { Commits } from './commits.ts'
 import { type Input, ShuffleInput } from './inputs.ts'
 import { type FoundTopic, Outputs } from './outputs.ts'
 import { isSameProgress, JointProgress, lowest, type Progress, progressAt } from './progress.ts'
@@ -32,9 +29,7 @@ export interface InstanceParts extends JobParts {
   readonly stage: Stage
   readonly id: InstanceId
   readonly found: ReadonlyMap<object, FoundTopic>
-  /** The revisions of its owner key and of the job's record. */
-  readonly token: number
-  readonly jobRevision: number
+  readonly commits: Commits
   readonly saved: Checkpoint
   readonly runs: RunStack
   /** The newest that this process has. */
@@ -202,8 +197,7 @@ export class Instance {
   }
 
   async #commit(): Promise<void> {
-    const { view, id, token, jobRevision, topics, settings, runs: stack } = this.#parts
-    const { keys } = view()
+    const { view, commits, settings, runs: stack } = this.#parts
     const state = this.#state
     const { watermarkMs, latestMs, firedAheadMs, firstFormatUntilMs, held, progress } = this.#work
     this.#hasUncommitted = false
@@ -224,14 +218,7 @@ export class Instance {
       sentBytes,
       figures: this.#measure(),
     }
-    const compare = [writtenAt(keys.owner(id), token), writtenAt(keys.job, jobRevision)]
-    const revision = await topics.commit({
-      appends: await this.#appendAhead(appends),
-      compare,
-      then: [putJson(keys.checkpoint(id), checkpoint)],
-    })
-    if (revision === undefined)
-      throw refusal('stale-token', 'the instance has another owner, or its job has changed')
+    await commits.commit(appends, checkpoint)
     this.#commitAtMs = this.#nowMs + settings.commitEveryMs
     for (const [i, saved] of inputs.entries()) this.#inputs[i]?.committed(saved)
     await committed()
@@ -240,15 +227,6 @@ export class Instance {
       this.#hasUncommitted = true
       this.wake()
     })
-  }
-
-  /** Returns what is left for the transaction. A log without markers gets it all first, so a crash before the checkpoint repeats it. */
-  async #appendAhead(appends: Changes['appends']): Promise<Changes['appends']> {
-    const { log } = this.#parts
-    if (log.capabilities.transactions === 'markers') return appends
-    for (const { records, ...to } of appends)
-      for (const batch of inBatches(records)) await log.append(to, { records: batch })
-    return []
   }
 
   #measure(): InstanceFigures {

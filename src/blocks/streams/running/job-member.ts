@@ -25,6 +25,7 @@ import type { Stage } from '../jobs/plan.ts'
 import { RunStack } from '../state/run-stack.ts'
 import type { JobSettings } from '../stream-options.ts'
 import { UserFailure } from './bad-events.ts'
+import { Commits } from './commits.ts'
 import { firstCheckpoint } from './first-checkpoint.ts'
 import { Instance } from './instance.ts'
 import type { FoundTopic } from './outputs.ts'
@@ -155,17 +156,20 @@ export class JobMember {
     const stage = stages.find(({ record }) => record === id.stage) as Stage
     await withShelf(shelfOf(this.#parts, job, id), async (shelf) => {
       const parts = { ...this.#parts, job, stage, id, shelf, token }
-      const saved = kv === undefined ? await firstCheckpoint(parts) : recordIn<Checkpoint>(kv)
+      const last = kv === undefined ? await firstCheckpoint(parts) : recordIn<Checkpoint>(kv)
+      const commits = new Commits(parts, last)
+      const saved = await commits.recover()
       const runs = await RunStack.open(shelf, saved.runs, token).catch((error: unknown) =>
         this.#ifOwner(id, token, error),
       )
       if (stage.operator !== undefined) await runs.sweep()
-      const instance = new Instance({ ...parts, saved, runs, view: () => this.#view, isWanted })
+      const instance = new Instance({ ...parts, saved, commits, runs, view: () => this.#view, isWanted })
       this.#running.add(instance)
       try {
         await instance.run().catch((error: unknown) => this.#ifOwner(id, token, error))
       } finally {
         this.#running.delete(instance)
+        await commits.close()
         await runs.close()
       }
     })

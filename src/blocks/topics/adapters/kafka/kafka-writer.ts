@@ -1,3 +1,4 @@
+import { grouped } from '../../../../core/base/grouped.ts'
 import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
 import type { LogCapabilities, NativeWriter, NewRecord, Partition } from '../../../../core/contracts/log.ts'
 import { checkAppend, checkPartition } from '../../../../core/contracts/log-arguments.ts'
@@ -125,6 +126,7 @@ export class KafkaWriter implements NativeWriter {
       name,
       partitions: [...new Set(appends.filter((each) => each.topic === name).map((each) => each.partition))],
     }))
+    const unsent = [...grouped(appends, keyOf).values()]
     const partitions = [
       { partitionIndex: partition, committedOffset: BigInt(next), committedLeaderEpoch: -1 },
     ]
@@ -142,11 +144,11 @@ export class KafkaWriter implements NativeWriter {
     }
     const steps: Step[] = [
       async () => this.#needsEpoch && (await this.#newEpoch(requests.bumpEpoch)),
-      ...appends.map((to) => () => cluster.atLeader(to, () => Promise.resolve())),
+      () => Promise.all(unsent.map(([to]) => cluster.atLeader(to as Partition, () => Promise.resolve()))),
       (call) =>
         this.#ask('transaction', call, (link) => link.ask(requests.addOffsetsToTxn, ...this.#sender, group)),
       ...(appends.length === 0 ? [] : [addPartitions]),
-      ...appends.map((to) => (call: LogCall) => this.#append(to, call)),
+      (call) => this.#appendAll(unsent, call),
       commitOffset,
       (call) => this.#endTransaction(true, call),
     ]
@@ -161,6 +163,24 @@ export class KafkaWriter implements NativeWriter {
       })
       progress.isSure = true
     })
+  }
+
+  /** The partitions side by side, and the batches of each in their order. Removes those that are stored. Fails as the least certain of its requests. */
+  async #appendAll(unsent: readonly Appends[number][][], call: LogCall): Promise<void> {
+    const results = await Promise.allSettled(
+      unsent.map(async (batches) => {
+        for (let [batch] = batches; batch !== undefined; [batch] = batches) {
+          await this.#append(batch, call)
+          batches.shift()
+        }
+      }),
+    )
+    const errors = results.flatMap((each) =>
+      each.status === 'rejected' ? [asAlthingError(each.reason)] : [],
+    )
+    const error = errors.find(({ retryable }) => !retryable) ?? errors[0]
+    if (error === undefined) return
+    throw errors.every(({ outcome }) => outcome === 'none') ? error : withOutcome(error, 'unknown')
   }
 
   async #append(to: Appends[number], call: LogCall): Promise<void> {

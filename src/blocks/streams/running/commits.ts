@@ -1,0 +1,144 @@
+/**
+ * How an instance commits its results together with its checkpoint. A built-in log does both in one transaction. Kafka's transactions do not cover the store, so there are
+ * three steps, and Kafka decides:
+ *
+ *     store   the checkpoint gets a `prepared` successor, with a number
+ *     Kafka   one transaction appends the results, and stores that number as the offset of the instance's group
+ *     store   the successor becomes the checkpoint
+ *
+ * The next owner of an instance that has a prepared checkpoint fences the writer, and asks Kafka for the number. So a transaction that timed out loses nothing: its events are
+ * read again.
+ */
+import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { Log, NativeTransactions, NativeWriter } from '../../../core/contracts/log.ts'
+import type { Changes } from '../../topics/transaction-draft.ts'
+import { inBatches } from '../../topics/transaction-writer.ts'
+import type { JobParts } from '../jobs/job-parts.ts'
+import {
+  type Checkpoint,
+  type InstanceId,
+  type JobKeys,
+  type JobRecord,
+  shuffleTopic,
+} from '../jobs/job-records.ts'
+import type { JobSettings } from '../stream-options.ts'
+
+export interface CommitParts extends Pick<JobParts, 'store' | 'world' | 'topics'> {
+  readonly log: Log
+  readonly keys: JobKeys
+  readonly job: JobRecord
+  readonly id: InstanceId
+  readonly settings: Pick<JobSettings, 'mayRepeat'>
+  /** The revisions of its owner key and of the job's record. */
+  readonly token: number
+  readonly jobRevision: number
+}
+
+/** Kafka forgets an offset after a week by default. */
+const renewEveryMs = 3_600_000
+
+/** The commits of one tenure. After a failure it is thrown away. Rejects with `stale-token` when the instance has another owner. */
+export class Commits {
+  readonly #parts: CommitParts
+  readonly #native: NativeTransactions | undefined
+  #saved: Checkpoint
+  #writer: NativeWriter | undefined
+  /** Of the last transaction. */
+  #number = 0
+  #renewAtMs = 0
+
+  constructor(parts: CommitParts, saved: Checkpoint) {
+    const { log, job, settings } = parts
+    this.#parts = parts
+    this.#saved = saved
+    // A login that was set up for at-least-once may not be allowed transactions.
+    this.#native = job.isTransactional === true || !settings.mayRepeat ? log.native : undefined
+  }
+
+  /** The checkpoint to begin at. Comes first, before state that it does not name is swept away. */
+  async recover(): Promise<Checkpoint> {
+    const { prepared, ...before } = this.#saved
+    if (prepared === undefined) return before
+    const { log, keys, settings } = this.#parts
+    const committed = log.native === undefined ? undefined : (await this.#open(log.native)).committed
+    if (committed === undefined && !settings.mayRepeat)
+      throw refusal(
+        'missing-guarantee',
+        `the stream job '${keys.name}' ended during a commit, and Kafka has forgotten since whether that took effect; to go on, and perhaps repeat that commit's results, run it once with delivery: 'at-least-once'`,
+      )
+    await this.#save(committed === prepared.number ? prepared.checkpoint : before)
+    return this.#saved
+  }
+
+  async commit(appends: Changes['appends'], checkpoint: Checkpoint): Promise<void> {
+    const { log, topics } = this.#parts
+    if (log.capabilities.transactions === 'markers') {
+      if ((await topics.commit({ appends, ...this.#saving(checkpoint) })) === undefined) throw notOwner()
+      return
+    }
+    const batches = appends.flatMap(({ records, ...to }) =>
+      [...inBatches(records)].map((batch) => ({ ...to, records: batch })),
+    )
+    // Without transactions, a crash before the checkpoint repeats them.
+    if (this.#native === undefined)
+      for (const { records, ...to } of batches) await log.append(to, { records })
+    else if (batches.length > 0) await this.#inTransaction(this.#native, batches, checkpoint)
+    await this.#save(checkpoint)
+  }
+
+  /** Waits for the abort of a failed transaction. Never rejects. */
+  async close(): Promise<void> {
+    await this.#writer?.close().catch(() => {})
+  }
+
+  async #inTransaction(native: NativeTransactions, batches: Changes['appends'], checkpoint: Checkpoint) {
+    const { world, log } = this.#parts
+    // Opened before the store confirms the ownership: a former owner that opens a writer later gets no further.
+    const writer = this.#writer ?? (await this.#open(native))
+    const decide = (appends: Changes['appends'], number: number): Promise<void> =>
+      writer.commit(appends, number, { timeoutMs: log.shared?.appendTimeoutMs }).catch(asFenced)
+    // With a fresh number in Kafka, "none" cannot mean "not committed". A former owner may do this too: it is the number that it has read.
+    if (world.clock.monotonicMs() >= this.#renewAtMs) await decide([], this.#number)
+    const number = this.#number + 1
+    await this.#save({ ...this.#saved, prepared: { number, checkpoint } })
+    await decide(batches, number)
+    this.#number = number
+    this.#renewAtMs = world.clock.monotonicMs() + renewEveryMs
+  }
+
+  /** Fences earlier writers, and ends their transaction. The offset must belong to some partition: it is that of the first input. */
+  async #open(native: NativeTransactions): Promise<NativeWriter> {
+    const { keys, job, id, world } = this.#parts
+    const { stage, partition } = id
+    const [from] = stage.inputs
+    const topic = from !== undefined && 'topic' in from ? from.topic : shuffleTopic(keys.name, job, stage, 0)
+    this.#writer = await native.writer(`stream.${keys.name}.${job.id}.${stage.name}`, { topic, partition })
+    const { committed } = this.#writer
+    this.#number = committed ?? 0
+    this.#renewAtMs = committed === undefined ? -Infinity : world.clock.monotonicMs() + renewEveryMs
+    return this.#writer
+  }
+
+  async #save(checkpoint: Checkpoint): Promise<void> {
+    if (!(await this.#parts.store.txn(this.#saving(checkpoint))).succeeded) throw notOwner()
+    this.#saved = checkpoint
+  }
+
+  #saving(checkpoint: Checkpoint): Omit<Changes, 'appends'> {
+    const { keys, id, token, jobRevision } = this.#parts
+    return {
+      compare: [writtenAt(keys.owner(id), token), writtenAt(keys.job, jobRevision)],
+      then: [putJson(keys.checkpoint(id), checkpoint)],
+    }
+  }
+}
+
+function notOwner(): Error {
+  return refusal('stale-token', 'the instance has another owner, or its job has changed')
+}
+
+/** The broker has forgotten the producer or its sequence. A new writer goes on. */
+function asFenced(error: unknown): never {
+  throw isAlthingError(error, 'conflict') ? refusal('stale-token', error.message) : error
+}
