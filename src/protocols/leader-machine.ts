@@ -1,16 +1,15 @@
 import { assert, unreachable } from '../core/base/assert.ts'
 import type { MachineEvent } from './machine.ts'
-import type { Core } from './raft/core.ts'
-import { type ForwardedReads, type ReadingMember, refuseReadIndex } from './raft/read-index.ts'
-import type { Configuration, Message, NodeId, SnapshotMeta } from './raft/types.ts'
+import { type ForwardedReads, refuseReadIndex } from './raft/read-index.ts'
+import type { Configuration, Entry, Message, NodeId, SnapshotMeta } from './raft/types.ts'
+import type { MemberCore } from './raft/member-core.ts'
 
 type Of<Union, Type> = Extract<Union, { type: Type }>
 type SharedEvent = Of<MachineEvent, 'applied' | 'read' | 'compacted' | 'view' | 'snapshotWanted' | 'request'>
 
 /** The shell of raft, Paxos, Zab, primary-backup and chain: they read, compact and transfer snapshots alike. PBFT cannot, since its leader may lie. */
 export abstract class LeaderMachine {
-  protected abstract readonly core: ReadingMember &
-    Pick<Core, 'configuration' | 'configurationAt' | 'applied' | 'compact'>
+  protected abstract readonly core: MemberCore
   protected abstract readonly forwardedReads: ForwardedReads
 
   /** Confirms reads while this member leads. */
@@ -28,6 +27,15 @@ export abstract class LeaderMachine {
   /** The configuration that a snapshot of the state at `index` carries. `index` is not before the last `applied`. */
   configurationAt(index: number): Configuration {
     return this.core.configurationAt(index)
+  }
+
+  /** Term of the entry at `index`; `undefined` when it is past the end or was cut off (the one right before `firstIndex` is known). */
+  term(index: number): number | undefined {
+    return this.core.log.term(index)
+  }
+
+  entriesAfter(index: number): readonly Entry[] {
+    return this.core.log.entriesAfter(index)
   }
 
   /** One chunk for the transfer that `sendSnapshot` asked for; `undefined` when this node leads no more. May be sent at once. */

@@ -18,9 +18,9 @@ const ofInnerState = [
 export const clientMutations: readonly Mutation[] = [
   {
     name: 'seen-read-without-asking-anybody',
-    file: 'protocols/raft/leadership.ts',
-    find: 'if (this.#committedInTerm && this.#lease?.isHeld(this.#core.nowMs) === true) {',
-    replace: 'if (this.#committedInTerm) {',
+    file: 'protocols/raft/round-leader.ts',
+    find: 'if (this.isReady && this.lease?.isHeld(this.#core.nowMs) === true) {',
+    replace: 'if (this.isReady) {',
     source: 'stepping down without a quorum is too late after a hand-over; thesis section 6.4',
     ...byClients,
   },

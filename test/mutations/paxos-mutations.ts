@@ -41,7 +41,7 @@ export const paxosMutations: readonly Mutation[] = [
   },
   {
     name: 'paxos-promise-not-durable',
-    file: 'protocols/paxos/member.ts',
+    file: 'protocols/raft/member-core.ts',
     find: 'Math.max(this.durability.hardStateBarrier, this.durability.entriesBarrier(claimedIndex))',
     replace: 'this.durability.entriesBarrier(claimedIndex)',
     source: 'section 2.5: an acceptor records its answer before it sends it',
@@ -182,7 +182,7 @@ export const paxosMutations: readonly Mutation[] = [
   {
     name: 'paxos-read-outlives-its-voters',
     file: 'protocols/paxos/leader.ts',
-    find: 'this.#reads.startOver()',
+    find: 'this.reads.startOver()',
     replace: '',
     source: 'the new voters cannot vouch for what the old ones chose',
     test: 'protocols/paxos/stop-sign.test.ts',

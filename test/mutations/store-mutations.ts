@@ -13,7 +13,7 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'vote-not-persisted',
     file: 'protocols/raft/core.ts',
-    find: 'this.#vote = candidate\n    this.#isHardStateDirty = true',
+    find: 'this.#vote = candidate\n    this.isHardStateDirty = true',
     replace: 'this.#vote = candidate',
     source: 'raft paper, figure 2; Raft_Term_Not_Persisted.tla',
     expected: ['votes-are-durable', 'election-safety'],
@@ -21,7 +21,7 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'vote-sent-before-it-is-durable',
-    file: 'protocols/raft/core.ts',
+    file: 'protocols/raft/member-core.ts',
     find: 'Math.max(this.durability.hardStateBarrier, this.durability.entriesBarrier(claimedIndex))',
     replace: 'this.durability.entriesBarrier(claimedIndex)',
     source: 'etcd raft, doc.go, responsibilities 1 and 2',
@@ -30,8 +30,8 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'vote-forgotten-within-its-term',
     file: 'protocols/raft/core.ts',
-    find: "if (this.#role === 'leader') this.restartElectionTimer()",
-    replace: "this.#vote = 0\n    if (this.#role === 'leader') this.restartElectionTimer()",
+    find: "if (this.role === 'leader') this.restartElectionTimer()",
+    replace: "this.#vote = 0\n    if (this.role === 'leader') this.restartElectionTimer()",
     source: 'raft paper, section 5.2',
     expected: ['monotone-progress', 'election-safety'],
   },
@@ -54,17 +54,17 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'read-without-confirmation',
-    file: 'protocols/raft/leadership.ts',
-    find: 'this.#reads.roundConfirmed(round)',
-    replace: 'this.#reads.roundConfirmed(this.#replicator.round)',
+    file: 'protocols/raft/round-leader.ts',
+    find: 'this.reads.roundConfirmed(round)',
+    replace: 'this.reads.roundConfirmed(this.round)',
     source: 'Jepsen on etcd 0.4.1: stale reads; thesis section 6.4',
     test: 'protocols/raft/thesis.test.ts',
   },
   {
     name: 'read-before-an-entry-of-the-own-term',
-    file: 'protocols/raft/leadership.ts',
-    find: 'if (this.#committedInTerm) this.#reads.roundBegun(round)',
-    replace: 'this.#reads.roundBegun(round)',
+    file: 'protocols/raft/round-leader.ts',
+    find: 'if (this.isReady) this.reads.roundBegun(this.round)',
+    replace: 'this.reads.roundBegun(this.round)',
     source: 'thesis section 6.4, step 1',
     expected: ['read-index', 'real-time-order', 'linearizable'],
   },
@@ -113,7 +113,7 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'log-cut-beyond-its-snapshot',
-    file: 'protocols/raft/core.ts',
+    file: 'protocols/raft/member-core.ts',
     find: 'const index = snapshot.index - keepEntries',
     replace: 'const index = snapshot.index - keepEntries + 1',
     source: 'raft paper, section 7',
@@ -390,7 +390,7 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'votes-without-the-log-it-gave-up',
     file: 'protocols/raft/core.ts',
-    find: '!isBehind(position.index, position.term, this.#votingFloor)',
+    find: '!isBehind(position.index, position.term, this.votingFloor)',
     replace: 'true',
     source:
       'paper section 5.4.1, for a member that was moved away and comes back: CockroachDB gives it a new replica id instead',
@@ -406,7 +406,7 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'answers-from-before-it-left-count',
-    file: 'protocols/raft/leadership.ts',
+    file: 'protocols/raft/round-leader.ts',
     find: ' || round < peer.firstRound',
     replace: '',
     source: 'etcd raft: a progress that begins anew must not take what an older one was promised',

@@ -1,12 +1,13 @@
 import type { GroupView } from '../machine.ts'
-import { entryBytes, hasRoomFor } from '../raft/log.ts'
+import { hasRoomFor } from '../raft/log.ts'
 import type { Progress } from '../raft/progress.ts'
 import { LeaderReads } from '../raft/read-index.ts'
-import type { Entry, EntryKind, NodeId } from '../raft/types.ts'
+import type { NodeId } from '../raft/types.ts'
 import { Feed } from './feed.ts'
 import { LineUp } from './line-up.ts'
 import type { Relay, Route, Style } from './style.ts'
 import type { SyncCore } from './sync-core.ts'
+import { admitProposal, Uncommitted } from '../raft/proposals.ts'
 
 export interface ReignOptions {
   readonly core: SyncCore
@@ -37,7 +38,7 @@ export class Reign {
   /** Of the empty entry that the epoch begins with. */
   readonly #firstIndex: number
   #route: Route = { line: [], behind: [], sinceRound: 0 }
-  #uncommittedBytes = 0
+  readonly #tail: Uncommitted
   #heartbeatDueMs = 0
   #announceDueMs = Number.POSITIVE_INFINITY
   #transfer: Transfer | undefined
@@ -52,9 +53,9 @@ export class Reign {
     this.#reads = new LeaderReads(core)
     this.#firstIndex = core.log.lastIndex + 1
     this.#lineUp = new LineUp(core, view, this.#firstIndex, gone)
-    this.recountBytes()
+    this.#tail = new Uncommitted(core)
     this.#reroute()
-    this.#append('empty', [new Uint8Array(0)])
+    this.#tail.append('empty', [new Uint8Array(0)])
     this.#beat()
   }
 
@@ -110,15 +111,8 @@ export class Reign {
       this.#core.emitLast({ type: 'proposalsDropped', id, reason })
       return
     }
-    const { log, term } = this.#core
-    this.#core.emit({
-      type: 'proposalsAppended',
-      id,
-      firstIndex: log.lastIndex + 1,
-      term,
-      count: data.length,
-    })
-    this.#append('command', data)
+    if (!admitProposal(this.#core, this.#tail, id, data, false)) return
+    this.#tail.append('command', data)
     this.feed.replicate()
   }
 
@@ -149,7 +143,7 @@ export class Reign {
 
   /** A snapshot that came before this reign may move the commit index in it. */
   recountBytes(): void {
-    this.#uncommittedBytes = this.#core.log.bytesAfter(this.#core.commitIndex)
+    this.#tail.recount()
   }
 
   get #isStuck(): boolean {
@@ -159,14 +153,7 @@ export class Reign {
   #refusalOf(data: readonly Uint8Array[]): 'out-of-sync' | 'transferring' | 'overloaded' | undefined {
     if (!this.hasEnough) return 'out-of-sync'
     if (this.#transfer !== undefined || !this.isEstablished) return 'transferring'
-    return hasRoomFor(this.#core.options, this.#uncommittedBytes, data) ? undefined : 'overloaded'
-  }
-
-  #append(kind: EntryKind, data: readonly Uint8Array[]): void {
-    const { log, term } = this.#core
-    const entries = data.map((datum, i): Entry => ({ index: log.lastIndex + 1 + i, term, kind, data: datum }))
-    for (const entry of entries) this.#uncommittedBytes += entryBytes(entry)
-    this.#core.append(entries)
+    return hasRoomFor(this.#core.options, this.#tail.bytes, data) ? undefined : 'overloaded'
   }
 
   #commit(): void {
@@ -174,9 +161,7 @@ export class Reign {
     const index = this.#leastOf(matchIndexOf, durability.persistedIndex)
     if (index <= commitIndex || index < this.#firstIndex) return
     if (this.#lineUp.counted.length < this.#lineUp.minimum) return
-    for (const entry of log.entries(commitIndex + 1, index, Number.POSITIVE_INFINITY))
-      this.#uncommittedBytes -= entryBytes(entry)
-    this.#core.commitTo(index)
+    this.#tail.commitTo(index)
     // While entries are on their way they will carry the commit index.
     if (index < log.lastIndex) return
     this.#announceDueMs = Math.min(this.#announceDueMs, nowMs + options.announceDelayMs)

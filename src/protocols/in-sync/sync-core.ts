@@ -1,6 +1,7 @@
 import type { MachineEffect } from '../machine.ts'
-import { Core, type MessageBody } from '../raft/core.ts'
+import { Core } from '../raft/core.ts'
 import type { NodeId } from '../raft/types.ts'
+import type { MessageBody } from '../raft/member-core.ts'
 
 /** Raft's term, log and commit index, where the term is the epoch and a vote for itself says that this copy has led in it. */
 export class SyncCore extends Core {

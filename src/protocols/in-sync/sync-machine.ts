@@ -13,7 +13,7 @@ import { acceptEntries, refuseStaleEntries } from '../raft/append.ts'
 import { completeOptions } from '../raft/options.ts'
 import { ForwardedReads, refuseReadIndex } from '../raft/read-index.ts'
 import { acceptChunk, completeInstall, refuseStaleChunk } from '../raft/snapshot.ts'
-import type { Configuration, Entry, Message, NodeId, RaftStatus, RestoredState } from '../raft/types.ts'
+import type { Configuration, Message, NodeId, RaftStatus, RestoredState } from '../raft/types.ts'
 import type { Feed } from './feed.ts'
 import { Reign } from './reign.ts'
 import type { Relay, Style } from './style.ts'
@@ -95,14 +95,6 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
     // A leader that cannot commit begins a new epoch, in which nothing is committed until it can.
     const isServed = leader !== 0 && log.term(commitIndex) === term
     return { role, hasQuorum: isServed && this.#reign?.hasEnough !== false }
-  }
-
-  term(index: number): number | undefined {
-    return this.core.log.term(index)
-  }
-
-  entriesAfter(index: number): readonly Entry[] {
-    return this.core.log.entriesAfter(index)
   }
 
   protected get reader(): Reign | undefined {

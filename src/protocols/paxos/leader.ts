@@ -1,52 +1,48 @@
-import { assert } from '../../core/base/assert.ts'
-import { encodeConfiguration, isJoint, leaveJoint, targetProblem } from '../raft/configuration.ts'
-import { hasRoomFor } from '../raft/log.ts'
-import type { Peers } from '../raft/peers.ts'
+import { encodeConfiguration, isJoint, leaveJoint } from '../raft/configuration.ts'
 import type { Progress } from '../raft/progress.ts'
-import { LeaderReads } from '../raft/read-index.ts'
-import type { Configuration, EntryKind, Message, NodeId } from '../raft/types.ts'
-import { HandOver } from './hand-over.ts'
+import type { Configuration, EntryKind, NodeId } from '../raft/types.ts'
+import { HandOver } from '../raft/hand-over.ts'
 import type { Member } from './member.ts'
 import type { MessageOf } from './messages.ts'
 import type { Recovered } from './phase-one.ts'
 import { PhaseTwo } from './phase-two.ts'
 import { firstStep } from './stop-sign.ts'
 import { bytesOfValues, noData, type Value } from './values.ts'
-
-type SnapshotReply = Extract<Message, { type: 'installSnapshotReply' }>
+import { RoundLeader } from '../raft/round-leader.ts'
+import { admitChange, admitProposal, type ChangeRefusal } from '../raft/proposals.ts'
 
 /** The distinguished proposer and learner (section 3), from the end of phase 1 to the end of its ballot. */
-export class Leader {
+export class Leader extends RoundLeader {
   readonly handOver: HandOver
   /** It has found a stop sign. It gets the slots up to that chosen, takes no commands, and ends. */
   readonly isStopped: boolean
   readonly #member: Member
   readonly #phaseTwo: PhaseTwo
-  readonly #reads: LeaderReads
   /** The open slots that hold a configuration, in order. */
   readonly #openChanges: number[] = []
   #openBytes = 0
   #isDone = false
-  #heartbeatDueMs = 0
-  #announceDueMs = Number.POSITIVE_INFINITY
-  #quorumDeadlineMs: number
 
   constructor(member: Member, { values, isStopped }: Recovered) {
+    const phaseTwo = new PhaseTwo(member)
+    super(member, phaseTwo.peers)
     this.isStopped = isStopped
     this.#member = member
-    this.#phaseTwo = new PhaseTwo(member)
-    this.#reads = new LeaderReads(member)
-    this.handOver = new HandOver(member, this.#phaseTwo)
-    this.#quorumDeadlineMs = member.nowMs + member.options.electionTimeoutMs
+    this.#phaseTwo = phaseTwo
+    // Any voter may begin a higher ballot at any time. The leader waits for its open slots only so that their proposers get an answer.
+    this.handOver = new HandOver(member, this.peers, {
+      isReady: (heir) =>
+        member.commitIndex >= phaseTwo.lastIndex && this.peers.get(heir)?.matchIndex === phaseTwo.lastIndex,
+      tell: (heir) => {
+        phaseTwo.announce()
+        member.tell(heir, { kind: 'takeOver' })
+      },
+    })
     // The opening entry closes the earlier ballots: their values in later slots are ghosts.
     const index = member.commitIndex + values.length + 1
     const opening: Value = { index, term: member.term, kind: 'empty', data: noData }
     this.#propose(isStopped ? values : [...values, opening])
-    this.#armHeartbeat()
-  }
-
-  get peers(): Peers {
-    return this.#phaseTwo.peers
+    this.armHeartbeat()
   }
 
   get round(): number {
@@ -62,91 +58,21 @@ export class Leader {
     return this.#isDone || this.handOver.hasResigned
   }
 
-  get nextDeadlineMs(): number {
-    return Math.min(
-      this.#heartbeatDueMs,
-      this.#announceDueMs,
-      this.#quorumDeadlineMs,
-      this.handOver.deadlineMs,
-    )
-  }
-
-  /** Whether a majority has answered within the last election timeout. */
-  hasQuorumContact(): boolean {
-    const { nowMs, quorum, options } = this.#member
-    if (nowMs >= this.#quorumDeadlineMs)
-      this.#quorumDeadlineMs = quorum.acknowledged(this.peers.lastReplyMsOf) + options.electionTimeoutMs
-    return nowMs < this.#quorumDeadlineMs
-  }
-
-  end(): void {
-    this.#reads.dropAll()
-    for (const peer of this.peers.values()) {
-      if (peer.state === 'snapshot') this.#member.emit({ type: 'cancelSnapshot', to: peer.id })
-    }
-  }
-
-  tick(): void {
-    const { nowMs } = this.#member
-    this.peers.dropDeparted()
-    this.handOver.tick()
-    if (nowMs >= this.#heartbeatDueMs) this.#beginRound()
-    if (nowMs >= this.#announceDueMs) this.#announce()
-  }
-
   propose(id: number, data: readonly Uint8Array[]): void {
-    assert(data.length > 0, 'a proposal has an entry', { id })
-    const member = this.#member
-    if (this.#isLeaving) return member.emit({ type: 'proposalsDropped', id, reason: 'transferring' })
-    if (!hasRoomFor(member.options, this.#openBytes, data))
-      return member.emit({ type: 'proposalsDropped', id, reason: 'overloaded' })
-    const firstIndex = this.#phaseTwo.lastIndex + 1
-    member.emit({ type: 'proposalsAppended', id, firstIndex, term: member.term, count: data.length })
-    this.#proposeNew('command', data)
+    if (admitProposal(this.#member, this.#tail, id, data, this.#isLeaving)) this.#proposeNew('command', data)
   }
 
   changeConfiguration(id: number, target: Configuration): void {
     const member = this.#member
-    const problem = targetProblem(target)
-    assert(problem === undefined, 'a change has a target that can decide', { problem, target })
-    const reason = this.#changeRefusal()
-    if (reason !== undefined) return member.emit({ type: 'configurationRefused', id, reason })
-    member.emit({ type: 'configurationAppended', id, index: this.#phaseTwo.lastIndex + 1, term: member.term })
+    if (!admitChange(member, this.#tail, id, target, this.#changeRefusal())) return
     this.#proposeNew('configuration', [encodeConfiguration(firstStep(member.configuration, target))])
   }
 
-  read(from: NodeId, id: number): void {
-    this.#reads.add(from, id)
-    this.#beginReadRound()
-  }
-
   accepted(from: NodeId, answer: MessageOf<'accepted'>): void {
-    const peer = this.#heardFrom(from, answer.round)
+    const peer = this.heardFrom(from, answer.round)
     if (peer === undefined) return
     this.#phaseTwo.accepted(peer, answer)
     this.#goOn(peer)
-  }
-
-  snapshotAnswered(message: SnapshotReply): void {
-    const peer = this.#heardFrom(message.from, message.round)
-    if (peer === undefined) return
-    if (message.installed) {
-      if (peer.state === 'snapshot') peer.leaveSnapshot(message.index)
-      this.#phaseTwo.holds(peer, message.index)
-      this.#goOn(peer)
-    }
-    this.#member.emit({ type: 'snapshotProgress', message })
-  }
-
-  /** Only the peer's own word counts as a vote. The next heartbeat asks for it. */
-  snapshotSent(to: NodeId, index: number, ok: boolean): void {
-    const peer = this.peers.get(to)
-    if (peer?.state === 'snapshot') peer.becomeProbe(ok ? index + 1 : undefined)
-  }
-
-  peerUnreachable(id: NodeId): void {
-    const peer = this.peers.get(id)
-    if (peer?.state === 'replicate') peer.becomeProbe()
   }
 
   /** Learns the slots that a majority has accepted. It pauses at each configuration, because the votes after it are counted by that one. */
@@ -165,11 +91,33 @@ export class Leader {
     if (member.commitIndex > before && !this.#isDone) this.#learned()
   }
 
+  /** An acceptor's round may be that of another ballot. */
+  protected override heardFrom(from: NodeId, round: number): Progress | undefined {
+    return round > this.round ? undefined : super.heardFrom(from, round)
+  }
+
+  protected installed(peer: Progress, index: number): void {
+    this.#phaseTwo.holds(peer, index)
+    this.#goOn(peer)
+  }
+
+  protected sendRound(): void {
+    this.#phaseTwo.beginRound()
+  }
+
+  protected announceCommit(): void {
+    this.#phaseTwo.announce()
+  }
+
+  get #tail(): { lastIndex: number; bytes: number } {
+    return { lastIndex: this.#phaseTwo.lastIndex, bytes: this.#openBytes }
+  }
+
   get #isLeaving(): boolean {
     return this.isStopped || this.handOver.isUnderWay
   }
 
-  #changeRefusal(): 'transferring' | 'not-ready' | 'in-progress' | undefined {
+  #changeRefusal(): ChangeRefusal | undefined {
     if (this.handOver.isUnderWay) return 'transferring'
     if (!this.isReady) return 'not-ready'
     return this.#openChanges.length > 0 ? 'in-progress' : undefined
@@ -193,14 +141,12 @@ export class Leader {
   }
 
   #learned(): void {
-    const { configuration, commitIndex, nowMs, options } = this.#member
+    const { configuration, commitIndex } = this.#member
     if (this.isReady && isJoint(configuration) && this.#openChanges.length === 0)
       this.#proposeNew('configuration', [encodeConfiguration(leaveJoint(configuration))])
-    this.#beginReadRound()
+    this.beginReadRound()
     // While slots are open, their accepts carry the news.
-    if (commitIndex < this.#phaseTwo.lastIndex) return
-    this.#announceDueMs = Math.min(this.#announceDueMs, nowMs + options.announceDelayMs)
-    if (nowMs >= this.#announceDueMs) this.#announce()
+    if (commitIndex >= this.#phaseTwo.lastIndex) this.armAnnouncement()
   }
 
   /**
@@ -210,60 +156,21 @@ export class Leader {
   #configurationChosen(): void {
     const member = this.#member
     if (this.isStopped && member.commitIndex === this.#phaseTwo.lastIndex) {
-      this.#announce()
+      this.announceCommit()
       this.#isDone = true
       return
     }
     this.peers.configurationChanged(this.round + 1)
     this.peers.configurationCommitted()
     // The new voters cannot vouch for what the old ones chose during a round.
-    this.#reads.startOver()
-    this.#beginRound()
+    this.reads.startOver()
+    this.beginRound()
     if (isJoint(member.configuration) || member.quorum.has(member.id)) {
-      if (!member.isEligible) this.handOver.resignSoon()
+      if (!member.isEligible) this.handOver.giveWay()
       return
     }
-    this.handOver.resignNow()
+    const heir = this.handOver.resign()
+    if (heir !== undefined) member.tell(heir, { kind: 'takeOver' })
     this.#isDone = true
-  }
-
-  #heardFrom(from: NodeId, round: number): Progress | undefined {
-    const peer = this.peers.get(from)
-    if (peer === undefined || round < peer.firstRound || round > this.round) return undefined
-    peer.lastReplyMs = this.#member.nowMs
-    if (round > peer.ackedRound) {
-      peer.ackedRound = round
-      this.#confirmReads()
-    }
-    return peer
-  }
-
-  #announce(): void {
-    this.#announceDueMs = Number.POSITIVE_INFINITY
-    this.#phaseTwo.announce()
-  }
-
-  /** At multiples of the interval, so that all groups of a node beat in one turn of its loop. */
-  #armHeartbeat(): void {
-    const { nowMs, options } = this.#member
-    this.#heartbeatDueMs = (Math.floor(nowMs / options.heartbeatMs) + 1) * options.heartbeatMs
-  }
-
-  #beginRound(): void {
-    this.#armHeartbeat()
-    this.#phaseTwo.beginRound()
-    if (this.isReady) this.#reads.roundBegun(this.round)
-    this.#confirmReads()
-  }
-
-  #beginReadRound(): void {
-    if (this.isReady && this.#reads.needsRound) this.#beginRound()
-  }
-
-  /** A majority that answers a round had promised no higher ballot when the round began. */
-  #confirmReads(): void {
-    if (!this.#reads.isConfirming) return
-    this.#reads.roundConfirmed(this.#member.quorum.acknowledged(this.peers.ackedRoundOf))
-    this.#beginReadRound()
   }
 }

@@ -5,7 +5,6 @@ import type { GroupMachine, MachineEvent, MachineOptions, Standing } from '../ma
 import { completeOptions } from '../raft/options.ts'
 import { ForwardedReads } from '../raft/read-index.ts'
 import type {
-  Entry,
   Message,
   NodeId,
   ProgressStatus,
@@ -63,7 +62,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
   status(): RaftStatus {
     return {
       ...this.core.status(),
-      progress: this.#leader?.peers.all ?? noProgress,
+      progress: this.#leader?.progress ?? noProgress,
       nextDeadlineMs: this.nextDeadlineMs,
       committedInTerm: this.#leader?.isReady ?? false,
     }
@@ -72,7 +71,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
   standing(): Standing {
     const { role, quorum, id } = this.core
     const follows = quorum.has(id) ? 'acceptor' : 'learner'
-    const roles = { leader: 'leader', candidate: 'proposer', follower: follows }
+    const roles = { leader: 'leader', candidate: 'proposer', 'pre-candidate': 'proposer', follower: follows }
     return { role: roles[role], hasQuorum: this.#patience.isInTouchWithLeader }
   }
 
@@ -80,14 +79,6 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     return (
       this.#leader?.nextDeadlineMs ?? Math.min(this.#campaign.nextDeadlineMs, this.forwardedReads.deadlineMs)
     )
-  }
-
-  term(index: number): number | undefined {
-    return this.core.slots.term(index)
-  }
-
-  entriesAfter(index: number): readonly Entry[] {
-    return this.core.slots.entriesAfter(index)
   }
 
   protected get reader(): Leader | undefined {
@@ -127,7 +118,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
         if (member.leader === 0 && !this.#campaign.hasBallot) this.#patience.shorten()
         return
       case 'transferLeadership':
-        return leader?.handOver.begin(event.to)
+        return leader?.handOver.transferTo(event.to)
       case 'changeConfiguration':
         if (leader !== undefined) return leader.changeConfiguration(event.id, event.target)
         return member.emit({ type: 'configurationRefused', id: event.id, reason: 'not-leader' })
@@ -210,9 +201,9 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
 
   #setEligible(isEligible: boolean): void {
     if (isEligible === this.core.isEligible) return
-    this.core.isEligible = isEligible
+    this.core.setEligible(isEligible)
     if (isEligible) this.#patience.restart()
-    else this.#leader?.handOver.resignSoon()
+    else this.#leader?.handOver.giveWay()
   }
 
   /** Begins and ends the lead as the step has left things. */

@@ -78,7 +78,7 @@ export class Raft extends LeaderMachine implements GroupMachine {
       ...this.core.status(),
       progress: this.#leadership?.progress ?? noProgress,
       nextDeadlineMs: this.nextDeadlineMs,
-      committedInTerm: this.#leadership?.committedInTerm ?? false,
+      committedInTerm: this.#leadership?.isReady ?? false,
     }
   }
 
@@ -93,15 +93,6 @@ export class Raft extends LeaderMachine implements GroupMachine {
     if (this.#leadership !== undefined) return this.#leadership.nextDeadlineMs
     const electionMs = this.core.mayCampaign ? this.core.electionDeadlineMs : Number.POSITIVE_INFINITY
     return Math.min(electionMs, this.forwardedReads.deadlineMs)
-  }
-
-  /** Term of the entry at `index`; `undefined` when it is past the end or was cut off (the one right before `firstIndex` is known). */
-  term(index: number): number | undefined {
-    return this.core.log.term(index)
-  }
-
-  entriesAfter(index: number): readonly Entry[] {
-    return this.core.log.entriesAfter(index)
   }
 
   /** Entries `from..through`, both included and held, as many as fit into `bytesMax` but at least one. The array is never changed. */
@@ -149,14 +140,14 @@ export class Raft extends LeaderMachine implements GroupMachine {
       case 'peerReachable':
         return core.peerReachable()
       case 'transferLeadership':
-        return this.#leadership?.transferTo(event.to)
+        return this.#leadership?.handOver.transferTo(event.to)
       case 'changeConfiguration':
         if (this.#leadership !== undefined) return this.#leadership.changeConfiguration(event)
         return core.emit({ type: 'configurationRefused', id: event.id, reason: 'not-leader' })
       case 'setEligible':
         if (event.eligible === core.isEligible) return
         core.setEligible(event.eligible)
-        if (!event.eligible) this.#leadership?.handOver()
+        if (!event.eligible) this.#leadership?.handOver.giveWay()
         return
       default:
         return this.handleShared(event)
@@ -231,7 +222,7 @@ export class Raft extends LeaderMachine implements GroupMachine {
       case 'installSnapshot':
         return acceptChunk(core, message)
       case 'installSnapshotReply':
-        return this.#leadership?.handleSnapshotReply(message)
+        return this.#leadership?.snapshotAnswered(message)
       case 'timeoutNow':
         return this.#election.handleTimeoutNow()
       case 'readIndex':

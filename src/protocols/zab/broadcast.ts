@@ -1,17 +1,10 @@
-import { assert } from '../../core/base/assert.ts'
-import {
-  encodeConfiguration,
-  isJoint,
-  leaveJoint,
-  stepTowards,
-  targetProblem,
-} from '../raft/configuration.ts'
-import { entryBytes, hasRoomFor } from '../raft/log.ts'
-import type { Configuration, Entry, EntryKind } from '../raft/types.ts'
-import { HandOver } from './hand-over.ts'
+import { encodeConfiguration, isJoint, leaveJoint, stepTowards } from '../raft/configuration.ts'
+import type { Configuration, EntryKind } from '../raft/types.ts'
+import { HandOver } from '../raft/hand-over.ts'
 import type { LearnerHandler } from './learner-handler.ts'
 import type { Learners } from './learners.ts'
 import type { ZabCore } from './zab-core.ts'
+import { admitChange, admitProposal, Uncommitted } from '../raft/proposals.ts'
 
 /**
  * Phases 2 and 3 at the leader: it proposes its history, and then new entries. The history ends with an empty entry of the new epoch, which stands for NEWLEADER in
@@ -22,7 +15,7 @@ export class Broadcast {
   readonly #core: ZabCore
   readonly #learners: Learners
   readonly #newLeaderIndex: number
-  #uncommittedBytes = 0
+  readonly #tail: Uncommitted
   #announceAtMs = Number.POSITIVE_INFINITY
   /** A configuration is not committed yet, or something has to follow it. */
   #isChanging: boolean
@@ -30,10 +23,17 @@ export class Broadcast {
   constructor(core: ZabCore, learners: Learners) {
     this.#core = core
     this.#learners = learners
-    this.handOver = new HandOver(core, learners)
+    // As ZooKeeper's leader does when a reconfiguration removes it. The heir skips the election, and nothing else.
+    this.handOver = new HandOver(core, learners, {
+      isReady: (id) => {
+        const heir = learners.handler(id)
+        return heir?.phase === 'broadcast' && heir.acceptedIndex >= core.log.lastIndex
+      },
+      tell: (id) => learners.handler(id)?.session?.send({ kind: 'HANDOVER' }),
+    })
     this.#isChanging = core.configurationIndex > core.commitIndex || isJoint(core.configuration)
     this.#newLeaderIndex = core.log.lastIndex + 1
-    this.recount()
+    this.#tail = new Uncommitted(core)
     // The epoch and the end of its history reach the disk in one write.
     core.enterEpoch()
     this.#append('empty', [new Uint8Array(0)])
@@ -52,31 +52,21 @@ export class Broadcast {
 
   /** The commit index has moved by other means. */
   recount(): void {
-    this.#uncommittedBytes = this.#core.log.bytesAfter(this.#core.commitIndex)
+    this.#tail.recount()
   }
 
   /** Step l.3.1. */
   propose(id: number, data: readonly Uint8Array[]): void {
-    const core = this.#core
-    assert(data.length > 0, 'a proposal has an entry', { id })
-    if (this.handOver.isUnderWay) return core.emit({ type: 'proposalsDropped', id, reason: 'transferring' })
-    if (!hasRoomFor(core.options, this.#uncommittedBytes, data))
-      return core.emit({ type: 'proposalsDropped', id, reason: 'overloaded' })
-    const firstIndex = core.log.lastIndex + 1
-    core.emit({ type: 'proposalsAppended', id, firstIndex, term: core.term, count: data.length })
-    this.#append('command', data)
+    if (admitProposal(this.#core, this.#tail, id, data, this.handOver.isUnderWay))
+      this.#append('command', data)
   }
 
   /** One change at a time. Every member uses the newest configuration in its history. */
   changeConfiguration(id: number, target: Configuration): void {
     const core = this.#core
-    const problem = targetProblem(target)
-    assert(problem === undefined, 'a change has a target that can decide', { problem, target })
-    if (this.handOver.isUnderWay)
-      return core.emit({ type: 'configurationRefused', id, reason: 'transferring' })
-    if (this.#isChanging) return core.emit({ type: 'configurationRefused', id, reason: 'in-progress' })
-    core.emit({ type: 'configurationAppended', id, index: core.log.lastIndex + 1, term: core.term })
-    this.#enter(stepTowards(core.configuration, target))
+    const reason = this.handOver.isUnderWay ? 'transferring' : this.#isChanging ? 'in-progress' : undefined
+    if (admitChange(core, this.#tail, id, target, reason))
+      this.#enter(stepTowards(core.configuration, target))
   }
 
   acknowledged(learner: LearnerHandler, kind: 'ACK' | 'ACK-LD', index: number): void {
@@ -92,9 +82,7 @@ export class Broadcast {
     const core = this.#core
     const index = core.quorum.acknowledged(this.#learners.acceptedIndexOf)
     if (index <= core.commitIndex || index < this.#newLeaderIndex) return
-    for (const entry of core.log.entries(core.commitIndex + 1, index, Number.POSITIVE_INFINITY))
-      this.#uncommittedBytes -= entryBytes(entry)
-    core.commitTo(index)
+    this.#tail.commitTo(index)
     if (core.role !== 'leader') {
       core.becomeLeader()
       for (const learner of this.#learners.handlers()) learner.commitLeader()
@@ -110,12 +98,7 @@ export class Broadcast {
   }
 
   #append(kind: EntryKind, data: readonly Uint8Array[]): void {
-    const { log, term } = this.#core
-    const entries = data.map(
-      (datum, at): Entry => ({ index: log.lastIndex + 1 + at, term, kind, data: datum }),
-    )
-    for (const entry of entries) this.#uncommittedBytes += entryBytes(entry)
-    this.#core.append(entries)
+    this.#tail.append(kind, data)
     if (kind === 'configuration') this.#learners.configurationChanged(0)
     for (const learner of this.#learners.handlers()) learner.propose()
   }
@@ -134,7 +117,13 @@ export class Broadcast {
     }
     this.#isChanging = false
     this.#learners.configurationCommitted()
-    if (!isVoter) this.handOver.resign()
+    if (!isVoter) this.#resign()
     else if (!isEligible) this.handOver.giveWay()
+  }
+
+  #resign(): void {
+    for (const learner of this.#learners.handlers()) learner.commit()
+    const heir = this.handOver.resign()
+    if (heir !== undefined) this.handOver.transferTo(heir)
   }
 }

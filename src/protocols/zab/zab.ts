@@ -5,15 +5,7 @@ import type { GroupMachine, MachineEvent, MachineOptions, MakeMachine, Standing 
 import { completeOptions } from '../raft/options.ts'
 import { ForwardedReads } from '../raft/read-index.ts'
 import { acceptChunk, completeInstall } from '../raft/snapshot.ts'
-import type {
-  Entry,
-  Message,
-  NodeId,
-  RaftEffect,
-  RaftStatus,
-  RestoredState,
-  SnapshotMeta,
-} from '../raft/types.ts'
+import type { Message, NodeId, RaftEffect, RaftStatus, RestoredState, SnapshotMeta } from '../raft/types.ts'
 import { Member } from './member.ts'
 import type { Pings } from './pings.ts'
 import { ZabCore } from './zab-core.ts'
@@ -72,14 +64,6 @@ export class Zab extends LeaderMachine implements GroupMachine {
 
   get nextDeadlineMs(): number {
     return Math.min(this.#member.nextDeadlineMs, this.forwardedReads.deadlineMs)
-  }
-
-  term(index: number): number | undefined {
-    return this.core.log.term(index)
-  }
-
-  entriesAfter(index: number): readonly Entry[] {
-    return this.core.log.entriesAfter(index)
   }
 
   protected get reader(): Pings | undefined {
