@@ -157,45 +157,19 @@ export function decodeHello(frame: Uint8Array): Hello {
 /** Members of a later version are passed over. */
 function decodeGreeting(more: unknown): Omit<Hello, 'kind' | 'clusterId' | 'from'> {
   if (typeof more !== 'object' || more === null) return {}
-  const {
-    peerVersion,
-    storageId,
-    address,
-    group,
-    credentials,
-    as,
-    region,
-    zone,
-    protocol,
-    publicKey,
-    origin,
-    founders,
-  } = more as Readonly<Record<string, unknown>>
+  const fields = more as Readonly<Record<string, unknown>>
+  const { peerVersion, credentials, as, region, zone, origin, founders } = fields
   return {
     ...(isWhole(peerVersion) ? { peerVersion } : {}),
-    ...(typeof storageId === 'string' ? { storageId } : {}),
-    ...(typeof address === 'string' ? { address } : {}),
-    ...(typeof protocol === 'string' ? { protocol } : {}),
-    ...(typeof publicKey === 'string' ? { publicKey } : {}),
+    ...textsIn(fields, ['storageId', 'address', 'protocol', 'publicKey', 'group']),
     ...(Array.isArray(founders) && founders.every((id) => typeof id === 'string') ? { founders } : {}),
     ...(typeof origin === 'string' ? { origin: origin.slice(0, 100) } : {}),
-    ...(typeof group === 'string' ? { group } : {}),
     ...(typeof credentials === 'object' && credentials !== null
-      ? { credentials: decodeCredentials(credentials as Readonly<Record<string, unknown>>) }
+      ? { credentials: textsIn(credentials, ['token', 'user', 'password', 'nodeKey']) }
       : {}),
     ...(isLocationName(region) ? { region } : {}),
     ...(isLocationName(zone) ? { zone } : {}),
     as,
-  }
-}
-
-function decodeCredentials(wire: Readonly<Record<string, unknown>>): Credentials {
-  const { token, user, password, nodeKey } = wire
-  return {
-    ...(typeof token === 'string' ? { token } : {}),
-    ...(typeof user === 'string' ? { user } : {}),
-    ...(typeof password === 'string' ? { password } : {}),
-    ...(typeof nodeKey === 'string' ? { nodeKey } : {}),
   }
 }
 
@@ -344,4 +318,12 @@ export function malformed(what: string): AlthingError {
 
 export function isWhole(value: unknown): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
+}
+
+/** Those of the named fields that are strings. */
+function textsIn<Name extends string>(wire: object, names: readonly Name[]): Partial<Record<Name, string>> {
+  const texts = names
+    .map((name) => [name, Reflect.get(wire, name)])
+    .filter(([, value]) => typeof value === 'string')
+  return Object.fromEntries(texts) as Partial<Record<Name, string>>
 }

@@ -26,6 +26,15 @@ export const bytes: Format<Uint8Array> = {
 /** Read as a copy, so keeping it does not keep the input. */
 export const ownBytes: Format<Uint8Array> = { ...bytes, read: (reader) => reader.value() }
 
+export const text: Format<string> = {
+  write: (writer, value) => writer.text(value),
+  read: (reader) => reader.text(),
+}
+
+export function bigUint(bitsMax: number): Format<bigint> {
+  return { write: (writer, value) => writer.bigUint(value), read: (reader) => reader.bigUint(bitsMax) }
+}
+
 export const byteString: Format<ByteString> = {
   write: (writer, value) => writer.byteString(value),
   read: (reader) => reader.byteString(),
@@ -91,6 +100,28 @@ export function list<Value>(format: Format<Value>, lengthMax = Infinity): Format
       const values: Value[] = []
       while (values.length < length) values.push(format.read(reader))
       return values
+    },
+  }
+}
+
+/** `isSorted`: in the order of its keys, none of them empty, so that equal maps have equal bytes. */
+export function map<Value>(format: Format<Value>, isSorted = false): Format<ReadonlyMap<string, Value>> {
+  return {
+    write(writer, given) {
+      writer.uint(given.size)
+      for (const [key, value] of isSorted ? [...given].sort(([a], [b]) => (a < b ? -1 : 1)) : given) {
+        writer.text(key)
+        format.write(writer, value)
+      }
+    },
+    read(reader) {
+      const found = new Map<string, Value>()
+      for (let [left, last] = [reader.count(2), '']; left > 0; left--) {
+        const key = reader.text()
+        if (isSorted && key <= last) throw reader.corrupt('has names out of order')
+        found.set((last = key), format.read(reader))
+      }
+      return found
     },
   }
 }

@@ -1,5 +1,6 @@
+import * as form from '../../core/contracts/binary-format.ts'
 import { errorText } from '../../core/base/error-text.ts'
-import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
+import { BinaryWriter } from '../../core/contracts/binary.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Departures } from './departures.ts'
@@ -126,25 +127,15 @@ export class VectorClock {
   /** A few bytes an entry: names in order, numbers as LEB128. Equal clocks have equal bytes. */
   encode(): Uint8Array {
     const writer = new BinaryWriter()
-    writer.uint(this.#epoch)
-    for (const part of [this.#counts, this.#behind]) {
-      writer.uint(part.size)
-      for (const [node, count] of inOrder(part)) {
-        writer.text(node)
-        writer.uint(count)
-      }
-    }
+    clockFormat.write(writer, { epoch: this.#epoch, counts: this.#counts, behind: this.#behind })
     return writer.copy()
   }
 
   /** The inverse of {@link encode}. Throws `corrupt` for bytes that are no clock. */
   static decode(bytes: Uint8Array): VectorClock {
     try {
-      const reader = new BinaryReader(bytes, 'it')
-      const epoch = reader.uint()
-      const counts = readCounts(reader, 1)
-      const behind = readCounts(reader, 0)
-      reader.end()
+      const { epoch, counts, behind } = form.decode(clockFormat, bytes, 'it')
+      for (const node of [...counts.keys(), ...behind.keys()]) checkNodeName('node', node)
       return new VectorClock(counts, behind, epoch)
     } catch (cause) {
       throw new AlthingError('corrupt', `the bytes are no vector clock: ${errorText(cause)}`, {
@@ -173,16 +164,11 @@ function inOrder(counts: Counts): [string, number][] {
   return [...counts].sort(([a], [b]) => (a < b ? -1 : 1))
 }
 
-function readCounts(reader: BinaryReader, min: number): Counts {
-  const counts = new Map<string, number>()
-  let last = ''
-  for (let left = reader.count(2); left > 0; left--) {
-    const node = checkNodeName('node', reader.text())
-    const count = reader.uint()
-    if (node <= last) throw reader.corrupt('has names out of order')
-    if (count < min) throw reader.corrupt('has an empty entry')
-    counts.set(node, count)
-    last = node
-  }
-  return counts
-}
+const clockFormat = form.record({
+  epoch: form.uint,
+  counts: form.map(
+    form.checked(form.uint, (count) => count > 0, 'has an empty entry'),
+    true,
+  ),
+  behind: form.map(form.uint, true),
+})

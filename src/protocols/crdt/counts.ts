@@ -1,4 +1,4 @@
-import type { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
+import * as form from '../../core/contracts/binary-format.ts'
 
 /** What each replica has counted by itself; all > 0. */
 export type Counts = ReadonlyMap<string, bigint>
@@ -25,26 +25,11 @@ export function sumOf(counts: Counts): bigint {
   return sum
 }
 
-export function writeCounts(writer: BinaryWriter, counts: Counts): void {
-  writer.uint(counts.size)
-  for (const [replica, count] of [...counts].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    writer.text(replica)
-    writer.bigUint(count)
-  }
-}
-
-/** Throws `corrupt` for what {@link writeCounts} cannot have written. */
-export function readCounts(reader: BinaryReader): Counts {
-  const counts = new Map<string, bigint>()
-  let last = ''
-  for (let left = reader.count(2); left > 0; left--) {
-    const replica = reader.text()
-    const count = reader.bigUint(countBitsMax)
-    if (replica <= last || replica.length > replicaCharsMax)
-      throw reader.corrupt('has names of replicas out of order, or one that is too long')
-    if (count === 0n) throw reader.corrupt('has an empty entry')
-    counts.set(replica, count)
-    last = replica
-  }
-  return counts
-}
+export const countsFormat: form.Format<Counts> = form.checked(
+  form.map(
+    form.checked(form.bigUint(countBitsMax), (count) => count > 0n, 'has an empty entry'),
+    true,
+  ),
+  (counts) => [...counts.keys()].every((replica) => replica.length <= replicaCharsMax),
+  'has a name of a replica that is too long',
+)

@@ -1,9 +1,10 @@
 import { errorText } from '../../core/base/error-text.ts'
-import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
+import { BinaryWriter } from '../../core/contracts/binary.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { checkNodeName } from '../clocks/node-name.ts'
 import { counterAmount } from './counter-amount.ts'
-import { type Counts, countBitsMax, mergeCounts, readCounts, sumOf, writeCounts } from './counts.ts'
+import { countBitsMax, type Counts, countsFormat, mergeCounts, sumOf } from './counts.ts'
+import { decode } from '../../core/contracts/binary-format.ts'
 
 /**
  * A counter that only grows, without coordination (G-Counter: Shapiro, Preguiça, Baquero and Zawirski, *A Comprehensive Study of Convergent and Commutative Replicated
@@ -80,16 +81,13 @@ export class GrowOnlyCounter {
 
 function encodeCounts(counts: Counts): Uint8Array {
   const writer = new BinaryWriter()
-  writeCounts(writer, counts)
+  countsFormat.write(writer, counts)
   return writer.copy()
 }
 
 function decodeCounts(bytes: Uint8Array): Counts {
   try {
-    const reader = new BinaryReader(bytes, 'it')
-    const counts = readCounts(reader)
-    reader.end()
-    return counts
+    return decode(countsFormat, bytes, 'it')
   } catch (cause) {
     const message = `the bytes are no state of a grow-only counter: ${errorText(cause)}`
     throw new AlthingError('corrupt', message, { outcome: 'none', cause })

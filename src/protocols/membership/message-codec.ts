@@ -1,14 +1,7 @@
 import { Packr } from 'msgpackr'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { tagBytes, utf8Bytes } from './claim.ts'
-import {
-  type Claim,
-  claimStates,
-  type Life,
-  type MemberDetails,
-  membershipLimits,
-  type SwimMessage,
-} from './types.ts'
+import { type Claim, claimStates, type MemberDetails, membershipLimits, type SwimMessage } from './types.ts'
 
 /**
  * A message of a member as bytes: one MessagePack array.
@@ -23,34 +16,54 @@ const membershipVersion = 1
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number' })
 
-const typeCodes = {
-  ping: 1,
-  ack: 2,
-  pingRequest: 3,
-  nack: 4,
-  gossip: 5,
-  slow: 6,
-  sync: 7,
-  page: 8,
-} as const satisfies Record<SwimMessage['type'], number>
-
 /** Claims that one message may hold: more than fit into a datagram. */
 const claimsMax = 16_384
 const seqMax = 2 ** 32
 const scoreMax = 1_000
 
+const seq = (value: unknown): number => whole(value, seqMax)
+const score = (value: unknown): number => whole(value, scoreMax)
+const addressOf = (value: unknown): string => textOf(value, 1, membershipLimits.addressBytesMax)
+
+/** The fields of each type, in their order on the wire, with their checks. The first type has the code 1. */
+const bodies = {
+  ping: { seq, to: idOf, score },
+  ack: { seq, score },
+  pingRequest: { seq, target: idOf, targetAddress: addressOf },
+  nack: { seq },
+  gossip: {},
+  slow: { roundTripMs: length },
+  sync: { digest: (value: unknown) => whole(value, 2 ** 32) },
+  page: { wantsBack: flag },
+} satisfies {
+  [Each in SwimMessage as Each['type']]: {
+    [Name in Exclude<keyof Each, 'type' | 'from' | 'claims' | 'life'>]: (value: unknown) => Each[Name]
+  }
+}
+const types = Object.keys(bodies) as readonly SwimMessage['type'][]
+
 export function encodeSwimMessage(message: SwimMessage): Uint8Array {
   const { type, from, claims } = message
-  return packr.pack([membershipVersion, typeCodes[type], from, claims.map(encodeClaim), ...bodyOf(message)])
+  const body = Object.keys(bodies[type]).map((name): unknown => Reflect.get(message, name))
+  if ('life' in message && message.life !== undefined) body.push(message.life.since, message.life.draw)
+  return packr.pack([membershipVersion, types.indexOf(type) + 1, from, claims.map(encodeClaim), ...body])
 }
 
 /** Throws `corrupt` on anything that {@link encodeSwimMessage} does not make. */
 export function decodeSwimMessage(bytes: Uint8Array): SwimMessage {
   try {
-    const [version, type, from, claims, ...body] = arrayOf(packr.unpack(bytes))
+    const [version, code, from, claims, ...body] = arrayOf(packr.unpack(bytes))
     if (version !== membershipVersion) throw new Error('unknown version')
-    const head = { from: idOf(from), claims: claimsOf(claims) }
-    return bodyFrom(type, head, body)
+    const type = typeof code === 'number' ? types[code - 1] : undefined
+    if (type === undefined) throw new Error('unknown message type')
+    const message: Record<string, unknown> = { type, from: idOf(from), claims: claimsOf(claims) }
+    for (const [name, check] of Object.entries<(value: unknown) => unknown>(bodies[type]))
+      message[name] = check(body.shift())
+    // A ping or an ack may end with the life of its sender.
+    const [since, draw] = body
+    if ((type === 'ping' || type === 'ack') && since !== undefined)
+      message['life'] = { since: whole(since, membershipLimits.incarnationMax), draw: whole(draw, 2 ** 32) }
+    return message as unknown as SwimMessage
   } catch (cause) {
     throw new AlthingError('corrupt', 'malformed message of a member', { cause })
   }
@@ -68,78 +81,6 @@ function encodeClaim({ id, incarnation, state, by, details }: Claim): unknown {
 
 function encodeDetails({ address, tags, degraded }: MemberDetails): unknown {
   return [address, Object.entries(tags).flat(), degraded]
-}
-
-function bodyOf(message: SwimMessage): readonly unknown[] {
-  switch (message.type) {
-    case 'ping':
-      return [message.seq, message.to, message.score, ...encodeLife(message.life)]
-    case 'ack':
-      return [message.seq, message.score, ...encodeLife(message.life)]
-    case 'pingRequest':
-      return [message.seq, message.target, message.targetAddress]
-    case 'nack':
-      return [message.seq]
-    case 'gossip':
-      return []
-    case 'slow':
-      return [message.roundTripMs]
-    case 'sync':
-      return [message.digest]
-    case 'page':
-      return [message.wantsBack]
-  }
-}
-
-function encodeLife(life: Life | undefined): readonly number[] {
-  return life === undefined ? [] : [life.since, life.draw]
-}
-
-function lifeOf(since: unknown, draw: unknown): { readonly life?: Life } {
-  if (since === undefined) return {}
-  return { life: { since: whole(since, membershipLimits.incarnationMax), draw: whole(draw, 2 ** 32) } }
-}
-
-type Head = Pick<SwimMessage, 'from' | 'claims'>
-
-function bodyFrom(type: unknown, head: Head, body: readonly unknown[]): SwimMessage {
-  const [first, second, third, fourth, fifth] = body
-  switch (type) {
-    case typeCodes.ping:
-      return {
-        type: 'ping',
-        ...head,
-        seq: whole(first, seqMax),
-        to: idOf(second),
-        score: whole(third, scoreMax),
-        ...lifeOf(fourth, fifth),
-      }
-    case typeCodes.ack:
-      return {
-        type: 'ack',
-        ...head,
-        seq: whole(first, seqMax),
-        score: whole(second, scoreMax),
-        ...lifeOf(third, fourth),
-      }
-    case typeCodes.pingRequest: {
-      const targetAddress = textOf(third, 1, membershipLimits.addressBytesMax)
-      return { type: 'pingRequest', ...head, seq: whole(first, seqMax), target: idOf(second), targetAddress }
-    }
-    case typeCodes.nack:
-      return { type: 'nack', ...head, seq: whole(first, seqMax) }
-    case typeCodes.gossip:
-      return { type: 'gossip', ...head }
-    case typeCodes.slow:
-      return { type: 'slow', ...head, roundTripMs: length(first) }
-    case typeCodes.sync:
-      return { type: 'sync', ...head, digest: whole(first, 2 ** 32) }
-    case typeCodes.page:
-      if (typeof first !== 'boolean') throw new Error('not a boolean')
-      return { type: 'page', ...head, wantsBack: first }
-    default:
-      throw new Error('unknown message type')
-  }
 }
 
 function claimsOf(value: unknown): Claim[] {
@@ -165,7 +106,7 @@ function claimOf(value: unknown): Claim {
 function detailsOf(value: unknown): MemberDetails {
   const [address, tags, degraded] = arrayOf(value)
   return {
-    address: textOf(address, 1, membershipLimits.addressBytesMax),
+    address: addressOf(address),
     tags: tagsOf(arrayOf(tags)),
     degraded: textOf(degraded, 0, membershipLimits.degradedBytesMax),
   }
@@ -205,5 +146,10 @@ function whole(value: unknown, below: number): number {
 
 function length(value: unknown): number {
   if (typeof value !== 'number' || !(value >= 0 && value < 2 ** 40)) throw new Error('not a length of time')
+  return value
+}
+
+function flag(value: unknown): boolean {
+  if (typeof value !== 'boolean') throw new Error('not a boolean')
   return value
 }

@@ -1,6 +1,6 @@
-import { BinaryReader, BinaryWriter } from '../../../core/contracts/binary.ts'
+import * as form from '../../../core/contracts/binary-format.ts'
 import type { HybridTimestamp } from '../../../protocols/clocks/hybrid-clock.ts'
-import type { Entry, Version } from './entry.ts'
+import type { Entry } from './entry.ts'
 import { fanOut } from '../../../protocols/convergent/hash-tree.ts'
 
 export type ReplicaMessage =
@@ -30,116 +30,39 @@ export interface ReplicaFrame {
   readonly message: ReplicaMessage
 }
 
-const kinds = ['tops', 'leaves', 'keys', 'entries'] as const
+const { checked, list, map, record, text, uint } = form
+const wide = form.bigUint(64)
+const hashes: form.Format<readonly bigint[]> = {
+  write: (writer, all) => all.forEach((hash) => writer.bigUint(hash)),
+  read: (reader) => Array.from({ length: fanOut }, () => wide.read(reader)),
+}
+const placeBelow = (end: number) => checked(uint, (index) => index < end, 'names a place outside of the tree')
+const version = record({ writer: text, stamp: wide, text: form.optional(text) })
+const entry = checked(
+  record({
+    seen: map(wide),
+    versions: checked(list(version), ({ length }) => length > 0, 'has an entry without a version'),
+  }),
+  ({ seen, versions }) => versions.every(({ writer, stamp }) => (seen.get(writer) ?? 0n) >= stamp),
+  'has a version that its clock does not know',
+) as form.Format<Entry>
 
-export function encodeReplicaFrame({ now, floor, message }: ReplicaFrame): Uint8Array {
-  const writer = new BinaryWriter()
-  writer.bigUint(now)
-  writer.bigUint(floor)
-  writer.byte(kinds.indexOf(message.kind))
-  switch (message.kind) {
-    case 'tops':
-      for (const hash of message.hashes) writer.bigUint(hash)
-      break
-    case 'leaves':
-      writer.uint(message.top)
-      for (const hash of message.hashes) writer.bigUint(hash)
-      break
-    case 'keys':
-      writer.uint(message.leaf)
-      writeMap(writer, message.keys, (hash) => writer.bigUint(hash))
-      break
-    case 'entries':
-      writer.uint(message.asks)
-      writer.uint(message.answers)
-      writer.uint(message.wanted.length)
-      for (const key of message.wanted) writer.text(key)
-      writeMap(writer, message.entries, (entry) => writeEntry(writer, entry))
-  }
-  return writer.finish()
+const frameFormat: form.Format<ReplicaFrame> = record({
+  now: wide,
+  floor: wide,
+  message: form.union('kind', {
+    tops: record({ hashes }),
+    leaves: record({ top: placeBelow(fanOut), hashes }),
+    keys: record({ leaf: placeBelow(fanOut * fanOut), keys: map(wide) }),
+    entries: record({ asks: uint, answers: uint, wanted: list(text), entries: map(entry) }),
+  }),
+})
+
+export function encodeReplicaFrame(frame: ReplicaFrame): Uint8Array {
+  return form.encode(frameFormat, frame)
 }
 
 /** Throws `corrupt`. */
 export function decodeReplicaFrame(bytes: Uint8Array): ReplicaFrame {
-  const reader = new BinaryReader(bytes, 'a message of a replicated cache')
-  const now = reader.bigUint(64)
-  const floor = reader.bigUint(64)
-  const message = readMessage(reader)
-  reader.end()
-  return { now, floor, message }
-}
-
-function readMessage(reader: BinaryReader): ReplicaMessage {
-  const kind = kinds[reader.byte()]
-  if (kind === undefined) throw reader.corrupt('is of no known kind')
-  switch (kind) {
-    case 'tops':
-      return { kind, hashes: readHashes(reader) }
-    case 'leaves':
-      return { kind, top: readIndex(reader, fanOut), hashes: readHashes(reader) }
-    case 'keys':
-      return {
-        kind,
-        leaf: readIndex(reader, fanOut * fanOut),
-        keys: readMap(reader, () => reader.bigUint(64)),
-      }
-    case 'entries': {
-      const asks = reader.uint()
-      const answers = reader.uint()
-      const wanted = Array.from({ length: reader.count() }, () => reader.text())
-      return { kind, asks, answers, wanted, entries: readMap(reader, () => readEntry(reader)) }
-    }
-  }
-}
-
-function writeEntry(writer: BinaryWriter, { seen, versions }: Entry): void {
-  writeMap(writer, seen, (stamp) => writer.bigUint(stamp))
-  writer.uint(versions.length)
-  for (const { writer: name, stamp, text } of versions) {
-    writer.text(name)
-    writer.bigUint(stamp)
-    writer.byte(text === undefined ? 0 : 1)
-    if (text !== undefined) writer.text(text)
-  }
-}
-
-function readEntry(reader: BinaryReader): Entry {
-  const seen = readMap(reader, () => reader.bigUint(64))
-  const versions = Array.from({ length: reader.count(3) }, (): Version => {
-    const writer = reader.text()
-    const stamp = reader.bigUint(64)
-    return { writer, stamp, text: reader.byte() === 0 ? undefined : reader.text() }
-  })
-  const [newest, ...others] = versions
-  if (newest === undefined) throw reader.corrupt('has an entry without a version')
-  if (versions.some(({ writer, stamp }) => (seen.get(writer) ?? 0n) < stamp))
-    throw reader.corrupt('has a version that its clock does not know')
-  return { seen, versions: [newest, ...others] }
-}
-
-function writeMap<V>(writer: BinaryWriter, map: ReadonlyMap<string, V>, write: (value: V) => void): void {
-  writer.uint(map.size)
-  for (const [key, value] of map) {
-    writer.text(key)
-    write(value)
-  }
-}
-
-function readMap<V>(reader: BinaryReader, read: () => V): Map<string, V> {
-  const map = new Map<string, V>()
-  for (let left = reader.count(2); left > 0; left--) {
-    const key = reader.text()
-    map.set(key, read())
-  }
-  return map
-}
-
-function readHashes(reader: BinaryReader): bigint[] {
-  return Array.from({ length: fanOut }, () => reader.bigUint(64))
-}
-
-function readIndex(reader: BinaryReader, end: number): number {
-  const index = reader.uint()
-  if (index >= end) throw reader.corrupt('names a place outside of the tree')
-  return index
+  return form.decode(frameFormat, bytes, 'a message of a replicated cache')
 }
