@@ -1,7 +1,8 @@
 import type { ErrorCode } from '../../core/contracts/errors.ts'
 import type { AttemptFailure } from '../../core/contracts/http.ts'
 import type { MoveCause } from './balancing/gateway-policy.ts'
-import { ReplyTimeCounts, type ReplyTimes } from './reply-times.ts'
+import { replyTimeBounds, type ReplyTimes } from './reply-times.ts'
+import { Histogram } from '../../core/metrics/histogram.ts'
 
 /** What a gateway has done since it started, and has open now. Plain JSON. */
 export interface GatewayMetrics {
@@ -63,7 +64,7 @@ export class GatewayCounters {
   tunnelsOpened = 0
   requestsOpen = 0
   tunnelsOpen = 0
-  readonly #replyTimes = new ReplyTimeCounts()
+  readonly #replyTimes = new Histogram(replyTimeBounds)
   readonly #whole: GatewayCounters | undefined
 
   constructor(whole?: GatewayCounters) {
@@ -87,7 +88,7 @@ export class GatewayCounters {
 
   /** `tookMs`: until its head. */
   countReply(status: number, tookMs: number): void {
-    if (status !== 101) this.#replyTimes.add(tookMs)
+    if (status !== 101) this.#replyTimes.add(tookMs / 1_000)
     const kind = `${Math.floor(status / 100)}xx`
     if (kind in this.replies) this.replies[kind as keyof typeof this.replies] += 1
     this.#whole?.countReply(status, tookMs)
@@ -101,6 +102,6 @@ export class GatewayCounters {
   snapshot(sessions: number): GatewayMetrics {
     // The clone has the public fields only.
     const counts: Omit<GatewayMetrics, 'sessions' | 'replyTimes'> = structuredClone(this)
-    return { ...counts, sessions, replyTimes: this.#replyTimes.snapshot() }
+    return { ...counts, sessions, replyTimes: structuredClone(this.#replyTimes) }
   }
 }

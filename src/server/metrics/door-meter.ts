@@ -1,13 +1,11 @@
 import type { Registry } from 'prom-client'
 import { histogramValues, registerMetric } from '../../core/metrics/metric-table.ts'
+import { Histogram } from '../../core/metrics/histogram.ts'
 
 const secondsBounds = [0.00025, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5, 10] as const
 
-class MethodFigures {
-  readonly buckets = secondsBounds.map((seconds) => ({ seconds, count: 0 }))
+class MethodFigures extends Histogram {
   readonly outcomes = new Map<string, number>()
-  count = 0
-  secondsTotal = 0
 }
 
 /** Counts and times what the front doors of a node answer. A request costs three look-ups and allocates nothing. */
@@ -18,13 +16,7 @@ export class DoorMeter {
   answered(door: string, method: string, outcome: string, seconds: number): void {
     const figures = this.#methods.get(door)?.get(method) ?? this.#add(door, method)
     figures.outcomes.set(outcome, (figures.outcomes.get(outcome) ?? 0) + 1)
-    figures.count += 1
-    figures.secondsTotal += seconds
-    for (const bucket of figures.buckets) {
-      if (seconds > bucket.seconds) continue
-      bucket.count += 1
-      return
-    }
+    figures.add(seconds)
   }
 
   refused(door: string): void {
@@ -41,7 +33,7 @@ export class DoorMeter {
       registry,
       'althing_door_requests_total',
       'counter',
-      'Requests thto the etcd or ZooKeeper API answered',
+      'Requests that the etcd or ZooKeeper API answered',
       () =>
         all().flatMap(({ labels, figures }) =>
           [...figures.outcomes].map(([outcome, value]) => ({ labels: { ...labels, outcome }, value })),
@@ -55,13 +47,13 @@ export class DoorMeter {
       registry,
       'althing_door_refused_total',
       'counter',
-      'Connections thto the etcd or ZooKeeper API refused',
+      'Connections that the etcd or ZooKeeper API refused',
       () => [...this.#refusals].map(([door, value]) => ({ labels: { door }, value })),
     )
   }
 
   #add(door: string, method: string): MethodFigures {
-    const figures = new MethodFigures()
+    const figures = new MethodFigures(secondsBounds)
     this.#methods.set(
       door,
       (this.#methods.get(door) ?? new Map<string, MethodFigures>()).set(method, figures),

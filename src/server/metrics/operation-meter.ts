@@ -4,23 +4,22 @@ import { asAlthingError } from '../../core/contracts/errors.ts'
 import { bytesAttribute, operationsChannel, type TracedOperation } from '../../core/contracts/tracing.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 import { type Exemplar, histogramValues, registerMetric } from '../../core/metrics/metric-table.ts'
+import { Histogram } from '../../core/metrics/histogram.ts'
 
 const secondsBounds = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60] as const
 /** More names are not told apart. */
 const namesMax = 500
 const otherName = 'althing.other.other'
 
-class OperationFigures {
+class OperationFigures extends Histogram {
   readonly labels: { readonly block: string; readonly operation: string }
-  readonly buckets = secondsBounds.map((seconds) => ({ seconds, count: 0 }))
   readonly exemplars: (Exemplar | undefined)[] = []
   readonly failures = new Map<string, number>()
   /** Absent for operations that move none. */
   bytes: number | undefined
-  count = 0
-  secondsTotal = 0
 
   constructor(name: string) {
+    super(secondsBounds)
     const [, block = '', ...rest] = name.split('.')
     this.labels = { block, operation: rest.join('.') }
   }
@@ -84,12 +83,7 @@ export class OperationMeter {
     clock: Clock,
   ): void {
     const figures = this.#figuresOf(name)
-    const found = secondsBounds.findIndex((bound) => seconds <= bound)
-    const bucket = found < 0 ? secondsBounds.length : found
-    const within = figures.buckets[bucket]
-    if (within !== undefined) within.count += 1
-    figures.count += 1
-    figures.secondsTotal += seconds
+    const bucket = figures.add(seconds)
     const hasFailed = outcome === 'failed'
     const bytes = attributes[bytesAttribute]
     if (!hasFailed && typeof bytes === 'number') figures.bytes = (figures.bytes ?? 0) + bytes

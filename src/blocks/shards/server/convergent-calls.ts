@@ -63,8 +63,6 @@ const answerFormat = record({
   after: causes,
 })
 export type ConvergentAnswer = form.ValueOf<typeof answerFormat>
-export type FoundVersion = ConvergentAnswer['found'][number]
-
 export function txnOf(operation: Operation): TxnMutation {
   return { type: 'txn', compare: [], then: [operation], else: [] }
 }

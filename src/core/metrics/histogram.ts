@@ -1,0 +1,25 @@
+/** Counts durations by the upper bounds of buckets, in seconds. It has the shape of `Durations`. */
+export class Histogram {
+  readonly buckets: readonly { readonly seconds: number; count: number }[]
+  count = 0
+  secondsTotal = 0
+
+  constructor(bounds: readonly number[]) {
+    this.buckets = bounds.map((seconds) => ({ seconds, count: 0 }))
+  }
+
+  /** Returns the place of its bucket, or the number of buckets if it is above all bounds. */
+  add(seconds: number): number {
+    this.count += 1
+    this.secondsTotal += seconds
+    let place = 0
+    for (const bucket of this.buckets) {
+      if (seconds <= bucket.seconds) {
+        bucket.count += 1
+        break
+      }
+      place++
+    }
+    return place
+  }
+}
