@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { extname, normalize, sep } from 'node:path'
+import { extname, posix, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
@@ -69,8 +69,9 @@ function fileName(path: string): string | undefined {
     return undefined
   }
   if (decoded.includes('\0') || decoded.includes('\\')) return undefined
-  const name = normalize(decoded).replace(/^\/+/, '')
-  if (name.split('/').some((part) => part === '..' || part.startsWith('.'))) return undefined
+  const name = posix.normalize(decoded).replace(/^\/+/, '')
+  // On Windows a backslash separates too.
+  if (name.split(/[/\\]/).some((part) => part.startsWith('.'))) return undefined
   return name === '' || name.endsWith('/') ? `${name}index.html` : name
 }
 
