@@ -12,6 +12,7 @@ import { fileReason } from './system-errors.ts'
 
 /** Files under one folder. */
 export class NodeDisk implements Disk {
+  readonly pinsOpenFiles?: boolean = process.platform === 'win32'
   readonly #root: string
 
   constructor(dataFolder: string) {

@@ -207,6 +207,8 @@ export const maxFrameBytes = 16 * 1024 * 1024
 
 /** Files. Paths are relative to the world's data folder; separators are `/`. Every failure rejects with the system's error as `cause`. */
 export interface Disk {
+  /** True on Windows: a file that is open cannot be replaced, and its name may outlast its removal. */
+  readonly pinsOpenFiles?: boolean
   /** Opens for reading and writing. Without `create` a missing file rejects with `not-found`; with `create` it is made when missing. */
   open(path: string, options?: { readonly create?: boolean }): Promise<DiskFile>
   /** The whole file; rejects with `not-found`. */
@@ -215,7 +217,7 @@ export interface Disk {
   list(directory: string): Promise<string[]>
   /** Makes the folder and its parents. */
   makeDirectory(path: string): Promise<void>
-  /** Atomic; replaces `to`, which Windows refuses while it is open. Durable only after {@link Disk.syncDirectory} of the folder. */
+  /** Atomic; replaces `to`, so close that first. Durable only after {@link Disk.syncDirectory} of the folder. */
   rename(from: string, to: string): Promise<void>
   /** Removes a file, or a folder that is empty. Does nothing when it is missing. Durable only after {@link Disk.syncDirectory}. */
   remove(path: string): Promise<void>

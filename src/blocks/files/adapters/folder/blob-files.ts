@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto'
 import { InOrder } from '../../../../core/base/in-order.ts'
-import { refusal, ifError } from '../../../../core/contracts/errors.ts'
-import type { DiskFile, World } from '../../../../core/contracts/world.ts'
+import { refusal } from '../../../../core/contracts/errors.ts'
+import type { World } from '../../../../core/contracts/world.ts'
 import type { BlobCall } from '../blob-calls.ts'
 import { type Description, type NewBlobFile, readBlobFile, readChunks, writeBlobFile } from './blob-file.ts'
+import { FileReaders } from './file-readers.ts'
 
 export type FolderWorld = Pick<World, 'disk' | 'clock' | 'timers' | 'random' | 'logger'>
 
@@ -17,11 +18,13 @@ export class BlobFiles {
   readonly world: FolderWorld
   readonly #directory: string
   readonly #spaceLowBytes: number
+  readonly #readers: FileReaders
   /** Only of paths that are being changed. */
   readonly #turns = new Map<string, InOrder>()
 
   constructor(world: FolderWorld, directory: string, spaceLowBytes: number) {
     this.world = world
+    this.#readers = new FileReaders(world.disk)
     this.#directory = directory
     this.#spaceLowBytes = spaceLowBytes
   }
@@ -71,7 +74,7 @@ export class BlobFiles {
       }
       return await publish(description, async (path) => {
         call.commit()
-        await disk.rename(staged, this.#full(path))
+        await this.#readers.change(this.#full(path), () => disk.rename(staged, this.#full(path)))
         isPlaced = true
       })
     } finally {
@@ -82,11 +85,16 @@ export class BlobFiles {
 
   /** `undefined` when there is no such file. Throws `corrupt`. */
   async describe(path: string): Promise<Description | undefined> {
-    const file = await this.#open(path)
-    try {
-      return file && (await readBlobFile(file, this.#full(path))).description
-    } finally {
-      await file?.close()
+    for (;;) {
+      const reader = await this.#readers.open(this.#full(path))
+      try {
+        const file = await reader.file
+        return file && (await readBlobFile(file, this.#full(path))).description
+      } catch (error) {
+        if (!reader.isEvicted) throw error
+      } finally {
+        await reader.close()
+      }
     }
   }
 
@@ -105,14 +113,17 @@ export class BlobFiles {
     start?: number,
     end?: number,
   ): AsyncGenerator<Uint8Array> {
-    const file = await this.#open(path)
+    const replaced = () => refusal('not-found', `${key} was replaced or deleted before it was read`)
+    const reader = await this.#readers.open(this.#full(path))
     try {
+      const file = await reader.file
       const found = file && (await readBlobFile(file, this.#full(path)))
-      if (file === undefined || found?.description.id !== id)
-        throw refusal('not-found', `${key} was replaced or deleted before it was read`)
+      if (file === undefined || found?.description.id !== id) throw replaced()
       yield* readChunks(file, found, start, end)
+    } catch (error) {
+      throw reader.isEvicted ? replaced() : error
     } finally {
-      await file?.close()
+      await reader.close()
     }
   }
 
@@ -125,7 +136,7 @@ export class BlobFiles {
   }
 
   remove(path: string): Promise<void> {
-    return this.world.disk.remove(this.#full(path))
+    return this.#readers.change(this.#full(path), () => this.world.disk.remove(this.#full(path)))
   }
 
   async empty(folder: string): Promise<void> {
@@ -134,10 +145,6 @@ export class BlobFiles {
 
   sync(folder: string): Promise<void> {
     return this.world.disk.syncDirectory(this.#full(folder))
-  }
-
-  async #open(path: string): Promise<DiskFile | undefined> {
-    return await this.world.disk.open(this.#full(path)).catch(ifError('not-found'))
   }
 
   /** A store on the same disk stops when it cannot write, so blobs leave it some room. */
