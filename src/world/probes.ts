@@ -10,9 +10,8 @@ import {
   type Probes,
   probeTextBytesMax,
 } from '../core/contracts/world.ts'
+import { ownGroup, signalGroup } from './child-group.ts'
 import { spawnReason } from './spawn-reason.ts'
-
-const hasGroups = process.platform !== 'win32'
 
 export class NodeProbes implements Probes {
   async tcp(address: string, options: ProbeOptions): Promise<void> {
@@ -54,8 +53,7 @@ export class NodeProbes implements Probes {
       const child = spawn(program, args, {
         stdio: ['ignore', 'pipe', 'pipe'],
         env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin' },
-        // A process group of its own, so that what it starts ends with it.
-        detached: hasGroups,
+        ...ownGroup,
         windowsHide: true,
       })
       const text = new HeadOfText()
@@ -70,7 +68,7 @@ export class NodeProbes implements Probes {
       for (const stream of [child.stdout, child.stderr] as (Readable | undefined)[])
         stream?.on('data', (chunk: Buffer) => text.add(chunk))
       child.once('close', (code) => resolve({ exitCode: code ?? undefined, output: text.text }))
-      return () => killGroup(child.pid)
+      return () => signalGroup(child, 'SIGKILL')
     })
   }
 }
@@ -116,15 +114,6 @@ class HeadOfText {
 
   get text(): string {
     return Buffer.concat(this.#chunks).toString('utf8')
-  }
-}
-
-function killGroup(pid: number | undefined): void {
-  if (pid === undefined) return
-  try {
-    process.kill(hasGroups ? -pid : pid, 'SIGKILL')
-  } catch {
-    // It has ended, with all its children.
   }
 }
 

@@ -1,8 +1,7 @@
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
+import { hasGroups, ownGroup, signalGroup } from '../../../world/child-group.ts'
 import { spawnReason } from '../../../world/spawn-reason.ts'
 import { ProcessTree, type ProcessUse } from './process-tree.ts'
-
-const hasGroups = process.platform !== 'win32'
 
 /** Runs a shell script when the returned function is called, or when this process dies, even by SIGKILL: both close the script's input. */
 export function atMyEnd(script: string, argument: string): () => void {
@@ -25,7 +24,7 @@ export class ProcessGroup {
   #isOver = false
 
   constructor(program: string, args: readonly string[], options: SpawnOptions) {
-    const child = spawn(program, args, { ...options, detached: hasGroups })
+    const child = spawn(program, args, { ...options, ...ownGroup })
     this.child = child
     this.#tree = new ProcessTree(String(child.pid))
     const dismissGuard =
@@ -45,13 +44,7 @@ export class ProcessGroup {
   }
 
   signal(signal: NodeJS.Signals): void {
-    const { pid } = this.child
-    if (pid === undefined || this.#isOver) return
-    try {
-      process.kill(hasGroups ? -pid : pid, signal)
-    } catch {
-      // It has just ended.
-    }
+    if (!this.#isOver) signalGroup(this.child, signal)
   }
 
   /** `undefined` once it has ended, and on other systems than Linux. */

@@ -6,6 +6,7 @@ import type { Timers } from '../../../core/contracts/world.ts'
 import { guarantees } from '../../../core/block/guarantees.ts'
 import type { Lock, MultiLock } from '../lock-types.ts'
 import type { Althing } from '../../althing.ts'
+import { ownGroup, signalGroup } from '../../../world/child-group.ts'
 import { spawnReason } from '../../../world/spawn-reason.ts'
 import { durationMs, wholeNumber } from '../../../cli/arguments.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
@@ -176,7 +177,7 @@ class LockedChild {
     const [file = '', ...args] = command
     this.#child = spawn(file, args, {
       stdio: 'inherit',
-      detached: true,
+      ...ownGroup,
       env: { ...process.env, ALTHING_LOCK_TOKEN: String(lock.token), ALTHING_LOCK_NAME: name },
     })
     this.exited = new Promise((resolve) => {
@@ -192,13 +193,7 @@ class LockedChild {
   }
 
   signal(signal: NodeJS.Signals): void {
-    const { pid } = this.#child
-    if (pid === undefined) return
-    try {
-      process.kill(-pid, signal)
-    } catch {
-      // The whole group has ended already.
-    }
+    signalGroup(this.#child, signal)
   }
 
   /** SIGTERM, then SIGKILL to what is left of the group. A stopped group cannot heed the first, and is waked for it. */
