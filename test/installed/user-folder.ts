@@ -33,10 +33,10 @@ export async function freshClone(folder: string): Promise<string> {
 }
 
 /** An empty project that has installed `what`. */
-export async function userFolder(folder: string, what: string): Promise<string> {
+export async function userFolder(folder: string, ...what: readonly string[]): Promise<string> {
   mkdirSync(folder)
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ private: true, type: 'module' }))
-  await run(folder, 'npm', 'install', '--no-audit', '--no-fund', what)
+  await run(folder, 'npm', 'install', '--no-audit', '--no-fund', ...what)
   return folder
 }
 

@@ -17,6 +17,8 @@ export const longFiles: readonly string[] = [
   'test/simulation/resilience.test.ts',
   // The protocols other than Raft on real processes. CI has them in the simulator.
   'test/processes/{convergent-shards,protocols,sync-groups}.test.ts',
+  // Other runtimes, loaders and frameworks, each installed from the registry.
+  'test/installed/setups/*.test.ts',
   // Mutants, fuzzing and the benchmarks' own tests.
   'test/processes/{hostile-input,mutations}.test.ts',
   'bench/**/*.processes.test.ts',

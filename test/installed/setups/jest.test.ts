@@ -1,0 +1,64 @@
+// Jest with no configuration: it has no import(), requires no ES module, and runs code in a realm of its own.
+import { symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { removeScratchFolders } from '../../processes/support/scratch-folder.ts'
+import { entryPoints, firstUses, tool } from '../programs.ts'
+import { DevNode, startListener } from '../servers.ts'
+import { run } from '../user-folder.ts'
+import { exampleFiles, expectExamplesPrinted } from './examples.ts'
+import { documentedFiles, projectWith, writeFiles } from './projects.ts'
+
+let folder: string
+let node: DevNode
+beforeAll(async () => {
+  folder = await projectWith('jest@30.5.2')
+  for (const name of ['zod', '@aws-sdk', '@grpc', '@nats-io', 'amqplib', 'ioredis', 'pg'])
+    symlinkSync(tool(name), join(folder, 'node_modules', name))
+  node = await DevNode.start()
+})
+afterAll(async () => {
+  await node.stop()
+  removeScratchFolders()
+})
+
+/** Rejects when a test fails. Without `--forceExit`, it ends only if nothing is left open. */
+async function jest(name: string, code: string, ...flags: readonly string[]): Promise<void> {
+  writeFiles(folder, { [`${name}.test.js`]: code })
+  await run(folder, 'npx', 'jest', '--testTimeout=600000', `${name}.test.js`, ...flags)
+}
+
+test.each(['memory:', 'file:./data', 'a cluster'])('the documented test passes on %s', async (store) => {
+  const [code = ''] = Object.values(documentedFiles('greetings.test.js'))
+  await jest('greetings', code.replace('memory:', store === 'a cluster' ? node.url : store))
+})
+
+test('every entry point loads', async () => {
+  const names = JSON.stringify(entryPoints.filter((name) => name !== 'althing/nest'))
+  await jest(
+    'entries',
+    `test.each(${names})('%s', (name) => expect(Object.keys(require(name))).not.toEqual([]))`,
+  )
+})
+
+test.each(Object.entries(firstUses))('%s loads, and reaches its server', async (_, use) => {
+  const { address, reached } = await startListener()
+  let hasReached = false
+  void reached.then(() => (hasReached = true))
+  const code = `const { open, openBlobs } = require('althing')
+const { rabbit } = require('althing/messaging')
+const address = '${address}'
+Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test', AWS_EC2_METADATA_DISABLED: 'true' })
+test('the server hangs up', () => ${use}.then(
+  () => new Promise((resolve) => setTimeout(resolve, 5_000)),
+  (error) => expect(error.code).toMatch(/^(unavailable|timeout)$/),
+))`
+  await jest('client', code, '--forceExit')
+  expect(hasReached).toBe(true)
+})
+
+test('the examples of the manual print what they say', async () => {
+  writeFiles(folder, exampleFiles('cjs'))
+  await jest('examples', "test('examples', () => require('./examples.cjs'))", '--forceExit')
+  expectExamplesPrinted(folder)
+})

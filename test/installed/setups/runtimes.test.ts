@@ -1,0 +1,42 @@
+// The installed package on other versions of Node.js, on Bun and on Deno.
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { addPackages, folderWith, lockProgram } from '../programs.ts'
+import { DevNode } from '../servers.ts'
+import { run } from '../user-folder.ts'
+import { exampleFiles, exampleNames, expectExamplesPrinted } from './examples.ts'
+import { jobProgram } from './job-program.ts'
+import { binaryOf } from './runtimes.ts'
+
+let node: DevNode
+beforeAll(async () => {
+  node = await DevNode.start()
+})
+afterAll(() => node.stop())
+
+describe.each([
+  ['Node.js 22', []],
+  ['Node.js 24', []],
+  ['Bun', ['--no-install']],
+  ['Deno', ['run', '--allow-all', '--cached-only']],
+] as const)('on %s', (runtime, flags) => {
+  const start = async (folder: string, ...args: readonly string[]) =>
+    run(folder, await binaryOf(runtime), ...flags, ...args)
+
+  test.each(['memory:', 'file:./data', 'a cluster'])('a job completes on %s', async (store) => {
+    const url = store === 'a cluster' ? node.url : store
+    expect(await start(folderWith({ 'job.mjs': jobProgram }), 'job.mjs', url)).toBe('hello, ada')
+  })
+
+  test('the thread keeps the lock of a busy program', async () => {
+    expect(await start(folderWith({ 'lock.mjs': lockProgram }), 'lock.mjs', node.url, 'busy')).toBe('held')
+  })
+
+  test('the examples of the manual print what they say', async () => {
+    // Bun takes many minutes over this simulation.
+    const names = exampleNames.filter((name) => runtime !== 'Bun' || name !== 'simulated-world')
+    const folder = folderWith(exampleFiles('mjs', names))
+    addPackages(folder, ['zod'])
+    await start(folder, 'examples.mjs')
+    expectExamplesPrinted(folder, names)
+  })
+})
