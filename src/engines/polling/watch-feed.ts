@@ -15,6 +15,8 @@ const pollMs = 1_000
 const attemptMs = 2_500
 const watchesMax = 10_000
 const untoldMax = 3
+/** Every write to the store prompts a reading. After so many in a row that found nothing, each is followed by a rest of some times its own length. */
+const idle = { readings: 8, restFactor: 10, restMsMax: 20 }
 
 export interface WatchFeedParts {
   readonly calls: Calls<never, unknown>
@@ -43,6 +45,8 @@ export class WatchFeed {
   #wasTold = false
   /** Readings in a row that found what no message had told of. */
   #untold = 0
+  #emptyReadings = 0
+  #endRest: (() => void) | undefined
   #poll: Timer | undefined
   #failures = 0
   #isClosed = false
@@ -84,6 +88,7 @@ export class WatchFeed {
       if (believed !== undefined) watch.historyLost(believed)
     }
     this.#listener.start()
+    this.#emptyReadings = 0
     this.#wake()
     return watch.stream
   }
@@ -91,6 +96,7 @@ export class WatchFeed {
   close(): void {
     this.#isClosed = true
     this.#failAll(closedError())
+    this.#endRest?.()
     this.#listener.stop()
     this.#poll?.cancel()
   }
@@ -112,6 +118,7 @@ export class WatchFeed {
   /** `isTold`: by the server. */
   #wake(isTold = false): void {
     if (isTold) this.#wasTold = true
+    else this.#endRest?.()
     this.#isWoken = true
     if (this.#isRunning || this.#isClosed || this.#watches.size === 0) return
     this.#isRunning = true
@@ -124,8 +131,10 @@ export class WatchFeed {
     try {
       while (this.#isWoken && !this.#isClosed && this.#watches.size > 0) {
         this.#isWoken = false
+        const startMs = this.#world.clock.monotonicMs()
         await this.#round()
         this.#failures = 0
+        if (this.#emptyReadings >= idle.readings) await this.#rest(this.#world.clock.monotonicMs() - startMs)
       }
       pauseMs = this.#nextPollMs()
     } catch (cause) {
@@ -137,6 +146,16 @@ export class WatchFeed {
     this.#isRunning = false
     if (this.#isClosed || this.#watches.size === 0) return
     this.#poll = this.#world.timers.after(pauseMs, () => this.#wake())
+  }
+
+  #rest(readingMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#world.timers.after(Math.min(idle.restMsMax, idle.restFactor * readingMs), resolve)
+      this.#endRest = () => {
+        timer.cancel()
+        resolve()
+      }
+    })
   }
 
   async #round(): Promise<void> {
@@ -216,6 +235,7 @@ export class WatchFeed {
       for (const watch of current) if (watch.state === 'current') watch.deliver(page.events, page.upTo, nowMs)
       // After a loss it stands where the histories part.
       if (page.lostAfter === undefined) this.#published = Math.max(this.#published, page.upTo)
+      this.#emptyReadings = wasTold && page.events.length === 0 ? this.#emptyReadings + 1 : 0
       this.#judgeListener(page.events.length > 0, wasTold || this.#wasTold)
       if (page.upTo >= page.newest) return
     }

@@ -5,6 +5,7 @@ import { boundsOf, bufferOf } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
+import { metaRow } from './sql/tables.ts'
 import { lostBefore } from './sql/timeline.ts'
 
 /** `from <= key < end` */
@@ -40,7 +41,8 @@ export function historyStatement(
 ): Statement {
   const { after, only, previous } = options
   const concerned = `exists (select 1 from unnest($2::bytea[], $3::bytea[]) s(low, high) where h.key >= s.low and h.key < s.high)`
-  const which = only === undefined ? 'h.revision > $1' : 'h.revision = $1'
+  // Without an upper bound the planner may expect a third of the table, and scan all of it.
+  const which = only === undefined ? 'h.revision > $1 and h.revision <= m.revision' : 'h.revision = $1'
   const bounds = only === undefined ? [eventsMax + 1, bytesMax] : [null, Number.MAX_SAFE_INTEGER]
   const before = previous
     ? `left join lateral (
@@ -51,7 +53,7 @@ export function historyStatement(
   return {
     text: `select m.revision as newest, m.compact_revision as compacted,
   greatest((select p.revision from ${schema}.purge p), ${lostBefore(schema)}) as purged, e.*${previous ? ', p.*' : ''}
-from ${schema}.meta m
+from ${metaRow(schema)}
 left join lateral (
   select * from (
     select f.*, count(*) over () as available,

@@ -5,6 +5,7 @@ import { boundsOf, bufferOf } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
+import { metaRow } from './sql/tables.ts'
 
 /** Every row carries the revision of the moment: one statement, one snapshot. */
 const head = 'm.revision as newest, m.compact_revision as compacted'
@@ -23,7 +24,7 @@ export function rangeStatement(
   const values = at === undefined ? bounds : [...bounds, at]
   const text =
     request.countOnly === true
-      ? `select ${head}, c.count from ${schema}.meta m cross join lateral (select count(*) from (${source}) s) c`
+      ? `select ${head}, c.count from ${metaRow(schema)} cross join lateral (select count(*) from (${source}) s) c`
       : shownKeys(schema, source, request, values.length)
   return request.countOnly === true
     ? { text, values }
@@ -44,7 +45,7 @@ function olderKeys(schema: string): string {
 function shownKeys(schema: string, source: string, request: RangeRequest, bound: number): string {
   const order = request.order === 'descending' ? 'key desc' : 'key'
   const value = request.keysOnly === true ? `''::bytea` : 'value'
-  return `select ${head}, c.count, k.* from ${schema}.meta m
+  return `select ${head}, c.count, k.* from ${metaRow(schema)}
 cross join lateral (select count(*) from (${source}) s) c
 left join lateral (
   select * from (

@@ -14,6 +14,9 @@ export function tables(schema: string): string {
   return storeTables(schema) + leaseTables(schema) + keepingTables(schema)
 }
 
+/** `meta` as `m`, for lateral joins. By its size on disk the planner may expect a thousand rows, and then spends 100 ms on compiling the query. */
+export const metaRow = (schema: string): string => `(select * from ${schema}.meta where id = 1) m`
+
 function storeTables(schema: string): string {
   return `
 create table ${schema}.meta (
