@@ -42,6 +42,7 @@ import { benchTopicSize } from './areas/topic-size.ts'
 import { benchKafka } from './areas/kafka.ts'
 import { benchTransactions } from './areas/transactions.ts'
 import { benchWatchers } from './areas/watchers.ts'
+import { benchSleepingWorkflows, benchWorkflows } from './areas/workflows.ts'
 import { type AgoraOptions, type BenchOptions, parseOptions, usage } from './options.ts'
 import { ourCluster } from './our-cluster.ts'
 import type { AreaResult } from './report.ts'
@@ -83,6 +84,8 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'queue-size') return benchQueueSize(options, print)
   if (area === 'map-reduce') return benchMapReduce(print)
   if (area === 'transactions') return benchTransactions(options, print)
+  if (area === 'workflows') return benchWorkflows(options, print)
+  if (area === 'workflows-asleep') return benchSleepingWorkflows(print)
   if (area === 'actors') return benchActors(options, print)
   if (area === 'shards') return benchShards(options, print)
   if (area === 'files') return benchFiles(options, print)

@@ -39,6 +39,8 @@ export const areas = [
   'gateway',
   'map-reduce',
   'transactions',
+  'workflows',
+  'workflows-asleep',
   'actors',
   'shards',
   'erasure',
@@ -135,6 +137,8 @@ Areas
   failover            time from kill -9 of the leader to the first write that succeeds
   map-reduce          word count over $ALTHING_BENCH_TEXT and a join, beside a script, awk and sort
   transactions        sagas beside chained jobs on each engine; what idempotency and the outbox cost
+  workflows           sagas beside DBOS on one PostgreSQL; the cost of step 5,000 beside step 5
+  workflows-asleep    a worker's memory and CPU beside a million sleeping sagas
   actors              durable counters beside Durable Objects on workerd and code by hand on Redis; cost by awake actors
   shards              single keys by number of shards and by style, beside Redis Cluster; 100 machines in the simulator
   files               erasure; then large and small files, written and read, beside plain files and an S3 server on the same disk

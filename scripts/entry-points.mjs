@@ -32,6 +32,7 @@ const entryFolders = {
     'history',
     'invariants',
     'recipe-simulation',
+    'sagas',
     'simulate',
     'store-simulation',
     'world',

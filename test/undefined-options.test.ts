@@ -13,6 +13,7 @@ import { SessionService } from '../src/blocks/sessions/session-service.ts'
 import { AlthingError, open, openBlobs, shutdown } from 'althing'
 import { BloomFilter, CacheService, createHttpCache, createMemoryCache, ReplicatedCache } from 'althing/cache'
 import { Queue, QueueEvents, Worker } from 'althing/bullmq'
+import { testSaga } from 'althing/testing/sagas'
 import {
   Barriers,
   CheckDuty,
@@ -209,6 +210,8 @@ describe('an option that is `undefined` counts as not given, by', () => {
     expect(await files.remove('/a/c', none('RemoveFileOptions'))).toBe(true)
   })
 
+  test('the test kit of sagas', () => testSaga(({ sleep }) => sleep('1d'), none('SagaTestOptions')))
+
   test('sagas, coordinators and idempotency', async () => {
     await simulated(async (world, store) => {
       await using transactions = new TransactionService({ store, world })
@@ -218,6 +221,13 @@ describe('an option that is `undefined` counts as not given, by', () => {
         none('SagaOptions'),
       )
       expect(await saga.run(0, none('StartOptions'))).toBe(1)
+      const parent = transactions.saga('parent', async (run) => {
+        await run.transaction('none', () => {}, none('TransactionOptions'))
+        return await run.child('one', saga, await run.waitFor('go'), none('ChildOptions'))
+      })
+      await parent.start(0, { id: 'p' })
+      await parent.signal('p', 'go', 0, none('SignalOptions'))
+      expect(await parent.result('p')).toBe(1)
       const party = transactions.storeParticipant({ commit: () => {} })
       await transactions.coordinator('b', { party }, none('CoordinatorOptions')).run({ party: 1 })
       expect(await transactions.once('c', { ...none('OnceOptions'), key: 'k' }, () => 1)).toBe(1)

@@ -9,6 +9,8 @@ export const work = {
   'map-reduce': [[{ be: 2, not: 1, or: 1, to: 2 }]],
   scheduler: [['It needs more than any worker has: too little memory on 1 worker.']],
   saga: [['reserved a lamp'], ['released a lamp'], ['order 7 was rolled back: charge: card declined']],
+  workflow: [['shipped a lamp and a vase']],
+  'workflow-tests': [['Please approve a week off'], ['Please approve a week off'], [true], [100_000]],
   transactions: [[3]],
   idempotency: [[[1, 1]]],
   'event-sourcing': [[{ state: 70, version: 2 }], [130]],

@@ -24,7 +24,7 @@ export const longFiles: readonly string[] = [
   'bench/**/*.processes.test.ts',
   'bench/headline/scheduler/simulated-fleet.test.ts',
   // CI has the same ground in a cheaper test: in the simulator, the conformance suites, the shop or former-holders.
-  'test/processes/{blocked-application,etcdctl,ids,member-watch,migrate,queue-import,transactions}.test.ts',
+  'test/processes/{blocked-application,etcdctl,ids,member-watch,migrate,queue-import,transactions,workflows}.test.ts',
   'src/blocks/{locks/read-write-faults,semaphores/semaphore-faults,ids/ids-faults}.test.ts',
   'src/testing/consensus/{decision-costs,paxos-faults}.test.ts',
   // In the browser, CI has the console's main pages, signing in, config, topics and transactions.

@@ -137,8 +137,11 @@ const database: SqlDatabase<object> = {
 }
 
 const transactions = table(simulated, [
-  limit('steps of a saga', { max: 200 }, refused('failed', 'at most 200 steps'), (app, n) =>
-    runSteps(app, n, 1),
+  limit(
+    'steps of a saga',
+    { max: 20_000, isCostly: true },
+    refused('failed', 'at most 20000 steps'),
+    (app, n) => runSteps(app, n, 1),
   ),
   limit('locks of a saga', { max: 64 }, refused('failed', 'at most 64 locks'), (app, n) =>
     runSaga(app, n, (saga, name) => saga.lock(name)),
@@ -149,8 +152,20 @@ const transactions = table(simulated, [
   limit("bytes of a step's result", { max: 64 * KiB }, refused('failed', 'at most 65536'), (app, n) =>
     runSteps(app, 1, json(n)),
   ),
-  limit('KiB of all results', { max: 256, step: 32 }, refused('failed', 'its result has'), (app, n) =>
-    runSteps(app, n / 32, json(32_000)),
+  limit('MiB of all results', { max: 32, isCostly: true }, refused('failed', 'its result has'), (app, n) =>
+    runSteps(app, 16 * n, json(64 * KiB)),
+  ),
+  limit('patches of a saga', { max: 100 }, refused('failed', 'at most 100 patches'), (app, n) =>
+    runSaga(app, n, async (saga, name) => saga.patched(name)),
+  ),
+  limit("bytes of a saga's state", { max: 64 * KiB }, refused('failed', 'at most 65536'), (app, n) =>
+    runSaga(app, 1, async (saga) => saga.setState(json(n))),
+  ),
+  limit(
+    'signals that a saga has not taken',
+    { max: 1_000, isCostly: true },
+    refused('overloaded', '1000 signals'),
+    ({ transactions }, n) => inTurn(n, () => transactions.saga('a').signalWithStart('one', 'item', 1)),
   ),
   limit(
     'starts of an interrupted step',

@@ -14,10 +14,21 @@ export type { Branch, Participant } from './commit/participant.ts'
 export type { StoreChanges } from './commit/store-ledger.ts'
 export type { OnceOptions } from './idempotency.ts'
 export type { ChoreographedStep, StepResults } from './sagas/choreography.ts'
-export type { CompensationContext, Saga, StepContext, StepOptions } from './sagas/saga.ts'
+export type {
+  ChildOptions,
+  CompensationContext,
+  RunningStep,
+  Saga,
+  StepContext,
+  StepOptions,
+  TransactionOptions,
+  Winner,
+} from './sagas/saga.ts'
 export type { SagaOptions } from './sagas/saga-driver.ts'
-export type { SagaHandle, StartOptions } from './sagas/saga-handle.ts'
+export type { SagaHandle, SignalOptions, StartOptions } from './sagas/saga-handle.ts'
 export type { SagaStatus, StepStatus } from './sagas/saga-status.ts'
+export type { SagaPage, SagaQuery } from './sagas/search.ts'
+export type { SagaHistory, StepHistory } from './sagas/timeline.ts'
 export type { Unfinished } from './sagas/unfinished.ts'
 export type { Inbox, InboxOptions } from './sql/inbox.ts'
 export type { Outbox } from './sql/outbox.ts'

@@ -99,9 +99,9 @@ test.each([
 test('a loop that forgets to await its sleep fails only its saga', () =>
   simulate(async (app) => {
     const loop = new TransactionService(app).saga('loop', async (saga) => {
-      for (let i = 0; i < 1_000; i++) void saga.sleep(`year ${i}`, '365d')
+      for (;;) void saga.sleep('year', '365d')
     })
-    await expect(loop.run(null)).rejects.toThrow('at most 200 steps')
+    await expect(loop.run(null)).rejects.toThrow('at most 20000 steps')
   }))
 
 test("options under another product's names are refused", () =>

@@ -3,7 +3,8 @@ import { recordIn } from '../../core/block/key-operations.ts'
 import { movedSaga } from './sagas/move-saga.ts'
 
 export const transactionInventory: BlockData = {
-  toFree: 'run their services, or althing transactions cancel NAME ID; ended ones go after keepFor',
+  toFree:
+    'run their services, or althing transactions cancel or terminate NAME ID; ended ones go after keepFor',
   keys: [
     { prefix: '/althing/transactions/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/transactions/idempotency/running/', lifetime: 'process' },
@@ -15,5 +16,12 @@ export const transactionInventory: BlockData = {
       order: { by: 'createRevision' },
     },
     { prefix: '/althing/transactions/open/', lifetime: 'durable', decode: recordIn, rewrite: movedSaga },
+    { prefix: '/althing/transactions/history/', lifetime: 'durable', decode: recordIn, rewrite: movedSaga },
+    {
+      prefix: '/althing/transactions/mail/',
+      lifetime: 'durable',
+      decode: recordIn,
+      order: { by: 'createRevision' },
+    },
   ],
 }

@@ -1,17 +1,29 @@
 import { z } from 'zod'
-import { formatTable } from '../../core/base/format-table.ts'
-import { formatTime } from '../../core/base/format-time.ts'
+import { errorText } from '../../core/base/error-text.ts'
 import { textLines } from '../../core/base/text-lines.ts'
-import { refusal } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { inChunks } from '../../core/messages/in-chunks.ts'
 import { guarantees } from '../../core/block/guarantees.ts'
-import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { jsonFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
-import { sagaKinds, sagaStates } from './sagas/saga-record.ts'
+import { type Describes, type Fields, operationsOn } from '../../core/block/operation.ts'
+import { durationField, jsonFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import {
+  actionsText,
+  formatHistory,
+  formatList,
+  formatPage,
+  formatStatus,
+  moreText,
+  stateText,
+} from './format-transactions.ts'
+import type { SagaHandle } from './sagas/saga-handle.ts'
+import { sagaKinds, sagaStates, stepKinds } from './sagas/saga-record.ts'
 import { sagaActions, type SagaStatus, stepStates } from './sagas/saga-status.ts'
-import type { Unfinished } from './sagas/unfinished.ts'
+import { searchStates } from './sagas/search.ts'
+import type { SagaHistory } from './sagas/timeline.ts'
 import { TransactionService } from './transaction-service.ts'
 
-export const about = 'show unfinished sagas and transactions, and help them on'
+export const about = 'find sagas and transactions, see their history, and help them on'
 
 const words = z.string()
 const status = z
@@ -21,6 +33,7 @@ const status = z
     kind: z.enum(sagaKinds),
     state: z.enum(sagaStates),
     atMs: z.number(),
+    endMs: z.number().optional(),
     decision: z.enum(['commit', 'abort']).optional(),
     error: words.optional().describe('why it is undone'),
     parked: words.optional().describe('why it waits for an operator'),
@@ -43,27 +56,99 @@ const which = {
   id: text(256).describe('of the transaction'),
 }
 
+const place = z.object({ name: words, id: words }).optional()
+const history = z
+  .object({
+    ...status.shape,
+    input: z.unknown().optional(),
+    result: z.unknown().optional(),
+    published: z.unknown().optional().describe('of setState'),
+    stack: words.optional(),
+    parent: place,
+    run: whole,
+    patches: z.array(words),
+    steps: z.array(
+      status.shape.steps.element.extend({
+        kind: z.enum(stepKinds),
+        atMs: z.number(),
+        endMs: z.number().optional(),
+        outcome: z.enum(['done', 'failed', 'lost']).optional(),
+        order: whole.optional(),
+        result: z.unknown().optional(),
+        failure: words.optional(),
+        stack: words.optional(),
+        progress: z.unknown().optional(),
+        child: place,
+      }),
+    ),
+    replay: z.object({ seed: words, startMs: z.number(), checkedFrom: whole, isFinal: z.boolean() }),
+  })
+  .meta({ id: 'SagaHistory' }) satisfies Describes<SagaHistory>
+
+const filter = {
+  name: which.name.optional(),
+  olderThan: durationField.optional().describe("since its start, such as '2h'"),
+  newerThan: durationField.optional(),
+  cursor: text(8_192).optional().describe('of the previous page'),
+}
+const state = z.enum(searchStates)
+const step = text(300).optional()
+const details = {
+  force: z.boolean().optional().describe('undo a saga even past its point of no return'),
+  step: step.describe('for skip, default the parked one; for restart, default the first'),
+  result: words.optional().describe('JSON that the skipped step gives'),
+  reason: text(300).optional().describe('why it is terminated'),
+}
+
+interface Details {
+  readonly force?: boolean | undefined
+  readonly step?: string | undefined
+  readonly result?: unknown
+  readonly reason?: string | undefined
+}
+
+interface Variant {
+  readonly path: string
+  readonly details?: Details
+}
+
+type Act = (saga: SagaHandle, id: string, given: Details, call: CallOptions) => Promise<boolean>
+
+const acts = {
+  cancel: (saga, id, { force }, call) => saga.cancel(id, { ...call, force }),
+  retry: (saga, id, _, call) => saga.retry(id, call),
+  skip: (saga, id, { step, result }, call) => saga.skip(id, { ...call, step, result }),
+  restart: (saga, id, { step }, call) => saga.restart(id, { ...call, step }).then(() => true),
+  terminate: (saga, id, { reason }, call) => saga.terminate(id, { ...call, reason }),
+} satisfies Record<string, Act>
+type Action = keyof typeof acts
+
+const usedBy = { force: ['cancel'], step: ['skip', 'restart'], result: ['skip'], reason: ['terminate'] }
+const actsAtOnce = 16
+
 // Those who drive the sagas decide whether the engine is good enough.
 const { read, change } = operationsOn(
   ({ store, world }) => new TransactionService({ store, world, accept: guarantees }),
 )
 
-const action = (kind: (typeof sagaActions)[number], summary: string) =>
+/** Fields beyond the path need a body, which the released `cancel` and `skip` do not have. So their variants have routes of their own. */
+const action = <More extends Fields>(kind: Action, summary: string, more: More, variant?: Variant) =>
   change({
-    http: `POST /transactions/{name}/{id}/${kind}`,
+    http: `POST /transactions/{name}/{id}/${variant?.path ?? kind}`,
     summary,
-    input: which,
+    input: { ...which, ...more },
     answer: status,
-    run: async (transactions, { name, id }, call) => {
+    run: async (transactions, given, call) => {
+      const { name, id, ...rest } = given as Details & { readonly name: string; readonly id: string }
       const saga = transactions.saga(name)
-      const isTaken = await saga[kind](id, call)
+      const isTaken = await acts[kind](saga, id, parsed({ ...rest, ...variant?.details }), limitsOf(call))
       const now = await saga.status(id, call)
-      if (!isTaken)
-        throw refusal(
-          'conflict',
-          `cannot ${kind} ${name} ${id}: it is ${stateText(now)}; safe actions: ${actionsText(now)}`,
-        )
-      return now
+      if (isTaken) return now
+      const others = now.endMs === undefined ? '; terminate ends it in any state' : ''
+      throw refusal(
+        'conflict',
+        `cannot ${kind} ${name} ${id}: it is ${stateText(now)}; safe actions: ${actionsText(now)}${others}`,
+      )
     },
     show: () => `${kind} accepted\n`,
   })
@@ -79,6 +164,14 @@ export const operations = {
     run: (transactions, { limit }, call) => transactions.unfinished({ ...call, limit }),
     show: formatList,
   }),
+  search: read({
+    http: 'GET /transactions/search',
+    summary: 'find sagas and transactions by name, state and age, also ended ones',
+    input: { ...filter, state: state.optional(), limit: wholeFrom(1, 1_000).default(100) },
+    answer: z.object({ transactions: z.array(status), cursor: words.optional() }),
+    run: (transactions, query, call) => transactions.search({ ...query, ...limitsOf(call) }),
+    show: formatPage,
+  }),
   show: read({
     http: 'GET /transactions/{name}/{id}',
     summary: 'show the decision, the last answer of each party, and the safe actions',
@@ -87,6 +180,22 @@ export const operations = {
     run: (transactions, { name, id }, call) => transactions.saga(name).status(id, call),
     show: formatStatus,
   }),
+  history: read({
+    http: 'GET /transactions/{name}/{id}/history',
+    summary: 'show the timeline with input, results and stacks; --json gives what replaySaga takes',
+    input: {
+      ...which,
+      last: wholeFrom(1).optional().describe('show only so many of the newest steps'),
+      offset: wholeFrom(0).default(0).describe('leave out so many of the newest steps'),
+    },
+    answer: history.extend({ stepCount: whole }),
+    run: async (transactions, { name, id, last = Infinity, offset }, call) => {
+      const { steps, ...rest } = await transactions.saga(name).history(id, call)
+      const end = Math.max(0, steps.length - offset)
+      return { ...rest, stepCount: steps.length, steps: steps.slice(Math.max(0, end - last), end) }
+    },
+    show: formatHistory,
+  }),
   signal: change({
     http: 'POST /transactions/{name}/{id}/signal',
     summary: 'send a saga the callback or approval that it waits for',
@@ -94,67 +203,91 @@ export const operations = {
       ...which,
       signal: text(256).describe('the name in its waitFor'),
       value: words.optional().describe('JSON'),
+      key: text(256).optional().describe('a repeat with the same key is dropped'),
     },
     answer: z.object({ isNew: z.boolean() }),
-    run: async (transactions, { name, id, signal, value }, call) => ({
+    run: async (transactions, { name, id, signal, value, key }, call) => ({
       isNew: await transactions
         .saga(name)
-        .signal(id, signal, value === undefined ? undefined : jsonFrom('value', value), call),
+        .signal(id, signal, value === undefined ? undefined : jsonFrom('value', value), {
+          ...limitsOf(call),
+          key,
+        }),
     }),
     show: ({ isNew }) =>
-      isNew ? 'sent\n' : 'not sent: it has this signal already, or does not wait for it any more\n',
+      isNew ? 'sent\n' : 'not sent: it has ended or is being undone, or the key is a repeat\n',
   }),
-  cancel: action('cancel', 'undo one that is not decided yet'),
-  retry: action('retry', 'try parked or failing work again now'),
-  skip: action('skip', 'say that you have done the parked work by hand'),
+  cancel: action('cancel', 'undo one that is not decided yet', {}),
+  forceCancel: action(
+    'cancel',
+    'undo a saga even past its point of no return',
+    {},
+    { path: 'force-cancel', details: { force: true } },
+  ),
+  retry: action('retry', 'try parked or failing work again now', {}),
+  skip: action('skip', 'say that you have done the parked work by hand', {}),
+  skipStep: action(
+    'skip',
+    'mark any unfinished step as done',
+    { step: text(300), result: details.result },
+    { path: 'skip-step' },
+  ),
+  restart: action('restart', 'run a saga again from a step, without undoing anything', {
+    step: step.describe('default: the first'),
+  }),
+  terminate: action('terminate', 'end one at once and free its locks, without undoing anything', {
+    reason: details.reason,
+  }),
+  bulk: change({
+    http: 'POST /transactions/bulk',
+    summary: 'apply an action to all that search finds in this state',
+    input: {
+      action: z.enum(Object.keys(acts) as [Action]),
+      state,
+      ...filter,
+      ...details,
+      limit: wholeFrom(1, 1_000).default(1_000),
+    },
+    answer: z.object({
+      changed: whole,
+      unchanged: whole.describe('the action does not apply to them'),
+      failed: z.array(z.object({ name: words, id: words, error: words })),
+      cursor: words.optional(),
+    }),
+    run: async (transactions, { action: kind, force, step, result, reason, ...query }, call) => {
+      const given = parsed({ force, step, result, reason })
+      for (const [field, kinds] of Object.entries(usedBy))
+        if (Reflect.get(given, field) !== undefined && !kinds.includes(kind))
+          throw invalidArgument(
+            field,
+            Reflect.get(given, field),
+            `left out, unless the action is ${kinds.join(' or ')}`,
+          )
+      const { transactions: found, cursor } = await transactions.search({ ...query, ...limitsOf(call) })
+      const failed: { name: string; id: string; error: string }[] = []
+      let changed = 0
+      const act = async ({ name, id }: SagaStatus): Promise<void> => {
+        try {
+          if (await acts[kind](transactions.saga(name), id, given, limitsOf(call))) changed += 1
+        } catch (error) {
+          failed.push({ name, id, error: errorText(error) })
+        }
+      }
+      for (const some of inChunks(found, () => 1, { bytesMax: actsAtOnce })) await Promise.all(some.map(act))
+      return { changed, unchanged: found.length - changed - failed.length, failed, cursor }
+    },
+    show: ({ changed, unchanged, failed, cursor }, { action: kind }) =>
+      textLines([
+        `${kind} accepted for ${changed}; does not apply to ${unchanged}; failed for ${failed.length}`,
+        ...failed.map(({ name, id, error }) => `${name} ${id}: ${error}`),
+      ]) + moreText(cursor),
+  }),
 }
 
-function stateText({ state, parked, decision }: SagaStatus): string {
-  if (parked !== undefined) return 'parked'
-  return state === 'running' && decision === 'commit' ? 'committing' : state
+function parsed(given: Details): Details {
+  return { ...given, result: typeof given.result === 'string' ? jsonFrom('result', given.result) : undefined }
 }
 
-function actionsText({ actions }: SagaStatus): string {
-  return actions.join(', ') || 'none'
-}
-
-function formatList({ counts, transactions }: Unfinished): string {
-  if (counts.length === 0) return 'all transactions have ended\n'
-  const rows = transactions.map((each) => [
-    each.name,
-    each.id,
-    each.kind,
-    stateText(each),
-    formatTime(each.atMs),
-    each.openSteps.join(', '),
-    actionsText(each),
-  ])
-  const more = counts.reduce((sum, { open }) => sum + open, 0) - rows.length
-  return (
-    formatTable([['NAME', 'ID', 'KIND', 'STATE', 'STARTED', 'AT', 'SAFE ACTIONS'], ...rows]) +
-    (more > 0 ? `and ${more} more\n` : '')
-  )
-}
-
-function formatStatus(shown: SagaStatus): string {
-  const { name, id, kind, decision = 'none yet', error, parked, steps } = shown
-  const facts = Object.entries({
-    decision,
-    because: error,
-    'parked at': parked,
-    'safe actions': actionsText(shown),
-  })
-  const head = textLines([
-    `${name} ${id} (${kind}) is ${stateText(shown)}`,
-    ...facts.flatMap(([label, value]) => (value === undefined ? [] : [`${label}: ${value}`])),
-  ])
-  if (steps.length === 0) return `${head}no process has begun it\n`
-  const rows = steps.map((step) => [
-    step.name,
-    step.state,
-    step.attempts,
-    step.dueMs === undefined ? '' : formatTime(step.dueMs),
-    step.error ?? '',
-  ])
-  return `${head}\n${formatTable([['STEP', 'STATE', 'ATTEMPTS', 'DUE', 'LAST ANSWER'], ...rows])}`
+function limitsOf({ signal, timeoutMs }: CallOptions): CallOptions {
+  return { signal, timeoutMs }
 }

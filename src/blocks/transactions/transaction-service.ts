@@ -12,7 +12,7 @@ import { EndWatch } from '../../core/block/end-watch.ts'
 import type { Expiry } from '../../core/block/expiry.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { isAbsent, readKeys, recordIn } from '../../core/block/key-operations.ts'
-import { checkedName, keySegment, leaseTtlMs, nameOfSegment } from '../../core/block/names.ts'
+import { checkedName, keySegment, leaseTtlMs } from '../../core/block/names.ts'
 import { holdRole } from '../../core/block/role.ts'
 import { Service } from '../../core/block/service.ts'
 import type { Queue } from '../queues/queue.ts'
@@ -31,11 +31,22 @@ import { standIn } from './commit/stand-in.ts'
 import { decidedBranches, type StoreChanges, StoreLedger } from './commit/store-ledger.ts'
 import { IdempotentCall, type OnceOptions, type OnceWork, storedAnswers } from './idempotency.ts'
 import { checkOrder, choreographed, type OwnStep, type StepResults } from './sagas/choreography.ts'
+import { endedHistories } from './sagas/history.ts'
 import type { Saga } from './sagas/saga.ts'
 import { SagaDriver, type SagaOptions, type SagaPlace } from './sagas/saga-driver.ts'
 import { type HandleParts, SagaHandle } from './sagas/saga-handle.ts'
-import { endedSagas, keys, queueOf, transactionsPrefix } from './sagas/saga-record.ts'
+import { QueuedSagaJobs, type SagaJobs } from './sagas/saga-jobs.ts'
+import {
+  endedSagas,
+  keys,
+  placeOf,
+  queueOf,
+  type SagaRecord,
+  sentSignals,
+  transactionsPrefix,
+} from './sagas/saga-record.ts'
 import type { SagaDefinition } from './sagas/saga-run.ts'
+import { type SagaPage, type SagaQuery, searchSagas } from './sagas/search.ts'
 import { readUnfinished, type Unfinished } from './sagas/unfinished.ts'
 import type { Inbox, InboxOptions } from './sql/inbox.ts'
 import type { Outbox, Running } from './sql/outbox.ts'
@@ -58,27 +69,41 @@ export interface CoordinatorOptions extends Pick<SagaOptions, 'concurrency'> {
   readonly timeout?: Duration
 }
 
+type Swept = Pick<Expiry, 'sweep'>
+
 const sweepMs = 10_000
 
 /** Sagas, commit protocols, idempotency keys, outbox and inbox. */
 export class TransactionService extends Service {
   readonly #driver: SagaDriver
-  readonly #swept = new Set<Expiry>()
+  readonly #queues: QueuedSagaJobs
+  readonly #swept = new Set<Swept>()
   readonly #parts: HandleParts
   readonly #ttlMs: number
 
-  constructor(options: QueueServiceOptions) {
+  /** `jobs` is for the test kit. */
+  constructor(options: QueueServiceOptions, jobs?: SagaJobs) {
     super('transactions', transactionRequirements, options, [SagaHandle])
     const { store, world } = this
     const ends = new EndWatch(store, world, { open: keys.open, ended: [keys.ended] })
     this.#ttlMs = leaseTtlMs('ttl', options.ttl ?? '10s')
-    this.#driver = new SagaDriver(options)
-    this.held.set(this.#driver, () => this.#driver.close())
+    this.#queues = new QueuedSagaJobs(options)
+    const driver = new SagaDriver(options, jobs ?? this.#queues)
+    this.#driver = driver
+    this.held.set(driver, () => Promise.all([this.#queues.close(), driver.close()]))
+    const ended = async (path: string, signal: AbortSignal): Promise<SagaRecord | undefined> => {
+      const firstPass = driver.firstPass(path)
+      const record = firstPass && (await untilAborted(firstPass, signal))
+      return record ?? (await ends.of(path, signal).then((kv) => kv && recordIn<SagaRecord>(kv)))
+    }
     this.#parts = {
       ...this.#driver.parts,
       assertOpen: () => this.assertOpen(),
-      ended: (path, signal) =>
-        this.whileOpen(signal, (either) => ends.of(path, either).then((kv) => kv && recordIn(kv))),
+      start: (path, record) => driver.start(path, record),
+      ended: (path, signal) => {
+        const end = this.whileOpen(signal, (either) => ended(path, either))
+        return jobs?.awaiting?.(path, end) ?? end
+      },
     }
   }
 
@@ -89,7 +114,7 @@ export class TransactionService extends Service {
     options: SagaOptions = {},
   ): SagaHandle<Input, Result> {
     const handle = new SagaHandle<Input, Result>(this.#parts, name, { kind: 'saga', queue: queueOf(name) })
-    if (body !== undefined) this.#drive({ name }, body as SagaDefinition['body'], options)
+    if (body !== undefined) this.#drive({ name }, body as SagaDefinition['body'], options, true)
     return handle
   }
 
@@ -210,7 +235,7 @@ export class TransactionService extends Service {
     }
     const table = await this.#table(database, 'outbox', options).create(outboxColumns)
     const toQueues: OutboxSink = {
-      send: ({ topic, data, ...job }) => this.#driver.queue(topic).add(data as string, job),
+      send: ({ topic, data, ...job }) => this.#queues.queue(topic).add(data as string, job),
     }
     return new Outbox(table, (given = {}) => {
       assertKnownOptions(given, ['to', 'attempts', 'every'])
@@ -272,8 +297,7 @@ export class TransactionService extends Service {
     this.assertOpen()
     const [kv] = await readKeys(this.store, [this.isUnlocked(lock).key], options)
     if (kv === undefined) return undefined
-    const [name = '', id = ''] = recordIn<string>(kv).split('/').map(nameOfSegment)
-    return { name, id, token: kv.createRevision }
+    return { ...placeOf(recordIn<string>(kv)), token: kv.createRevision }
   }
 
   /** A condition for `raw.txn`: reads or writes only while no saga holds this lock. */
@@ -290,15 +314,21 @@ export class TransactionService extends Service {
     return await readUnfinished(this.store, limit, options)
   }
 
+  /** Finds sagas and transactions, also ended ones, by name, state and age. One call reads at most 20,000 records. */
+  async search(query: SagaQuery = {}): Promise<SagaPage> {
+    this.assertOpen()
+    return await searchSagas(this.#parts, query)
+  }
+
   /** Takes no more sagas, and resolves when those in this process have ended or wait. */
   async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     await untilAborted(this.#driver.drain(), signal)
   }
 
-  #drive(place: SagaPlace, body: SagaDefinition['body'], options: SagaOptions): void {
+  #drive(place: SagaPlace, body: SagaDefinition['body'], options: SagaOptions, isChecked = false): void {
     assertKnownOptions(options, ['concurrency', 'parkAfter'])
-    this.#driver.drive(place, body, options)
-    this.#keepSwept(endedSagas)
+    this.#driver.drive(place, { body, isChecked }, options)
+    for (const expiry of [endedSagas, endedHistories, sentSignals]) this.#keepSwept(expiry)
   }
 
   #table<Connection>(
@@ -311,7 +341,7 @@ export class TransactionService extends Service {
     return new SqlTable(this.world, database, options.table ?? `althing_${kind}`)
   }
 
-  #keepSwept(expiry: Expiry): void {
+  #keepSwept(expiry: Swept): void {
     if (this.#swept.has(expiry)) return
     this.#swept.add(expiry)
     const { store, world } = this

@@ -1,29 +1,33 @@
 import { useCallback, useState } from 'preact/hooks'
 import type { SagaStatus } from '../../../../src/blocks/transactions/sagas/saga-status.ts'
+import type { SagaHistory, StepHistory } from '../../../../src/blocks/transactions/sagas/timeline.ts'
 import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Badge } from '../../parts/badge.tsx'
-import { Dialog } from '../../parts/dialog.tsx'
 import { Facts } from '../../parts/facts.tsx'
 import { ListPanel } from '../../parts/list-panel.tsx'
 import { Panel } from '../../parts/panel.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
 import { attempt } from '../../parts/toasts.tsx'
-import { formatMoment } from '../../text/format.ts'
+import { addressOfSearch } from '../../route.ts'
+import { formatDuration, formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
+import { ActionButtons, ActionDialog, type Asked, type Choice } from './action-dialog.tsx'
 import { t } from './text.ts'
 
-type Action = SagaStatus['actions'][number]
+const pageSize = 100
+const shortChars = 80
 
-/** The decision, what each party has said, and only those actions that are safe. */
+/** The timeline of one saga. The safe actions stand at the top, and the others below it. */
 export function TransactionView({ name, id }: { readonly name: string; readonly id: string }) {
+  const [offset, setOffset] = useState(0)
   const { value, problem, refresh } = usePolled(
-    useCallback(() => blocks.transactions.show({ name, id }), [name, id]),
+    useCallback(() => blocks.transactions.history({ name, id, offset, last: pageSize }), [name, id, offset]),
   )
-  const [asked, setAsked] = useState<Action>()
-  const carryOut = async (action: Action) => {
-    setAsked(undefined)
-    await attempt(() => blocks.transactions[action]({ name, id }).then(() => () => t('accepted')))
+  const [choice, setChoice] = useState<Choice>()
+  const carryOut = async (asked: Asked) => {
+    setChoice(undefined)
+    await attempt(() => send({ name, id }, asked).then(() => () => t('accepted')))
     refresh()
   }
   return (
@@ -32,28 +36,37 @@ export function TransactionView({ name, id }: { readonly name: string; readonly 
         <a href="#/transactions">{t('back')}</a>
         <h1 class="break">{`${name} ${id}`}</h1>
         <span class="actions button-row">
-          {value?.actions.map((action) => (
-            <button key={action} class="button" type="button" onClick={() => setAsked(action)}>
-              {t(action)}
-            </button>
-          ))}
+          <ActionButtons choices={value?.actions ?? []} onChoose={setChoice} />
         </span>
       </div>
       <PartProblem problem={problem} />
-      {value === undefined ? null : <Details {...value} />}
-      {asked === undefined ? null : (
-        <Dialog
+      {value === undefined ? null : (
+        <>
+          <Summary {...value} />
+          <Timeline steps={value.steps} count={value.stepCount} offset={offset} onOffset={setOffset} />
+          <OtherActions status={value} onChoose={setChoice} />
+        </>
+      )}
+      {choice === undefined ? null : (
+        <ActionDialog
           title={`${name} ${id}`}
-          confirmText={t(asked)}
-          isDangerous={asked !== 'retry'}
-          onConfirm={() => void carryOut(asked)}
-          onClose={() => setAsked(undefined)}
-        >
-          <p>{t(`${asked}Meaning`)}</p>
-        </Dialog>
+          choice={choice}
+          step={value?.openSteps[0]}
+          onConfirm={(asked) => void carryOut(asked)}
+          onClose={() => setChoice(undefined)}
+        />
       )}
     </>
   )
+}
+
+function send(which: { readonly name: string; readonly id: string }, asked: Asked): Promise<unknown> {
+  const { transactions } = blocks
+  const { action, force, step, result, reason } = asked
+  if (action === 'terminate') return transactions.terminate({ ...which, reason })
+  if (action === 'restart') return transactions.restart({ ...which, step })
+  if (step !== undefined) return transactions.skipStep({ ...which, step, result })
+  return transactions[force === true ? 'forceCancel' : action](which)
 }
 
 export function StateBadge({ state, parked }: SagaStatus) {
@@ -61,33 +74,141 @@ export function StateBadge({ state, parked }: SagaStatus) {
   return <Badge tone={state === 'running' || state === 'completed' ? 'ok' : 'warn'}>{t(state)}</Badge>
 }
 
-function Details(status: SagaStatus) {
-  const { kind, atMs, decision, error, parked, steps } = status
+export function SagaLink({
+  name,
+  id,
+  text,
+}: {
+  readonly name: string
+  readonly id: string
+  readonly text?: string
+}) {
+  return <a href={addressOfSearch('transactions', { name, id })}>{text ?? `${name} ${id}`}</a>
+}
+
+function Summary(history: SagaHistory) {
+  const { kind, atMs, endMs, decision, error, parked, parent, run, patches } = history
+  return (
+    <Panel title={<StateBadge {...history} />} note={kind} isPadded>
+      <Facts
+        of={[
+          [t('since'), formatMoment(atMs, locale.value)],
+          [t('ended'), endMs === undefined ? undefined : formatMoment(endMs, locale.value)],
+          [t('decision'), t(decision ?? 'undecided')],
+          [t('because'), error],
+          [t('parkedAt'), parked],
+          [t('input'), JSON.stringify(history.input)],
+          [t('result'), JSON.stringify(history.result)],
+          [t('published'), JSON.stringify(history.published)],
+          [t('run'), run === 1 ? undefined : String(run)],
+          [t('patches'), patches.join(', ')],
+        ]}
+      />
+      {parent === undefined ? null : (
+        <p class="break">
+          {t('parent')}: <SagaLink {...parent} />
+        </p>
+      )}
+      <Folded summary={t('stack')} text={history.stack} />
+    </Panel>
+  )
+}
+
+interface TimelineProps {
+  readonly steps: readonly StepHistory[]
+  readonly count: number
+  /** Newer steps that are not shown. */
+  readonly offset: number
+  readonly onOffset: (offset: number) => void
+}
+
+function Timeline({ steps, count, offset, onOffset }: TimelineProps) {
+  const to = count - offset
+  const from = to - steps.length + 1
+  const moment = (ms: number | undefined) => ms && formatMoment(ms, locale.value)
+  const pager = (text: string, by: number) => (
+    <button class="button" type="button" onClick={() => onOffset(Math.max(0, offset + by))}>
+      {text}
+    </button>
+  )
   return (
     <>
-      <Panel title={<StateBadge {...status} />} note={kind} isPadded>
-        <Facts
-          of={[
-            [t('since'), formatMoment(atMs, locale.value)],
-            [t('decision'), t(decision ?? 'undecided')],
-            [t('because'), error],
-            [t('parkedAt'), parked],
-          ]}
-        />
-      </Panel>
       <ListPanel
         title={t('steps')}
+        note={count > pageSize ? t('stepRange', { from, to, count }) : undefined}
         test="steps"
         items={steps}
         keyOf={({ name }) => name}
         columns={[
-          [t('step'), ({ name }) => name, 'break'],
+          [t('step'), ({ name, child }) => (child ? <SagaLink {...child} text={name} /> : name), 'break'],
           [t('state'), ({ state }) => t(state)],
-          [t('attempts'), ({ attempts }) => attempts, 'number'],
-          [t('due'), ({ dueMs }) => dueMs && formatMoment(dueMs, locale.value)],
-          [t('answer'), (step) => step.error, 'break'],
+          [t('since'), ({ atMs }) => moment(atMs)],
+          [t('took'), ({ atMs, endMs }) => endMs && formatDuration(Math.max(0, endMs - atMs), locale.value)],
+          [t('attempts'), ({ attempts }) => attempts || '', 'number'],
+          [t('due'), ({ dueMs }) => moment(dueMs)],
+          [t('outcome'), (step) => <Outcome {...step} />, 'break'],
         ]}
       />
+      {from > 1 || offset > 0 ? (
+        <div class="button-row">
+          {from > 1 ? pager(t('older'), pageSize) : null}
+          {offset > 0 ? pager(t('newer'), -pageSize) : null}
+        </div>
+      ) : null}
     </>
+  )
+}
+
+function Outcome({ error, result, progress, stack }: StepHistory) {
+  const value = result ?? progress
+  const text = value === undefined ? '' : JSON.stringify(value)
+  return (
+    <div>
+      {error === undefined ? null : <div>{error}</div>}
+      {text.length > shortChars ? (
+        <Folded summary={`${text.slice(0, shortChars)}…`} text={JSON.stringify(value, undefined, 2)} />
+      ) : (
+        <span class="mono">{text}</span>
+      )}
+      <Folded summary={t('stack')} text={stack} />
+    </div>
+  )
+}
+
+function Folded({ summary, text }: { readonly summary: string; readonly text: string | undefined }) {
+  if (text === undefined) return null
+  return (
+    <details>
+      <summary>{summary}</summary>
+      <pre class="mono break" style={{ whiteSpace: 'pre-wrap' }}>
+        {text}
+      </pre>
+    </details>
+  )
+}
+
+function OtherActions({
+  status,
+  onChoose,
+}: {
+  readonly status: SagaStatus
+  readonly onChoose: (choice: Choice) => void
+}) {
+  const { kind, state, decision, openSteps, actions } = status
+  const isOpen = state === 'running' || state === 'compensating'
+  const offered = {
+    force: kind === 'saga' && state === 'running' && decision === 'commit',
+    skipStep: isOpen && (openSteps.length > 0 || actions.includes('skip')),
+    restart: kind === 'saga',
+    terminate: isOpen,
+  }
+  const choices = (Object.keys(offered) as (keyof typeof offered)[]).filter((each) => offered[each])
+  if (choices.length === 0) return null
+  return (
+    <Panel title={t('others')} note={t('othersNote')} isPadded>
+      <div class="button-row">
+        <ActionButtons choices={choices} onChoose={onChoose} />
+      </div>
+    </Panel>
   )
 }

@@ -1,21 +1,63 @@
+import { useCallback, useState } from 'preact/hooks'
+import type { SagaStatus } from '../../../../src/blocks/transactions/sagas/saga-status.ts'
 import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { ListPanel } from '../../parts/list-panel.tsx'
-import { Empty } from '../../parts/panel.tsx'
+import { Empty, Panel } from '../../parts/panel.tsx'
+import { PartProblem } from '../../parts/part-problem.tsx'
+import { SearchFields } from '../../parts/search-fields.tsx'
+import { Segments } from '../../parts/segments.tsx'
+import { attempt } from '../../parts/toasts.tsx'
 import { ViewHead } from '../../parts/view-head.tsx'
-import { addressOfSearch, search, subject } from '../../route.ts'
+import { addressOfSearch, changeSearch, search, subject } from '../../route.ts'
 import { formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
+import { ActionButtons, ActionDialog, type Asked, type Choice } from './action-dialog.tsx'
 import { t } from './text.ts'
-import { StateBadge, TransactionView } from './transaction-view.tsx'
+import { SagaLink, StateBadge, TransactionView } from './transaction-view.tsx'
 
-/** All that have not ended, or the one that the address names. */
+const states = ['open', 'failing', 'parked', 'compensating', 'completed', 'aborted', 'terminated'] as const
+const endedStates: readonly string[] = ['completed', 'aborted', 'terminated']
+
+interface Query {
+  readonly state: (typeof states)[number]
+  readonly name: string | undefined
+  readonly olderThan: string | undefined
+  readonly newerThan: string | undefined
+}
+
+/** All that have not ended, those that a search finds, or the one that the address names. */
 export function TransactionsView() {
-  const { name, id } = search.value
-  return name === undefined || id === undefined ? (
-    <Unfinished />
-  ) : (
-    <TransactionView key={subject.value} name={name} id={id} />
+  const { name, id, olderThan, newerThan } = search.value
+  if (name !== undefined && id !== undefined)
+    return <TransactionView key={subject.value} name={name} id={id} />
+  const state = states.find((each) => each === search.value.state) ?? 'open'
+  const isSearch = state !== 'open' || (name ?? olderThan ?? newerThan) !== undefined
+  return (
+    <>
+      <ViewHead title={t('title')} about={t('about')} />
+      <SearchFields
+        fields={[
+          { name: 'name', label: t('name') },
+          { name: 'olderThan', label: t('olderThan'), placeholder: '2h' },
+          { name: 'newerThan', label: t('newerThan'), placeholder: '7d' },
+        ]}
+      />
+      <div class="button-row">
+        <Segments
+          label={t('state')}
+          values={states}
+          current={state}
+          textOf={(each) => t(each)}
+          onChoose={(chosen) => changeSearch({ state: chosen })}
+        />
+      </div>
+      {isSearch ? (
+        <Found key={subject.value} query={{ state, name, olderThan, newerThan }} />
+      ) : (
+        <Unfinished />
+      )}
+    </>
   )
 }
 
@@ -23,38 +65,116 @@ function Unfinished() {
   const { value, problem } = usePolled(blocks.transactions.list)
   return (
     <>
-      <ViewHead title={t('title')} about={t('about')} problem={problem} />
-      {value?.counts.length === 0 ? (
-        <section class="panel">
-          <Empty text={t('none')} />
-        </section>
-      ) : null}
+      <PartProblem problem={problem} />
+      {value?.counts.length === 0 ? <Nothing text={t('none')} /> : null}
       <ListPanel
         title={t('byName')}
         test="counts"
         items={value?.counts ?? []}
         keyOf={({ name }) => name}
         columns={[
-          [t('name'), ({ name }) => name, 'break'],
+          [t('name'), ({ name }) => <a href={addressOfSearch('transactions', { name })}>{name}</a>, 'break'],
           [t('open'), ({ open }) => open, 'number'],
           [t('failing'), ({ failing }) => failing, 'number'],
           [t('parked'), ({ parked }) => parked, 'number'],
         ]}
       />
-      <ListPanel
-        title={t('open')}
-        note={t('order')}
-        test="transactions"
-        items={value?.transactions ?? []}
-        keyOf={({ name, id }) => `${name}\n${id}`}
-        columns={[
-          ['ID', ({ name, id }) => <a href={addressOfSearch('transactions', { name, id })}>{id}</a>, 'break'],
-          [t('name'), ({ name, kind }) => `${name} (${kind})`, 'break'],
-          [t('state'), (each) => <StateBadge {...each} />],
-          [t('since'), ({ atMs }) => formatMoment(atMs, locale.value)],
-          [t('step'), ({ openSteps }) => openSteps.join(', '), 'break'],
-        ]}
-      />
+      <Sagas title={t('open')} note={t('order')} items={value?.transactions ?? []} />
     </>
+  )
+}
+
+/** Its key changes with the query. */
+function Found({ query }: { readonly query: Query }) {
+  const [cursor, setCursor] = useState<string>()
+  const [choice, setChoice] = useState<Choice>()
+  const { value, problem, refresh } = usePolled(
+    useCallback(() => blocks.transactions.search({ ...query, cursor }), [cursor]),
+    5_000,
+  )
+  const carryOut = async (asked: Asked) => {
+    setChoice(undefined)
+    await attempt(() => applyToAll(query, asked))
+    refresh()
+  }
+  const choices: Choice[] = endedStates.includes(query.state)
+    ? ['restart']
+    : ['retry', 'skip', 'cancel', 'force', 'restart', 'terminate']
+  const pager = (text: string, to: string | undefined) => (
+    <button class="button" type="button" onClick={() => setCursor(to)}>
+      {text}
+    </button>
+  )
+  return (
+    <>
+      <PartProblem problem={problem} />
+      {value?.transactions.length === 0 ? <Nothing text={t('noneFound')} /> : null}
+      <Sagas title={t('found')} items={value?.transactions ?? []} />
+      {(cursor ?? value?.cursor) === undefined ? null : (
+        <div class="button-row">
+          {cursor === undefined ? null : pager(t('first'), undefined)}
+          {value?.cursor === undefined ? null : pager(t('next'), value.cursor)}
+        </div>
+      )}
+      {(value?.transactions.length ?? 0) === 0 ? null : (
+        <Panel title={t('forAll')} isPadded>
+          <div class="button-row">
+            <ActionButtons choices={choices} onChoose={setChoice} />
+          </div>
+        </Panel>
+      )}
+      {choice === undefined ? null : (
+        <ActionDialog
+          title={`${query.name ?? t('all')}: ${t(query.state)}`}
+          choice={choice}
+          note={t('bulkMeaning')}
+          onConfirm={(asked) => void carryOut(asked)}
+          onClose={() => setChoice(undefined)}
+        />
+      )}
+    </>
+  )
+}
+
+async function applyToAll(query: Query, asked: Asked): Promise<() => string> {
+  const sum = { changed: 0, unchanged: 0, failed: 0, error: '' }
+  let cursor: string | undefined
+  do {
+    const page = await blocks.transactions.bulk({ ...query, ...asked, cursor, limit: 100 })
+    sum.changed += page.changed
+    sum.unchanged += page.unchanged
+    sum.failed += page.failed.length
+    sum.error ||= page.failed[0]?.error ?? ''
+    cursor = page.cursor
+  } while (cursor !== undefined)
+  return () => t('bulkDone', sum)
+}
+
+function Nothing({ text }: { readonly text: string }) {
+  return (
+    <section class="panel">
+      <Empty text={text} />
+    </section>
+  )
+}
+
+function Sagas(props: {
+  readonly title: string
+  readonly note?: string
+  readonly items: readonly SagaStatus[]
+}) {
+  return (
+    <ListPanel
+      {...props}
+      test="transactions"
+      keyOf={({ name, id }) => `${name}\n${id}`}
+      columns={[
+        ['ID', ({ name, id }) => <SagaLink name={name} id={id} text={id} />, 'break'],
+        [t('name'), ({ name, kind }) => `${name} (${kind})`, 'break'],
+        [t('state'), (each) => <StateBadge {...each} />],
+        [t('since'), ({ atMs }) => formatMoment(atMs, locale.value)],
+        [t('step'), ({ openSteps }) => openSteps.slice(0, 5).join(', '), 'break'],
+      ]}
+    />
   )
 }

@@ -5,7 +5,7 @@ import { wishOf } from '../../queues/job-errors.ts'
 import type { BranchCall } from '../../../protocols/commit/branch-rules.ts'
 import { type Ballot, ballotStep } from '../../../protocols/commit/decision.ts'
 import type { StepContext } from '../sagas/saga.ts'
-import type { SagaRun } from '../sagas/saga-run.ts'
+import type { SagaContext } from '../sagas/saga-context.ts'
 import type { Participant } from './participant.ts'
 
 export const commitProtocols = ['2pc', '3pc', 'tcc', 'saga'] as const
@@ -53,13 +53,13 @@ export function checkPayloads(participants: Participants, payloads: unknown): vo
 
 /** One pass through one transaction. It keeps the protocol with which it was started. */
 export class Commit {
-  readonly #saga: SagaRun
+  readonly #saga: SagaContext
   readonly #participants: Participants
   readonly #payloads: Readonly<Record<string, never>>
   readonly #parties: readonly string[]
   readonly #timeout: Duration
 
-  constructor(saga: SagaRun, participants: Participants, payloads: unknown, timeout: Duration) {
+  constructor(saga: SagaContext, participants: Participants, payloads: unknown, timeout: Duration) {
     this.#saga = saga
     this.#participants = participants
     this.#payloads = payloads as Readonly<Record<string, never>>

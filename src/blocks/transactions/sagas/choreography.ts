@@ -3,7 +3,7 @@ import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import type { CompensationContext, StepContext, StepOptions } from './saga.ts'
 import { valueIn } from './saga-record.ts'
-import type { SagaRun } from './saga-run.ts'
+import type { SagaContext } from './saga-context.ts'
 
 /** The results of the steps so far, by their names. */
 export type StepResults = Readonly<Record<string, unknown>>
@@ -33,7 +33,7 @@ export function checkOrder(order: readonly string[], own: Readonly<Record<string
 
 /** Does one step, then sends the saga on to the queue of the next. No process has the code of all steps. */
 export function choreographed<Input>(name: string, step: OwnStep<Input>, nextQueue: string | undefined) {
-  return async (saga: SagaRun, input: Input): Promise<StepResults> => {
+  return async (saga: SagaContext, input: Input): Promise<StepResults> => {
     const results = (): StepResults =>
       Object.fromEntries(
         saga.record.steps

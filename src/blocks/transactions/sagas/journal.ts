@@ -1,9 +1,6 @@
-import type { KeyValue, Operation, Store } from '../../../core/contracts/store.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import { type Fence, fenceCompare, fencedTxn, staleToken } from '../../../core/block/fencing.ts'
 import { untilRoom } from '../../../core/block/insist.ts'
 import {
-  deleteKey,
   isAbsent,
   isPresent,
   putJson,
@@ -11,146 +8,278 @@ import {
   recordIn,
   writtenAt,
 } from '../../../core/block/key-operations.ts'
-import type { SharedReads } from '../../../core/block/shared-reads.ts'
-import type { Delivery } from '../../queues/delivery.ts'
-import type { SharedWrites } from '../../../core/block/shared-writes.ts'
-import { endedSagas, keys, mayBeCancelled, type SagaRecord, signalsIn, type Wake } from './saga-record.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { Compare, KeyValue, Operation } from '../../../core/contracts/store.ts'
+import { type Commit, lockReleases, prepareEnd } from './ending.ts'
+import { deleteHistory, type History } from './history.ts'
+import { Mailbox } from './mailbox.ts'
+import type { SagaJob, Write } from './saga-jobs.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, type SagaRecord } from './saga-record.ts'
 
-export interface JournalParts {
-  readonly store: Store
-  readonly world: World
-  readonly reads: SharedReads
-  readonly writes: SharedWrites
-  readonly wake: Wake
-  cancelJob(queue: string, id: string): Promise<unknown>
+/** What a job has read of its saga. */
+export interface Found {
+  readonly head: Pick<KeyValue, 'value'> & Partial<KeyValue>
+  readonly cancel?: KeyValue | undefined
+  readonly mailbox?: KeyValue | undefined
 }
 
-/** The record of one saga while one job drives it. Every write is fenced by that job; after one has failed, all later ones do. */
+/** `refused`: one of the commit's own conditions did not hold. */
+type Outcome = 'written' | 'refused' | 'cancelled'
+
+/** The store refuses the user's writes with these, and would do so again. */
+const mistakes: readonly string[] = ['invalid-argument', 'too-large', 'permission-denied', 'lease-not-found']
+
+/** The record of one saga while a job drives it. Every write requires the record as this journal last saw it; after one has failed, all later ones do. */
 export class Journal {
+  readonly parts: SagaParts
+  readonly path: string
+  readonly history: History
   readonly record: SagaRecord
-  readonly job: Delivery<string>
-  readonly #parts: JournalParts
-  readonly #path: string
-  #revision: number
-  /** As the store has it. */
-  #mayBeCancelled: boolean
-  #writing: Promise<void> = Promise.resolve()
+  readonly mailbox: Mailbox
+  /** The names of waits that have timed out since the last write. */
+  readonly timeouts: string[] = []
+  job!: SagaJob
+  /** Once it is stored. */
+  ended: SagaRecord | undefined
+  /** The record's bytes as this journal last wrote them. */
+  written: Uint8Array | undefined
+  /** No worker has written the record. */
+  isUntouched: boolean
+  #isUnchanged!: Compare
+  /** The store has it as running, so a cancellation may come. */
+  #isRunning = false
+  #writing: Promise<unknown> = Promise.resolve()
   #next: Promise<void> | undefined
 
-  /** `undefined`: the saga has ended. */
-  static async open(parts: JournalParts, job: Delivery<string>): Promise<Journal | undefined> {
-    const [kv, cancel] = await parts.reads.read([keys.open + job.data, keys.cancels + job.data])
-    if (kv === undefined) return undefined
-    const journal = new Journal(parts, job, kv)
-    if (cancel !== undefined) journal.#cancel(cancel)
-    return journal
+  constructor(parts: SagaParts, path: string, history: History) {
+    this.parts = parts
+    this.path = path
+    this.history = history
+    this.record = history.record
+    this.isUntouched = this.record.checkedFrom === undefined && this.record.steps.length === 0
+    this.mailbox = new Mailbox(parts, path, history.record)
   }
 
-  private constructor(parts: JournalParts, job: Delivery<string>, kv: KeyValue) {
-    this.#parts = parts
+  /** This process has just started the saga, and has neither read nor written it since. */
+  get isFresh(): boolean {
+    return this.#isUnchanged.target === 'value' && this.isUntouched
+  }
+
+  /** Begins a pass. */
+  attach(job: SagaJob, { head, cancel, mailbox }: Found): void {
+    const key = keys.open + this.path
     this.job = job
-    this.#path = job.data
-    this.record = recordIn(kv)
-    this.#revision = kv.modRevision
-    this.#mayBeCancelled = mayBeCancelled(this.record)
+    this.record.job = job.id
+    if (this.record.timer === job.id) this.record.timer = this.record.timerMs = undefined
+    this.written = undefined
+    this.#isUnchanged =
+      head.modRevision === undefined
+        ? { target: 'value', key, op: '=', value: head.value }
+        : writtenAt(key, head.modRevision)
+    this.#isRunning = this.record.state === 'running'
+    this.mailbox.see(mailbox)
+    if (cancel !== undefined) this.#cancel(cancel)
   }
 
   /** From now on the saga is undone. The first reason stays. */
   turnBack(reason: string): void {
     if (this.record.state !== 'running') return
-    Object.assign(this.record, { state: 'compensating', error: reason, isFinal: false })
+    if (this.record.isFinal === true) this.record.finalAt ??= 0
+    Object.assign(this.record, { state: 'compensating', error: reason, isFinal: false, parked: undefined })
   }
 
   /** Stores the record. Callers share a write that has not begun. Afterwards the saga may turn out to be cancelled. */
   save(): Promise<void> {
-    this.#next ??= this.#inTurn(() => {
+    this.#next ??= this.#inTurn(async () => {
       this.#next = undefined
-      return [putJson(keys.open + this.#path, this.record)]
+      await this.#store()
     })
     return this.#next
   }
 
+  /** Stores a change of the record together with the user's writes, or neither. `change` returns what takes it back. An error is the store's refusal. */
+  saveWith(writes: Write, change: () => () => void): Promise<boolean | Error> {
+    return this.#inTurn(async () => {
+      const takeBack = change()
+      const outcome = await this.#write(
+        (head) => ({ ...writes, then: [this.#put(head), ...writes.then] }),
+        true,
+      ).catch((error: unknown) =>
+        isAlthingError(error) && mistakes.includes(error.code) ? error : Promise.reject(error),
+      )
+      if (outcome === 'written') return true
+      takeBack()
+      return outcome instanceof Error && outcome
+    })
+  }
+
   /** Leaves the saga to a later job: at this wall time, or in another service's queue. */
-  async suspend(dueMs: number, queue = this.record.queue): Promise<void> {
-    const { wake, world } = this.#parts
-    const job =
-      dueMs === Infinity
-        ? undefined
-        : await wake(queue, this.#path, Math.max(0, dueMs - world.clock.wallMs()))
-    await this.#inTurn(() => [
-      putJson(keys.open + this.#path, { ...this.record, queue, timer: job?.id }),
-      ...(job?.then ?? []),
-    ])
-    await this.#cancelTimer()
+  suspend(dueMs: number, queue = this.record.queue): Promise<void> {
+    const { record, path } = this
+    const { jobs, world } = this.parts
+    return this.#inTurn(async () => {
+      const keepsTimer = record.timerMs === dueMs && record.queue === queue
+      const delayMs = Math.max(0, dueMs - world.clock.wallMs())
+      const wake = keepsTimer || dueMs === Infinity ? undefined : { queue, path, id: jobs.newId(), delayMs }
+      const timer = keepsTimer ? record.timer : wake?.id
+      const fields = { queue, timer, timerMs: timer === undefined ? undefined : dueMs, job: undefined }
+      const put = (head: SagaRecord): Commit => ({
+        compare: [],
+        then: [this.#put({ ...head, ...fields })],
+        wake,
+      })
+      if ((await this.#write(put)) === 'cancelled') return await this.#store()
+      if (!keepsTimer) this.#removeTimer()
+      Object.assign(record, fields)
+    })
   }
 
   async end(state: 'completed' | 'aborted', result?: string): Promise<void> {
-    const { store, world } = this.#parts
-    const { record } = this
-    const path = this.#path
-    const locks = record.locks === undefined ? [] : await readKeys(store, record.locks)
-    const held = locks.flatMap((kv) => (kv !== undefined && recordIn(kv) === path ? [kv.key] : []))
-    await this.#inTurn(() => [
-      ...[keys.open + path, keys.cancels + path, keys.signals + path, ...held].map(deleteKey),
-      ...endedSagas.put(path, { ...record, state, result }, world.clock.wallMs() + record.keepMs),
-    ])
-    await this.#cancelTimer()
+    const { parts, path, record, mailbox } = this
+    await this.#inTurn(async () => {
+      for (;;) {
+        const commitOf = await prepareEnd(parts, path, record)
+        let ended: SagaRecord | undefined
+        const outcome = await this.#write((head) => {
+          ended = { ...head, state, result, endMs: parts.world.clock.wallMs(), job: undefined }
+          const commit = commitOf(ended, mailbox.exists)
+          return { ...commit, compare: [...commit.compare, ...mailbox.isUnchanged], isLast: true }
+        })
+        if (outcome === 'cancelled') return await this.#store()
+        if (outcome === 'written') {
+          this.ended = ended
+          return this.#removeTimer()
+        }
+        await mailbox.read()
+        // The function has decided to end because no such signal was there. A replay takes it.
+        if (state === 'completed' && this.timeouts.some((name) => mailbox.hasSignal(name)))
+          throw refusal('conflict', 'a signal came as the saga was ending')
+      }
+    })
   }
 
-  async signals(): Promise<ReadonlyMap<string, string>> {
-    return signalsIn((await this.#parts.reads.read([keys.signals + this.#path]))[0])
+  /** Replaces the record by one without steps. */
+  async continueAsNew(input: string): Promise<void> {
+    const { parts, path, record, mailbox } = this
+    const { kind, atMs, deadlineMs, keepMs, queue, parent, shared } = record
+    const run = { number: (record.run?.number ?? 1) + 1, atMs: parts.world.clock.wallMs() }
+    const kept = { kind, atMs, deadlineMs, keepMs, queue, parent, shared }
+    const nonce = randomId(parts.world, 16)
+    const next: SagaRecord = { ...kept, nonce, input, run, checkedFrom: 0, state: 'running', steps: [] }
+    await this.#inTurn(async () => {
+      const releases = await lockReleases(parts, path, record)
+      await mailbox.read()
+      // Signals of the old form stay, and the new run must know which of them were taken.
+      if (mailbox.hasOldSignals) next.takenSignals = record.takenSignals
+      const outcome = await this.#write((head) => ({
+        compare: [],
+        then: [putJson(keys.open + path, next), ...releases, ...deleteHistory(head)],
+        wake: { queue, path, id: parts.jobs.newId() },
+        dropsPages: true,
+      }))
+      if (outcome === 'cancelled') await this.#store()
+      else this.#removeTimer()
+    })
   }
 
   /** Rejects while another saga holds the lock. */
   async lock(key: string): Promise<Fence> {
     const request = {
-      compare: [isAbsent(key), isPresent(keys.open + this.#path)],
-      then: [putJson(key, this.#path)],
+      compare: [isAbsent(key), isPresent(keys.open + this.path)],
+      then: [putJson(key, this.path)],
       else: [{ op: 'range', key } as const],
     }
-    const { revision, replies } = await fencedTxn(this.#parts.store, this.job.fence, request)
+    const { revision, replies } = await fencedTxn(this.parts.store, this.job.fence, request)
     if (replies[0]?.op !== 'range') return { key, token: revision }
     const [kv] = replies[0].kvs
-    if (kv !== undefined && recordIn(kv) === this.#path) return { key, token: kv.createRevision }
+    if (kv !== undefined && recordIn(kv) === this.path) return { key, token: kv.createRevision }
     throw new Error(`it is held by ${decodeURIComponent(kv === undefined ? 'nobody' : recordIn(kv))}`)
   }
 
-  /** A timer that survives a crash here only makes a worker look at the record once more. */
-  async #cancelTimer(): Promise<void> {
+  /** A timer that survives only makes a worker look at the record once more. */
+  #removeTimer(): void {
     const { timer, queue } = this.record
-    if (timer !== undefined && timer !== this.job.id)
-      await this.#parts.cancelJob(queue, timer).catch(() => {})
+    if (timer !== undefined) this.parts.jobs.remove(queue, timer).catch(() => {})
   }
 
-  #inTurn(operations: () => readonly Operation[]): Promise<void> {
-    this.#writing = this.#writing.then(() => this.#write(operations()))
-    return this.#writing
+  #inTurn<T>(write: () => Promise<T>): Promise<T> {
+    this.isUntouched = false
+    const written = this.#writing.then(write)
+    this.#writing = written
+    return written
   }
 
-  async #write(then: readonly Operation[]): Promise<void> {
-    const { store, world, writes } = this.#parts
-    const [key, cancelKey] = [keys.open + this.#path, keys.cancels + this.#path]
-    const staysOpen = mayBeCancelled(this.record)
-    const compare = [
-      fenceCompare(this.job.fence),
-      writtenAt(key, this.#revision),
-      ...(this.#mayBeCancelled ? [isAbsent(cancelKey)] : []),
-    ]
-    const revision = await untilRoom(world, this.job.signal, () => writes.write({ compare, then }))
-    if (revision !== undefined) {
-      this.#revision = revision
-      this.#mayBeCancelled = staysOpen
-      return
+  #put(head: SagaRecord): Operation {
+    const put = putJson(keys.open + this.path, head)
+    if (put.op === 'put') this.written = put.value
+    return put
+  }
+
+  /** After a cancellation the results so far are kept for the compensations. It has added a job of its own, which goes on from there. */
+  async #store(): Promise<void> {
+    const put = (head: SagaRecord): Commit => ({ compare: [], then: [this.#put(head)] })
+    if ((await this.#write(put)) === 'cancelled') await this.#write(put)
+  }
+
+  /** `isAlone`: it names the user's keys, so it must not share a transaction, whose conditions are all judged first. */
+  async #write(
+    commitOf: (head: SagaRecord) => Commit & { readonly isLast?: boolean; readonly dropsPages?: boolean },
+    isAlone = false,
+  ): Promise<Outcome> {
+    const { history, mailbox, timeouts } = this
+    const [key, cancelKey] = [keys.open + this.path, keys.cancels + this.path]
+    const staysRunning = this.record.state === 'running'
+    const commit = commitOf(history.head())
+    const [taken, timedOut] = [[...mailbox.taken], timeouts.length]
+    const guards = [this.#isUnchanged]
+    for (let pages = history.takeOverflow(); pages.length > 0; pages = history.takeOverflow()) {
+      // These leave the record as it is, so only the fence keeps two workers from mixing their pages.
+      guards[1] = fenceCompare(this.job.fence)
+      if ((await this.#send({ compare: guards, then: pages }, true)) === undefined)
+        throw staleToken(this.job.fence)
     }
-    const [cancel] = this.#mayBeCancelled ? await readKeys(store, [cancelKey]) : []
-    if (cancel === undefined) throw staleToken(this.job.fence)
-    // Results so far are kept for the compensations. The cancellation has added a job of its own, which goes on from here.
-    this.#cancel(cancel)
-    await this.#write([putJson(key, this.record)])
+    const compare = [...guards, ...(this.#isRunning ? [isAbsent(cancelKey)] : []), ...commit.compare]
+    // A transaction writes a key once, and these commits delete whole ranges.
+    const pages = commit.dropsPages === true ? [] : history.unwritten
+    const then = [...commit.then, ...pages, ...(commit.isLast === true ? [] : taken)]
+    const revision = await this.#send({ compare, then, wake: commit.wake }, isAlone)
+    if (revision === undefined) return await this.#whyRefused(guards, commit.compare.length > 0)
+    this.#isUnchanged = writtenAt(key, revision)
+    this.#isRunning = staysRunning
+    history.unwritten.length = 0
+    mailbox.taken.splice(0, taken.length)
+    timeouts.splice(0, timedOut)
+    return 'written'
+  }
+
+  /** The revision. A commit with a job ends the pass, and gives 0. */
+  #send({ wake, ...write }: Commit, isAlone: boolean): Promise<number | undefined> {
+    const { store, world, writes, jobs } = this.parts
+    const send = async (): Promise<number | undefined> => {
+      if (wake !== undefined) return (await jobs.write(write, wake)) ? 0 : undefined
+      if (!isAlone) return await writes.write(write)
+      const { succeeded, revision } = await store.txn(write)
+      return succeeded ? revision : undefined
+    }
+    return untilRoom(world, this.job.signal, () => jobs.committing?.(write, send) ?? send())
+  }
+
+  async #whyRefused(guards: readonly Compare[], hasConditions: boolean): Promise<Outcome> {
+    const { store } = this.parts
+    this.written = undefined
+    const [cancel] = this.#isRunning ? await readKeys(store, [keys.cancels + this.path]) : []
+    if (cancel !== undefined) {
+      this.#cancel(cancel)
+      return 'cancelled'
+    }
+    if (hasConditions && (await store.txn({ compare: guards })).succeeded) return 'refused'
+    throw staleToken(this.job.fence)
   }
 
   #cancel(cancel: KeyValue): void {
-    this.#mayBeCancelled = false
+    this.#isRunning = false
     this.turnBack(recordIn(cancel))
   }
 }

@@ -1,25 +1,28 @@
-// How a saga moves. Its whole state is one record, and a job only says "look at this record".
+// How a saga moves. Its state is one record and the pages behind it, and a job only says "look at this record".
 //
-//   SagaHandle --- record and job ---> queue ---> SagaDriver ---> SagaRun    replays the function, runs new steps
-//   start, signal, cancel                ^                        Branches   knows when all its branches rest
-//                                        +----- delayed job ----- Journal    writes the record under the job's fence
+//   SagaHandle --- record or mail, and a job ---> queue ---> SagaDriver ---> SagaRun     runs the function, then the compensations
+//   start, signal, cancel                           ^                        Calls       finds its steps in the history, or adds them
+//                                                   |                        Branches    gives it one outcome at a time
+//                                                   +----- delayed job ----- Journal     writes the record, if nobody else has
 //
 // The queue gives out one job of a saga at a time, and gives it out again if its process dies.
-import { errorText } from '../../../core/base/error-text.ts'
-import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
-import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import { SharedReads } from '../../../core/block/shared-reads.ts'
-import { retryAfter } from '../../queues/job-errors.ts'
-import type { Queue } from '../../queues/queue.ts'
-import { QueueService, type QueueServiceOptions } from '../../queues/queue-service.ts'
 import { SharedWrites } from '../../../core/block/shared-writes.ts'
-import type { JobWorker } from '../../queues/worker.ts'
-import { digestOf } from '../digest.ts'
-import { Journal, type JournalParts } from './journal.ts'
-import { queueOf } from './saga-record.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
+import { History, lostPages } from './history.ts'
+import { type Found, Journal } from './journal.ts'
+import { mailKey, mailOfJob } from './mailbox.ts'
+import type { SagaJob, SagaJobs } from './saga-jobs.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, queueOf, type SagaRecord } from './saga-record.ts'
 import { type SagaDefinition, SagaRun } from './saga-run.ts'
-import { addsJob } from '../../queues/queue-reserve.ts'
+import { startWrite } from './saga-start.ts'
 
 export interface SagaOptions {
   /** How many this process drives at a time. Those that wait do not count. Default 100. */
@@ -34,81 +37,162 @@ export interface SagaPlace {
   readonly step?: string
 }
 
-const sagaQueue = {
-  perKey: { concurrency: 1 },
-  attempts: 1_000,
-  backoff: { first: 100, most: 5_000 },
-  results: { most: 0 },
+/** A saga that this process has just started, and will probably drive. That needs no read, and its result no watch. */
+interface Fresh {
+  readonly record: SagaRecord
+  readonly head: Found['head']
+  /** `undefined`: it did not end in its first pass here. */
+  readonly end: Deferred<SagaRecord | undefined>
+  isOver: boolean
+  patience?: Timer
 }
 
-/** Owns the queues whose jobs drive sagas, and this process's workers on them. */
-export class SagaDriver {
-  readonly parts: JournalParts
-  readonly #queues: QueueService
-  readonly #opened = new Map<string, Queue<string>>()
-  readonly #workers = new Map<string, JobWorker<string>>()
+const freshMs = 100
+/** Runs with a long history stay in memory for a moment after a pass, so that a quick loop of waits replays nothing. */
+const warm = { stepsMin: 50, runsMax: 32, forMs: 60_000 }
 
-  constructor(options: QueueServiceOptions) {
-    const { store, world } = options
-    this.#queues = new QueueService(options)
+/** This process's workers on the queues whose jobs drive sagas. */
+export class SagaDriver {
+  readonly parts: SagaParts
+  readonly #queues = new Set<string>()
+  /** By job, and by path. */
+  readonly #fresh = new Map<string, Fresh>()
+  readonly #firstPasses = new Map<string, Fresh>()
+  readonly #warm = new Map<string, { readonly run: SagaRun; readonly expiry: Timer }>()
+
+  constructor({ store, world }: Pick<SagaParts, 'store' | 'world'>, jobs: SagaJobs) {
     this.parts = {
       store,
       world,
+      jobs,
       reads: new SharedReads(store, world),
-      writes: new SharedWrites(store, addsJob),
-      cancelJob: (queue, id) => this.queue(queue).cancel(id),
-      wake: (queue, path, delayMs) =>
-        this.queue(queue).writes(path, {
-          key: path.length > 256 ? digestOf(path) : path,
-          delay: delayMs || undefined,
-        }),
+      writes: new SharedWrites(store, () => false),
     }
   }
 
   drive(
     { name, step }: SagaPlace,
-    body: SagaDefinition['body'],
+    { body, isChecked }: Omit<SagaDefinition, 'parkAfter'>,
     { concurrency = 100, parkAfter = 25 }: SagaOptions,
   ): void {
     const queue = queueOf(name, step)
     const ownPaths = `${keySegment('name', name)}/`
     if (typeof body !== 'function') throw invalidArgument('body', body, 'an async function')
-    if (this.#workers.has(queue))
+    if (this.#queues.has(queue))
       throw refusal('conflict', `${queue} is defined already; define it once, when the program starts`)
-    const { world } = this.parts
-    const definition = { body, parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER) }
-    const worker = this.queue(queue).process(
-      async (job) => {
-        // The saga `a/b` shares its queue with the step `b` of the choreography `a`.
-        if (!job.data.startsWith(ownPaths))
-          throw retryAfter(500, 'it belongs to another saga', { counts: false })
-        try {
-          const journal = await Journal.open(this.parts, job)
-          if (journal?.record.queue === queue && journal.record.parked === undefined)
-            await new SagaRun(world, journal, definition).drive()
-        } catch (error) {
-          // The journal could not be written. The job must come again however long that lasts.
-          world.logger.log('debug', 'a saga is interrupted', { saga: job.data, error: errorText(error) })
-          throw retryAfter(500, errorText(error), { counts: false })
-        }
-      },
-      { concurrency },
+    const definition = {
+      body,
+      isChecked,
+      parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
+    }
+    this.parts.jobs.work(queue, concurrency, async (job) => {
+      // The saga `a/b` shares its queue with the step `b` of the choreography `a`.
+      if (!job.data.startsWith(ownPaths)) throw new Error('it belongs to another saga')
+      const fresh = this.#fresh.get(job.id)
+      if (fresh === undefined) await this.#resume(job, queue, definition)
+      else await this.#begin(job, fresh, definition)
+    })
+    this.#queues.add(queue)
+  }
+
+  /** False: its id is known. */
+  async start(path: string, record: SagaRecord): Promise<boolean> {
+    const { jobs, world } = this.parts
+    const write = startWrite(path, record)
+    const wake = { queue: record.queue, path, id: jobs.newId(), isNewWork: true }
+    const [put] = write.then
+    if (!this.#queues.has(record.queue) || put?.op !== 'put') return await jobs.write(write, wake)
+    const fresh: Fresh = { record, head: { value: put.value }, end: createDeferred(), isOver: false }
+    this.#fresh.set(wake.id, fresh)
+    let isNew = false
+    try {
+      return (isNew = await jobs.write(write, wake))
+    } finally {
+      if (isNew && !fresh.isOver) this.#firstPasses.set(path, fresh)
+      const giveUp = (): void => this.#endFresh(wake.id, path, fresh, undefined)
+      if (!isNew) giveUp()
+      else if (this.#fresh.has(wake.id)) fresh.patience = world.timers.after(freshMs, giveUp)
+    }
+  }
+
+  /** Of a saga that this process has just started. Resolves with its end, or with `undefined` if the store must be asked. */
+  firstPass(path: string): Promise<SagaRecord | undefined> | undefined {
+    return this.#firstPasses.get(path)?.end.promise
+  }
+
+  drain(): Promise<void> {
+    return this.parts.jobs.drain()
+  }
+
+  async close(): Promise<void> {
+    await this.parts.jobs.close()
+    for (const { patience } of this.#fresh.values()) patience?.cancel()
+    for (const path of this.#warm.keys()) this.#takeWarm(path)
+  }
+
+  async #begin(job: SagaJob, fresh: Fresh, definition: SagaDefinition): Promise<void> {
+    const journal = new Journal(this.parts, job.data, new History(fresh.record))
+    this.#fresh.delete(job.id)
+    fresh.patience?.cancel()
+    try {
+      journal.attach(job, fresh)
+      await this.#pass(new SagaRun(journal, definition))
+    } finally {
+      this.#endFresh(job.id, job.data, fresh, journal.ended)
+    }
+  }
+
+  #endFresh(job: string, path: string, fresh: Fresh, ended: SagaRecord | undefined): void {
+    this.#fresh.delete(job)
+    if (this.#firstPasses.get(path) === fresh) this.#firstPasses.delete(path)
+    fresh.isOver = true
+    fresh.end.resolve(ended)
+  }
+
+  async #resume(job: SagaJob, queue: string, definition: SagaDefinition): Promise<void> {
+    const path = job.data
+    const mail = mailOfJob(job.id)
+    const wanted = [keys.open + path, keys.cancels + path, keys.mailboxes + path]
+    const [head, cancel, mailbox, sent] = await this.parts.reads.read(
+      mail === undefined ? wanted : [...wanted, mailKey(path, mail)],
     )
-    this.#workers.set(queue, worker)
+    if (head === undefined || (mail !== undefined && sent === undefined && isAtRest(head))) return
+    const run = this.#takeWarm(path)
+    const isWarm = run?.journal.written !== undefined && Buffer.compare(run.journal.written, head.value) === 0
+    const journal = isWarm ? run.journal : await this.#read(path, head)
+    journal.attach(job, { head, cancel, mailbox })
+    if (journal.record.queue === queue && journal.record.parked === undefined)
+      await this.#pass(isWarm ? run : new SagaRun(journal, definition))
   }
 
-  /** The settings count only where this service works on the queue. */
-  queue(name: string): Queue<string> {
-    const queue = this.#opened.get(name) ?? this.#queues.open<string>(name, sagaQueue)
-    this.#opened.set(name, queue)
-    return queue
+  async #read(path: string, head: KeyValue): Promise<Journal> {
+    const history = await History.read(this.parts.store, head)
+    if (history === undefined) throw lostPages(path)
+    return new Journal(this.parts, path, history)
   }
 
-  async drain(): Promise<void> {
-    await Promise.all([...this.#workers.values()].map((worker) => worker.drain()))
+  async #pass(run: SagaRun): Promise<void> {
+    const { path, record } = run.journal
+    await run.drive()
+    if (record.steps.length < warm.stepsMin || !run.mayResume) return
+    this.#takeWarm(path)
+    const [oldest] = this.#warm.keys()
+    if (oldest !== undefined && this.#warm.size === warm.runsMax) this.#takeWarm(oldest)
+    this.#warm.set(path, {
+      run,
+      expiry: this.parts.world.timers.after(warm.forMs, () => this.#takeWarm(path)),
+    })
   }
 
-  close(): Promise<void> {
-    return this.#queues.close()
+  #takeWarm(path: string): SagaRun | undefined {
+    const kept = this.#warm.get(path)
+    kept?.expiry.cancel()
+    this.#warm.delete(path)
+    return kept?.run
   }
+}
+
+/** Otherwise a pass was interrupted, perhaps the one of this very job. */
+function isAtRest(head: KeyValue): boolean {
+  return recordIn<SagaRecord>(head).job === undefined
 }

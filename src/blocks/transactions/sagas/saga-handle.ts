@@ -1,17 +1,21 @@
-import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import type { Duration } from '../../../core/base/duration.ts'
-import { durationArgument } from '../../../core/contracts/duration-argument.ts'
-import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
-import type { CallOptions, Operation } from '../../../core/contracts/store.ts'
+import { readKeys, recordIn } from '../../../core/block/key-operations.ts'
+import { checkedName, shortText } from '../../../core/block/names.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions, warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
+import type { CallOptions, WriteOptions } from '../../../core/contracts/store.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
-import { isAbsent, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
-import { checkedName, randomId } from '../../../core/block/names.ts'
-import { boundedJson } from '../../../core/messages/bounded-json.ts'
 import { inputText } from '../json-text.ts'
-import type { JournalParts } from './journal.ts'
-import { keys, mayBeCancelled, pathOf, type SagaRecord, signalsIn, valueIn } from './saga-record.ts'
-import { valueBytesMax } from './saga-run.ts'
-import { parkedStep, type SagaStatus, statusOf } from './saga-status.ts'
+import { endText } from './ending.ts'
+import { readSaga } from './history.ts'
+import { restart } from './restart.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, pathOf, type SagaRecord, unknownSaga, valueBytesMax, valueIn } from './saga-record.ts'
+import { newRecord, type SagaForm, sagaForms } from './saga-start.ts'
+import { type SagaStatus, statusOf } from './saga-status.ts'
+import { sendSignal, type Signal } from './signals.ts'
+import { cancel, retry, skip, terminate } from './steering.ts'
+import { historyOf, type SagaHistory } from './timeline.ts'
 
 export interface StartOptions {
   /** Makes it safe to start again: nothing is added while one of this id is known. */
@@ -24,21 +28,22 @@ export interface StartOptions {
   readonly signal?: AbortSignal
 }
 
-export interface HandleParts extends JournalParts {
+export interface SignalOptions extends CallOptions {
+  /** Makes it safe to send again: a signal of the same name and key is dropped for the saga's `keepFor`. */
+  readonly key?: string
+}
+
+export interface HandleParts extends SagaParts {
   assertOpen(): void
+  /** False: its id is known. */
+  start(path: string, record: SagaRecord): Promise<boolean>
   /** The record once it has ended; `undefined` if there is none. */
   ended(path: string, signal: AbortSignal | undefined): Promise<SagaRecord | undefined>
 }
 
-export interface SagaForm {
-  readonly kind: SagaRecord['kind']
-  /** Where it starts. */
-  readonly queue: string
-  /** Throws `invalid-argument`. */
-  check?(input: unknown): void
-}
+const callOptionNames = ['signal', 'timeoutMs', 'fence']
 
-/** Starts, asks and steers the sagas or transactions of one name, from any process. */
+/** Starts, asks and steers the sagas or transactions of one name, from any process. An unknown id rejects with `not-found`. */
 export class SagaHandle<Input = unknown, Result = unknown> {
   readonly name: string
   readonly #parts: HandleParts
@@ -48,6 +53,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     this.name = checkedName('name', name)
     this.#parts = parts
     this.#form = form
+    sagaForms.set(this, form)
   }
 
   /** Once this resolves, it runs to its end whatever happens to this process. */
@@ -56,29 +62,12 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     options: StartOptions = {},
   ): Promise<{ readonly id: string; readonly isNew: boolean }> {
     assertKnownOptions(options, ['id', 'timeout', 'keepFor', 'signal'])
-    const { world, writes, wake } = this.#parts
-    const { kind, queue } = this.#form
-    const nonce = randomId(world, 16)
-    const { id = nonce, timeout, keepFor = '1d', signal } = options
-    const path = this.#pathOf(id)
+    const { signal } = options
+    this.#parts.assertOpen()
     if (signal?.aborted === true) throw abortedError(signal)
-    this.#form.check?.(input)
-    const atMs = world.clock.wallMs()
-    const record: SagaRecord = {
-      kind,
-      nonce,
-      queue,
-      atMs,
-      input: inputText('input', input, valueBytesMax),
-      deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
-      keepMs: durationArgument('keepFor', keepFor, 1_000),
-      state: 'running',
-      steps: [],
-    }
-    // The job comes first: that keeps a new saga out of the store's reserve.
-    const then = [...(await wake(queue, path)).then, putJson(keys.open + path, record)]
-    const compare = [isAbsent(keys.open + path), isAbsent(keys.ended + path)]
-    return { id, isNew: (await writes.write({ compare, then })) !== undefined }
+    const record = newRecord(this.#parts.world, this.#form, input, options)
+    const { id = record.nonce } = options
+    return { id, isNew: await this.#parts.start(this.#pathOf(id), record) }
   }
 
   /** `start`, then `result`. */
@@ -86,105 +75,122 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     return await this.result((await this.start(input, options)).id, options)
   }
 
-  /** Rejects with `failed` once it has been undone, and with `not-found`. Goes on waiting while it is parked. */
+  /** Rejects with `failed` once it has been undone or terminated. Goes on waiting while it is parked. */
   async result(id: string, { signal }: Pick<CallOptions, 'signal'> = {}): Promise<Result> {
-    const record = await this.#parts.ended(this.#pathOf(id), signal)
-    if (record === undefined) throw this.#unknown(id)
+    const path = this.#pathOf(id)
+    const record = await this.#parts.ended(path, signal)
+    if (record === undefined) throw unknownSaga(path)
     if (record.state === 'completed') return valueIn(record.result) as Result
-    throw new AlthingError('failed', `${this.name} ${id} was rolled back: ${record.error}`, {
+    throw new AlthingError('failed', `${this.name} ${id} ${endText(record)}`, {
       details: { id, reason: record.error },
     })
   }
 
-  /** Rejects with `not-found`. */
   async status(id: string, options?: CallOptions): Promise<SagaStatus> {
+    return statusOf(this.#pathOf(id), await this.#read(id, options))
+  }
+
+  /** The status with times, input, results and stacks. It is JSON, and `replaySaga` takes it. */
+  async history(id: string, options?: CallOptions): Promise<SagaHistory> {
+    return historyOf(this.#pathOf(id), await this.#read(id, options))
+  }
+
+  /** What it last gave to `setState`. This needs no worker, and works after its end too. */
+  async state<State = unknown>(id: string, options?: CallOptions): Promise<State | undefined> {
     const path = this.#pathOf(id)
     const [open, kv = open] = await readKeys(
       this.#parts.store,
       [keys.open + path, keys.ended + path],
       options,
     )
-    if (kv === undefined) throw this.#unknown(id)
-    return statusOf(path, recordIn(kv))
+    if (kv === undefined) throw unknownSaga(path)
+    return valueIn(recordIn<SagaRecord>(kv).shared) as State | undefined
   }
 
-  /** Answers its `waitFor(name)`. False: it has this signal already, has stopped waiting for it, or has ended. */
-  async signal(id: string, name: string, value?: unknown, options?: CallOptions): Promise<boolean> {
-    checkedName('signal', name)
-    const text = inputText('value', value, valueBytesMax)
-    return await this.#steer(id, options, ({ steps, state }, signals) => {
-      const isLate = state !== 'running' || steps.some((step) => step.name === name && step.state !== 'open')
-      if (isLate || signals.has(name)) return undefined
-      return {
-        op: 'put',
-        key: keys.signals + this.#pathOf(id),
-        value: boundedJson('the list of its signals', [...signals.set(name, text)]),
-      }
-    })
+  /** Queues a signal for its `waitFor(name)`. False: it has ended or is being undone, or `key` is a repeat. */
+  async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
+    warnOfUnknownOptions(options, ['key', ...callOptionNames])
+    const signal = signalOf(name, value, options.key)
+    return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) !== 'dropped'
   }
 
-  /** True: it will be undone, once its running steps have ended. False: it is too late, or it is being undone already. */
-  async cancel(id: string, options?: CallOptions): Promise<boolean> {
-    const put = putJson(keys.cancels + this.#pathOf(id), 'it was cancelled')
-    return await this.#steer(id, options, (record) => (mayBeCancelled(record) ? put : undefined))
-  }
-
-  /** Tries parked or failing work again now. False: there is none. */
-  async retry(id: string, options?: CallOptions): Promise<boolean> {
-    const path = this.#pathOf(id)
-    return await this.#steer(id, options, (record) => {
-      if (!statusOf(path, record).actions.includes('retry')) return undefined
-      for (const effort of record.steps.flatMap((step) => [step, step.undo ?? step]))
-        if (effort.failures > 0) Object.assign(effort, { failures: 0, dueMs: undefined })
-      return putJson(keys.open + path, { ...record, parked: undefined })
-    })
-  }
-
-  /** Says that the parked step or compensation was done by hand. Such a step gives `undefined`. False: none is parked. */
-  async skip(id: string, options?: CallOptions): Promise<boolean> {
-    return await this.#steer(id, options, (record) => {
-      const step = parkedStep(record)
-      const effort = record.state === 'running' ? step : step?.undo
-      if (effort === undefined) return undefined
-      effort.state = 'done'
-      return putJson(keys.open + this.#pathOf(id), { ...record, parked: undefined })
-    })
-  }
-
-  /** Writes what `decide` makes of the present record, and wakes the saga. */
-  async #steer(
+  /** Sends a signal. Unless a saga of this id is running, the same commit starts one with `input`, even in place of one that has ended. */
+  async signalWithStart(
     id: string,
-    options: CallOptions | undefined,
-    decide: (record: SagaRecord, signals: Map<string, string>) => Operation | undefined,
-  ): Promise<boolean> {
-    const { store, wake } = this.#parts
-    const path = this.#pathOf(id)
-    for (;;) {
-      const [kv, ended, signals] = await readKeys(
-        store,
-        [keys.open + path, keys.ended + path, keys.signals + path],
-        options,
-      )
-      if (ended !== undefined) return false
-      if (kv === undefined) throw this.#unknown(id)
-      const record = recordIn<SagaRecord>(kv)
-      const write = decide(record, signalsIn(signals))
-      if (write === undefined) return false
-      const compare = [
-        writtenAt(kv.key, kv.modRevision),
-        writtenAt(keys.signals + path, signals?.modRevision ?? 0),
-      ]
-      const then = [write, ...(await wake(record.queue, path)).then]
-      if ((await store.txn({ compare, then }, options)).succeeded) return true
+    name: string,
+    value: unknown,
+    options: SignalOptions & Pick<StartOptions, 'timeout' | 'keepFor'> & { readonly input?: Input } = {},
+  ): Promise<{ readonly id: string; readonly isNew: boolean }> {
+    assertKnownOptions(options, ['input', 'key', 'timeout', 'keepFor', ...callOptionNames])
+    const start = newRecord(this.#parts.world, this.#form, options.input, options)
+    const signal = { ...signalOf(name, value, options.key), start }
+    return {
+      id,
+      isNew: (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'started',
     }
+  }
+
+  /**
+   * True: it will be undone, once its running steps have ended. False: it is too late, or it is being undone already. With `force` a saga is undone even past
+   * its point of no return.
+   */
+  async cancel(id: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<boolean> {
+    warnOfUnknownOptions(options, ['force', ...callOptionNames])
+    return await cancel(this.#parts, this.#pathOf(id), options.force === true, callOf(options))
+  }
+
+  /** Tries parked or failing work again now. A wait whose timeout has parked the saga begins again. False: there is none. */
+  async retry(id: string, options?: CallOptions): Promise<boolean> {
+    return await retry(this.#parts, this.#pathOf(id), options)
+  }
+
+  /**
+   * Says that work was done by hand: the parked step or compensation, or any unfinished `step`, which then gives `result`. If the code no longer fits the history,
+   * it goes on without the missing steps. False: there is nothing to skip.
+   */
+  async skip(
+    id: string,
+    options: CallOptions & { readonly step?: string; readonly result?: unknown } = {},
+  ): Promise<boolean> {
+    warnOfUnknownOptions(options, ['step', 'result', ...callOptionNames])
+    const what = { name: options.step, result: inputText('result', options.result, valueBytesMax) }
+    return await skip(this.#parts, this.#pathOf(id), what, callOf(options))
+  }
+
+  /** Runs it again from `step`, by default from its start, in any state. Those steps get new idempotency keys, and their earlier effects are not undone. */
+  async restart(id: string, options: CallOptions & { readonly step?: string } = {}): Promise<void> {
+    assertKnownOptions(options, ['step', ...callOptionNames])
+    await restart(this.#parts, this.#pathOf(id), options.step, callOf(options))
+  }
+
+  /** Ends it and its children at once, frees their locks, and undoes nothing. False: it has ended already. */
+  async terminate(id: string, options: CallOptions & { readonly reason?: string } = {}): Promise<boolean> {
+    assertKnownOptions(options, ['reason', ...callOptionNames])
+    const reason = shortText('reason', options.reason, 300) ?? 'an operator ended it'
+    return await terminate(this.#parts, this.#pathOf(id), reason, callOf(options))
+  }
+
+  async #read(id: string, options: CallOptions | undefined): Promise<SagaRecord> {
+    const path = this.#pathOf(id)
+    const found = await readSaga(this.#parts.store, path, options)
+    if (found === undefined) throw unknownSaga(path)
+    return found.history.record
   }
 
   #pathOf(id: string): string {
     this.#parts.assertOpen()
     return pathOf(this.name, id)
   }
+}
 
-  #unknown(id: string): AlthingError {
-    return refusal('not-found', `there is no ${this.name} ${id}: it was never started, or ended too long ago`)
+function signalOf(name: string, value: unknown, key: string | undefined): Signal {
+  return {
+    name: checkedName('signal', name),
+    value: inputText('value', value, valueBytesMax),
+    key: key === undefined ? undefined : checkedName('key', key),
   }
+}
+
+function callOf({ signal, timeoutMs, fence }: WriteOptions): WriteOptions {
+  return { signal, timeoutMs, fence }
 }

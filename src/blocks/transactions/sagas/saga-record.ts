@@ -1,26 +1,49 @@
 import { parseExactJson } from '../../../core/base/exact-json.ts'
-import type { KeyValue, Operation } from '../../../core/contracts/store.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
 import { Expiry } from '../../../core/block/expiry.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
-import { keySegment } from '../../../core/block/names.ts'
+import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
 
 export const transactionsPrefix = '/althing/transactions/'
 
-/** Prefixes. All but `locks` are followed by a saga's path. */
+/** Prefixes. Unless they say otherwise, they are followed by a saga's path. */
 export const keys = {
   open: `${transactionsPrefix}open/`,
   ended: `${transactionsPrefix}ended/`,
+  /** One signal for each name, as version 0.1.0 sends and reads them. */
   signals: `${transactionsPrefix}signals/`,
+  /** Then `/ID`: a queued signal, or the end of a child. */
+  mail: `${transactionsPrefix}mail/`,
+  /** Written with each mail, so that one revision stands for the whole mailbox. */
+  mailboxes: `${transactionsPrefix}mailboxes/`,
+  /** Followed by the digest of a signal's key. */
+  sent: `${transactionsPrefix}sent/keys/`,
+  /** Followed by `NONCE/PAGE`. */
+  history: `${transactionsPrefix}history/`,
   cancels: `${transactionsPrefix}cancels/`,
-  /** The value is the path of the saga that holds it. */
+  /** Followed by its name. The value is the path of the saga that holds it. */
   locks: `${transactionsPrefix}locks/`,
 } as const
 
 export const endedSagas = new Expiry(keys.ended, `${transactionsPrefix}expiry/`)
+export const sentSignals = new Expiry(keys.sent, `${transactionsPrefix}sent/expiry/`)
+
+export const valueBytesMax = 64 * 1024
 
 /** `NAME/ID`. Throws `invalid-argument`. */
 export function pathOf(name: string, id: string): string {
   return `${keySegment('name', name)}/${keySegment('id', id)}`
+}
+
+export function placeOf(path: string): { readonly name: string; readonly id: string } {
+  const [name = '', id = ''] = path.split('/').map(nameOfSegment)
+  return { name, id }
+}
+
+export function unknownSaga(path: string): Error {
+  const { name, id } = placeOf(path)
+  return refusal('not-found', `there is no ${name} ${id}: it was never started, or ended too long ago`)
 }
 
 export function queueOf(name: string, step?: string): string {
@@ -35,14 +58,32 @@ export interface Effort {
   /** Attempts in a row whose end was never stored. */
   unended?: number
   error?: string
+  stack?: string
+  /** JSON text of the last heartbeat. */
+  progress?: string
   /** Wall time of the next attempt, or of the end of a sleep or wait. */
   dueMs?: number
 }
 
+export const stepKinds = ['step', 'sleep', 'wait', 'child'] as const
+
 export interface StepRecord extends Effort {
+  /** Unique in its saga: a name that is used again gets `#2`, `#3` and so on. */
   readonly name: string
-  readonly atMs: number
-  readonly kind: 'step' | 'sleep' | 'wait'
+  readonly kind: (typeof stepKinds)[number]
+  /** Its place among the starts. */
+  index: number
+  /** Its place among the outcomes that the function was given. A replay gives them in this order. */
+  order?: number
+  atMs: number
+  endMs?: number
+  /** Another member of its race came first. */
+  isLost?: boolean
+  /** It calls a party of a commit, which knows it by the saga's nonce. */
+  isBranch?: boolean
+  /** Its idempotency key, if it ran before a restart. */
+  key?: string
+  child?: { readonly path: string; readonly mail: string; state: 'new' | 'started' | 'cancelled' | 'ended' }
   /** JSON text, so that the saga's code cannot change it afterwards. */
   result?: string
   /** Absent where there is nothing to undo. */
@@ -52,9 +93,9 @@ export interface StepRecord extends Effort {
 }
 
 export const sagaKinds = ['saga', 'choreography', '2pc', '3pc', 'tcc'] as const
-export const sagaStates = ['running', 'compensating', 'completed', 'aborted'] as const
+export const sagaStates = ['running', 'compensating', 'completed', 'aborted', 'terminated'] as const
 
-/** All that is known of one saga or transaction. */
+/** All that is known of one saga or transaction. In the store, older steps and a large input lie in pages: see `history.ts`. */
 export interface SagaRecord {
   readonly kind: (typeof sagaKinds)[number]
   /** Tells it from an earlier one with the same id. Idempotency keys start with it. */
@@ -62,21 +103,46 @@ export interface SagaRecord {
   /** The nonce of the steps, once the compensations have their own. */
   stepNonce?: string
   /** JSON text, as is `result`. */
-  readonly input: string
+  input: string
   readonly atMs: number
+  endMs?: number
   readonly deadlineMs?: number
   readonly keepMs: number
   /** In the order of their starts. */
   readonly steps: StepRecord[]
+  pages?: number
+  /** A replay must reach the steps from this index on. Absent until a worker newer than 0.1.0 has driven it. */
+  checkedFrom?: number
+  /** Each with the number of steps before it. */
+  patches?: readonly (readonly [name: string, steps: number])[]
+  /** JSON text of `setState`. */
+  shared?: string
+  /** Of its random values, after a restart has changed the nonce. */
+  readonly seed?: string
+  /** After `continueAsNew`: the number of this run, from 2, and its start. */
+  readonly run?: { readonly number: number; readonly atMs: number }
+  /** Who gets a mail of this id when it ends. */
+  readonly parent?: { readonly path: string; readonly mail: string }
+  /** Names under `keys.signals` that it has received. */
+  takenSignals?: readonly string[]
   state: (typeof sagaStates)[number]
   /** Past the point of no return. */
   isFinal?: boolean
+  /** The number of steps before that point. It stays when the saga is undone all the same. */
+  finalAt?: number
   /** Why it is being undone. */
   error?: string
+  /** Of the error that its function ended with. */
+  stack?: string
   /** Why it waits for an operator. */
   parked?: string
   /** Its function hit a programming error in the last `passes` passes. A timer tries again, so it needs no operator. */
-  bug?: { readonly text: string; readonly passes: number }
+  bug?: {
+    readonly text: string
+    readonly passes: number
+    readonly stack?: string
+    readonly isMismatch?: boolean
+  }
   result?: string
   /** The keys of the locks that it has asked for. */
   locks?: readonly string[]
@@ -84,14 +150,10 @@ export interface SagaRecord {
   queue: string
   /** The delayed job that will wake it. */
   timer?: string
+  timerMs?: number
+  /** The job that wrote this, unless it has suspended the saga. */
+  job?: string
 }
-
-/** The writes that add a job which drives this saga on. */
-export type Wake = (
-  queue: string,
-  path: string,
-  delayMs?: number,
-) => Promise<{ readonly id: string; readonly then: readonly Operation[] }>
 
 /** The signals that a saga was sent: their values as JSON text, by name. */
 export function signalsIn(kv: KeyValue | undefined): Map<string, string> {
@@ -104,4 +166,26 @@ export function valueIn(text: string | undefined): unknown {
 
 export function mayBeCancelled({ state, isFinal }: SagaRecord): boolean {
   return state === 'running' && isFinal !== true
+}
+
+export function hasEnded({ state }: SagaRecord): boolean {
+  return state !== 'running' && state !== 'compensating'
+}
+
+/** It names the run, and stays when the compensations get their own. */
+export function stepNonceOf({ stepNonce, nonce }: SagaRecord): string {
+  return stepNonce ?? nonce
+}
+
+/** Actors know these keys by their shape, and remember them for a day. */
+export function keyOf(nonce: string, { name }: Pick<StepRecord, 'name'>): string {
+  return `${nonce}.${encodeURIComponent(name)}`
+}
+
+export function stepKeyOf(record: SagaRecord, step: StepRecord): string {
+  return step.key ?? keyOf(stepNonceOf(record), step)
+}
+
+export function newEffort(): Effort {
+  return { state: 'open', attempts: 0, failures: 0 }
 }

@@ -1,5 +1,4 @@
-import { nameOfSegment } from '../../../core/block/names.ts'
-import { mayBeCancelled, type SagaRecord, type StepRecord } from './saga-record.ts'
+import { hasEnded, mayBeCancelled, placeOf, type SagaRecord, type StepRecord } from './saga-record.ts'
 
 export const stepStates = [
   'running',
@@ -23,7 +22,8 @@ export interface StepStatus {
   readonly dueMs?: number
 }
 
-export interface SagaStatus extends Pick<SagaRecord, 'kind' | 'state' | 'atMs' | 'error' | 'parked'> {
+export interface SagaStatus
+  extends Pick<SagaRecord, 'kind' | 'state' | 'atMs' | 'endMs' | 'error' | 'parked'> {
   readonly name: string
   readonly id: string
   /** Absent while it can still go either way. */
@@ -38,24 +38,26 @@ export interface SagaStatus extends Pick<SagaRecord, 'kind' | 'state' | 'atMs' |
 
 /** Inputs and results are left out: they may hold what an operator should not see. */
 export function statusOf(path: string, record: SagaRecord): SagaStatus {
-  const { kind, state, atMs, error } = record
+  const { kind, state, atMs, endMs, error } = record
   const parked = record.parked ?? (state === 'running' ? record.bug?.text : undefined)
-  const [name = '', id = ''] = path.split('/').map(nameOfSegment)
+  const { name, id } = placeOf(path)
   const isForward = state === 'running' || state === 'completed'
   const steps = record.steps.map((step) => stepStatus(step, record))
-  const isFailing = steps.some((step) => step.error !== undefined && step.dueMs !== undefined)
+  const isDue = steps.some((step) => step.error !== undefined && step.dueMs !== undefined)
   const isSafe = {
     cancel: mayBeCancelled(record),
-    retry: parked !== undefined || isFailing,
-    skip: parkedStep(record) !== undefined,
+    retry: !hasEnded(record) && (parked !== undefined || isDue),
+    skip: parkedStep(record) !== undefined || (state === 'running' && record.bug?.isMismatch === true),
   }
-  const decision = mayBeCancelled(record) ? undefined : isForward ? 'commit' : 'abort'
+  const decision =
+    mayBeCancelled(record) || state === 'terminated' ? undefined : isForward ? 'commit' : 'abort'
   return {
     name,
     id,
     kind,
     state,
     atMs,
+    endMs,
     error,
     parked,
     decision,
@@ -65,11 +67,18 @@ export function statusOf(path: string, record: SagaRecord): SagaStatus {
   }
 }
 
-export function parkedStep({ steps, parked, state }: SagaRecord): StepRecord | undefined {
-  return steps.findLast(
-    (step) =>
-      (state === 'running' ? step : step.undo)?.state === 'open' && parked?.startsWith(`${step.name}: `),
+export function isFailing({ steps }: SagaStatus): boolean {
+  return steps.some(
+    ({ state, error }) => error !== undefined && (state === 'retrying' || state === 'undoing'),
   )
+}
+
+/** It is open, or its failure has ended the function past the point of no return. */
+export function parkedStep({ steps, parked, state }: SagaRecord): StepRecord | undefined {
+  if (parked === undefined) return undefined
+  const isUnfinished = (step: StepRecord): boolean =>
+    state === 'running' ? step.state !== 'done' : step.undo?.state === 'open'
+  return steps.findLast((step) => isUnfinished(step) && parked.startsWith(`${step.name}: `))
 }
 
 function stepStatus(step: StepRecord, record: SagaRecord): StepStatus {
@@ -77,8 +86,11 @@ function stepStatus(step: StepRecord, record: SagaRecord): StepStatus {
   const effort = undo !== undefined && (undo.attempts > 0 || undo.state === 'done') ? undo : step
   const { attempts, error, dueMs } = effort
   if (effort.state === 'done') return { name, attempts, state: effort === undo ? 'undone' : 'done' }
+  if (step.child?.state === 'cancelled' && record.state === 'compensating')
+    return { name, attempts, state: 'undoing' }
+  if (effort === step && step.isLost === true) return { name, attempts, state: 'dropped' }
   if (effort.state === 'failed') return { name, attempts, error, state: 'failed' }
-  if (effort === undo) return { name, attempts, error, dueMs, state: 'undoing' }
+  if (effort === undo && !hasEnded(record)) return { name, attempts, error, dueMs, state: 'undoing' }
   if (record.state !== 'running') return { name, attempts, error, state: 'dropped' }
   return {
     name,

@@ -61,8 +61,8 @@ test('it sleeps and waits for days without holding a process', () =>
     const { id } = await first.saga('loan', body).start(null)
     await sleep(app.world, 60_000)
     expect([
-      await first.saga('loan').signal(id, 'early', 1),
-      await first.saga('loan').signal(id, 'early', 2),
+      await first.saga('loan').signal(id, 'early', 1, { key: 'one' }),
+      await first.saga('loan').signal(id, 'early', 2, { key: 'one' }),
     ]).toEqual([true, false])
     await first.drain()
     expect((await first.saga('loan').status(id)).steps).toMatchObject([{ name: 'think', state: 'waiting' }])
@@ -83,12 +83,7 @@ test.each<[string, (saga: Saga) => Promise<unknown>]>([
   ['its time was up', (saga) => saga.waitFor('approval')],
   ['its time was up', (saga) => saga.step('hang', () => new Promise(() => {}))],
   ['no answer within 1s', (saga) => saga.step('hang', () => new Promise(() => {}), { timeout: '1s' })],
-  ['has not used yet', (saga) => saga.step('a', () => {})],
   ['may have at most', (saga) => saga.step('large', () => 'x'.repeat(70_000))],
-  [
-    'at most 200 steps',
-    (saga) => Promise.all(Array.from({ length: 300 }, (_, i) => saga.step(`${i}`, () => {}))),
-  ],
 ])('it is undone with "%s"', (message, then) =>
   simulate(async (app) => {
     const { service, log, step } = setUp(app)

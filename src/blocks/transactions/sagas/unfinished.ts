@@ -2,7 +2,7 @@ import { prefixRange } from '../../../core/base/bytes.ts'
 import type { CallOptions, Store } from '../../../core/contracts/store.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import { keys } from './saga-record.ts'
-import { type SagaStatus, statusOf } from './saga-status.ts'
+import { isFailing, type SagaStatus, statusOf } from './saga-status.ts'
 
 export interface Unfinished {
   readonly counts: readonly {
@@ -17,14 +17,8 @@ export interface Unfinished {
 
 const pageSize = 500
 
-const troubleOf = ({ parked, steps }: SagaStatus): number =>
-  parked !== undefined
-    ? 2
-    : Number(
-        steps.some(
-          ({ state, error }) => error !== undefined && (state === 'retrying' || state === 'undoing'),
-        ),
-      )
+const troubleOf = (status: SagaStatus): number =>
+  status.parked !== undefined ? 2 : Number(isFailing(status))
 
 /** Reads all open records a page at a time, and keeps `limit` of them. */
 export async function readUnfinished(

@@ -12,6 +12,7 @@ import { keys, type SagaRecord, valueIn } from '../sagas/saga-record.ts'
 import { TransactionService } from '../transaction-service.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { accountsIn, accountsPrefix, type Booking, storeBank, wrongAccounts } from './bank.ts'
+import { creditsPrefix, defineTally } from './tally.ts'
 import { FarStore } from '../../../testing/recipe-simulation/far-store.ts'
 import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
@@ -30,6 +31,8 @@ class TransactionWorkload extends Workload {
     keys.locks,
     keys.signals,
     keys.cancels,
+    keys.mail,
+    keys.mailboxes,
     undecidedPrefix,
     runningPrefix,
   ]
@@ -38,6 +41,8 @@ class TransactionWorkload extends Workload {
   /** The paths of acknowledged starts, and whether a cancellation was acknowledged too. */
   readonly #started = new Map<string, boolean>()
   readonly #answers = new Map<string, number>()
+  /** The signals that were acknowledged. */
+  readonly #sent = new Set<string>()
 
   async take(user: User): Promise<void> {
     await insisted(user, () => serviceOf(user).saga('succession').start(null, { id: 'one' }))
@@ -65,7 +70,9 @@ class TransactionWorkload extends Workload {
   async use(user: User): Promise<void> {
     const service = serviceOf(user)
     const flows = this.#flows(user, service)
+    const tally = defineTally(service)
     while (!user.isStopping()) {
+      await tried(user, () => this.#signal(user, tally))
       await tried(user, () => this.#transfer(user, user.random.pick(flows)))
       await tried(user, () => this.#askOnce(user, service))
       await rest(user)
@@ -80,7 +87,7 @@ class TransactionWorkload extends Workload {
     const home = this.stage.log
     const { kvs } = home.model.range(prefixRange(keys.ended))
     const ended = new Map(kvs.map((kv) => [kv.key.slice(keys.ended.length), recordIn<SagaRecord>(kv)]))
-    ended.delete('succession/one')
+    for (const path of ended.keys()) if (/^(succession|tally|credit)\//.test(path)) ended.delete(path)
     for (const { kind, state } of ended.values())
       this.counts[`${kind}-${state}`] = (this.counts[`${kind}-${state}`] ?? 0) + 1
     const committed = [...ended.values()]
@@ -88,6 +95,7 @@ class TransactionWorkload extends Workload {
       .map(({ input }) => valueIn(input) as Transfer)
     const stores = { home, ...this.#far }
     return (
+      this.#wrongCredit() ??
       firstViolation(
         invariant,
         banks,
@@ -103,6 +111,24 @@ class TransactionWorkload extends Workload {
         return isCancelled && state === 'completed' ? `${path} was cancelled, and completed` : undefined
       })
     )
+  }
+
+  /** A signal that was acknowledged is received, and none is received twice. */
+  #wrongCredit(): InvariantViolation | undefined {
+    const { kvs } = this.stage.log.model.range(prefixRange(creditsPrefix))
+    const credits = new Map(kvs.map((kv) => [kv.key.slice(creditsPrefix.length), recordIn<number>(kv)]))
+    this.counts['signals'] = credits.size
+    return firstViolation('signals-count-once', new Set([...this.#sent, ...credits.keys()]), (key) =>
+      credits.get(key) === 1 ? undefined : `signal ${key} was credited ${credits.get(key) ?? 0} times`,
+    )
+  }
+
+  async #signal(user: User, tally: SagaHandle): Promise<void> {
+    const [id, key] = [user.random.pick(['a', 'b']), String(user.random.integer(1, 2 ** 40))]
+    const send = () => tally.signalWithStart(id, 'credit', key, { key })
+    await send()
+    this.#sent.add(key)
+    if (user.random.chance(0.2)) await send()
   }
 
   #flows(user: User, service: TransactionService): SagaHandle<Transfer>[] {

@@ -1,8 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { testSaga } from '../../../testing/sagas/test-saga.ts'
 import { open } from '../../althing.ts'
 import { bankWork } from '../sim/bank.ts'
 import { expectContract } from '../commit/participant-contract.test-support.ts'
-import { retryAfter } from '../index.ts'
+import { reject, retryAfter } from '../index.ts'
 import type { OutboxMessage } from './relay.ts'
 import type { SqlDatabase } from './sql-database.ts'
 
@@ -46,6 +47,60 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
     await party.prepare({ id: 'open', attempt: 1 }, { account: 'open', amount: 1 })
     expect(await party.undecided?.()).toEqual([{ id: 'open', attempt: 1 }])
   })
+
+  test('a step of a saga and its compensation take effect once, wherever the worker crashes', async () => {
+    const database = databaseOf()
+    const { add, read } = await booksIn(database)
+    let runs = 0
+    await testSaga(
+      async ({ althing }) => {
+        const account = `saga ${++runs}`
+        const book = (balance: number) => (db: Connection) =>
+          add(db, account, { balance }).then(() => balance)
+        const pay = althing.transactions.saga('pay', async (saga) => {
+          const paid = await saga.transaction('pay', database, book(100))
+          await saga.transaction('tip', database, book(10), { compensate: (db, tip) => book(-tip + 1)(db) })
+          const refused = (db: Connection) =>
+            book(1_000)(db).then(() => Promise.reject(reject(`after ${paid}`)))
+          await saga.transaction('refused', database, refused, { compensate: book(-1_000) })
+        })
+        await expect(pay.run(null)).rejects.toThrow('refused: after 100')
+        expect((await read(account)).balance).toBe(101)
+      },
+      { crashes: true },
+    )
+  })
+
+  test.each([
+    ['committed', 5, 7],
+    ['rolled back', 'failed', 0],
+  ])(
+    'a step of a saga whose last attempt was %s without an answer ends as its transaction did',
+    async (fate, end, balance) => {
+      const [{ transactions }, real] = [await opened(), databaseOf()]
+      const { add, read } = await booksIn(real)
+      let losesAnswer = false
+      const database: typeof real = {
+        ...real,
+        async transaction(work) {
+          const result = await real.transaction(work)
+          if (!losesAnswer) return result
+          losesAnswer = false
+          throw new Error('the connection broke')
+        },
+      }
+      const book = async (db: Connection) => {
+        await add(db, fate, { balance: 7 })
+        if (fate !== 'committed') throw new Error('the connection broke')
+        losesAnswer = true
+        return 5
+      }
+      const pay = transactions.saga('pay', (saga) =>
+        saga.transaction('pay', database, book, { attempts: 1 }).catch(() => 'failed'),
+      )
+      expect([await pay.run(null), (await read(fate)).balance]).toEqual([end, balance])
+    },
+  )
 
   test('the outbox sends what was committed to a queue, unchanged and in order', async () => {
     const [{ transactions, queues }, database] = [await opened(), databaseOf()]

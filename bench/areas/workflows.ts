@@ -1,0 +1,159 @@
+import { execFile } from 'node:child_process'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { type Althing, open } from 'althing'
+import type { Saga } from 'althing/transactions'
+import { PostgresServer, postgresUnavailable } from '../../test/engines/servers/postgres-server.ts'
+import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'
+import type { BenchOptions } from '../options.ts'
+import type { AreaResult } from '../report.ts'
+import { spreadOf } from '../statistics.ts'
+import { inTurn } from '../workflows/in-turn.ts'
+
+type Print = (text: string) => void
+
+const stepNames = ['reserve', 'charge', 'ship']
+const sleepers = 1_000_000
+const idleSeconds = 20
+
+async function onPostgres<T>(use: (url: string) => Promise<T>): Promise<T> {
+  const missing = postgresUnavailable()
+  if (missing !== undefined) throw new Error(missing)
+  const server = await PostgresServer.start()
+  try {
+    return await use(server.url)
+  } finally {
+    await server.stop()
+  }
+}
+
+/** DBOS runs a workflow in its caller, without a queue: its fastest way. Both sides sync every commit. */
+async function besideDbos(
+  { transactions }: Althing,
+  url: string,
+  { seconds, rounds }: BenchOptions,
+): Promise<Figure[]> {
+  const { DBOS } = await import('@dbos-inc/dbos-sdk')
+  const workflow = async (): Promise<void> => {
+    for (const name of stepNames) await DBOS.runStep(async () => 1, { name })
+  }
+  const peer = DBOS.registerWorkflow(workflow, { name: 'order' })
+  DBOS.setConfig({ name: 'bench', systemDatabaseUrl: url, systemDatabasePoolSize: 20, logLevel: 'error' })
+  await DBOS.launch()
+  const order = transactions.saga('order', async (saga) => {
+    for (const name of stepNames) await saga.step(name, () => 1)
+  })
+  const ours = () => order.run(null)
+  const figures: Figure[] = []
+  for (const [callers, must] of [
+    [1, 1],
+    [50, 2],
+  ] as const) {
+    const of = await inTurn([ours, peer], callers, seconds, rounds)
+    const sides = (figure: 'perSecond' | 'p99Ms') => ({ ours: of(ours, figure), peer: of(peer, figure) })
+    figures.push(
+      {
+        name: `three steps, ${callers} at once / DBOS`,
+        unit: '1/s',
+        better: 'more',
+        ...sides('perSecond'),
+        goal: { must },
+      },
+      { name: '... p99', unit: 'ms', better: 'less', ...sides('p99Ms') },
+    )
+  }
+  await DBOS.shutdown()
+  return figures
+}
+
+/** The mean time of steps 5,000 to 5,029 beside that of steps 5 to 34. With `waits`, the saga leaves its worker for 10 ms before each, which are not counted. */
+async function lateSteps({ transactions }: Althing, waits: boolean, rounds: number): Promise<Figure> {
+  const [early, late, span] = [5, 5_000, 30]
+  const startsMs: number[] = []
+  const body = async (saga: Saga, from: number): Promise<void> => {
+    // Most of the history is made in parallel, so that a round is short.
+    const filled = Math.max(0, from - 100)
+    await Promise.all(Array.from({ length: filled }, () => saga.step('fill', () => 1)))
+    for (let step = filled + 1; step <= from + span; step++) {
+      if (waits && step > from) await saga.sleep('pause', 10)
+      await saga.step('work', () => (startsMs[step] = performance.now()))
+    }
+  }
+  const long = transactions.saga(`long ${waits}`, body)
+  const tookMs = async (from: number): Promise<number> => {
+    await long.run(from)
+    return ((startsMs[from + span] as number) - (startsMs[from] as number)) / span - (waits ? 10 : 0)
+  }
+  const [ours, peer] = [[] as number[], [] as number[]]
+  for (let round = 0; round < rounds; round++) {
+    ours.push(await tookMs(late))
+    peer.push(spreadOf([await tookMs(early), await tookMs(early), await tookMs(early)]).median)
+  }
+  const name = `step 5,000 / step 5${waits ? ', each after a sleep of 10 ms' : ''}`
+  return { name, unit: 'ms', better: 'less', ours, peer, goal: { must: 0.5 } }
+}
+
+export async function benchWorkflows(options: BenchOptions, print: Print): Promise<AreaResult> {
+  const figures = await onPostgres(async (url) => {
+    await using althing = await open(url)
+    const rates = await besideDbos(althing, url, options)
+    return [
+      ...rates,
+      await lateSteps(althing, false, options.rounds),
+      await lateSteps(althing, true, options.rounds),
+    ]
+  })
+  print(tableOfFigures(figures))
+  const setup = {
+    ours: 'sagas on PostgreSQL',
+    peer: 'DBOS on the same server',
+    figures: figures.map(reportOf),
+  }
+  return { area: 'workflows', ...headlineOf(figures[2]), unit: 'workflows/s', setup }
+}
+
+/** Starts one saga, and copies its record and its timer. Starting each would take a quarter of an hour. */
+async function fillWithSleepers({ transactions, raw, queues }: Althing): Promise<void> {
+  const trial = transactions.saga('trial', (saga) => saga.sleep('trial', '30d'))
+  await trial.start(null, { id: 'first' })
+  while ((await trial.status('first')).steps.length === 0) await sleep(50)
+  await transactions.drain()
+  const prefix = '/althing/transactions/open/'
+  const value = (await raw.range({ key: `${prefix}trial/first` })).kvs[0]?.value as Uint8Array
+  const timers = queues.open<string>('transactions/trial')
+  for (let from = 0; from < sleepers; from += 2_000) {
+    const paths = Array.from({ length: 2_000 }, (_, i) => `trial/${from + i}`)
+    await Promise.all([
+      timers.addMany(paths.map((path) => ({ data: path, key: path, delay: '30d' }))),
+      ...paths.map((path) => raw.txn({ then: [{ op: 'put', key: prefix + path, value }] })),
+    ])
+  }
+}
+
+export async function benchSleepingWorkflows(print: Print): Promise<AreaResult> {
+  const script = fileURLToPath(new URL('../workflows/idle-worker.js', import.meta.url))
+  const [none, many] = await onPostgres(async (url) => {
+    const idle = async (): Promise<Record<string, number>> => {
+      const args = ['--expose-gc', script, url, String(idleSeconds)]
+      return JSON.parse((await promisify(execFile)(process.execPath, args)).stdout) as Record<string, number>
+    }
+    const before = await idle()
+    {
+      await using althing = await open(url, { timeout: '1m' })
+      await fillWithSleepers(althing)
+    }
+    return [before, await idle()]
+  })
+  const figure = (name: string, unit: string, field: string): Figure => ({
+    ...{ name: `${name}, a million asleep / none`, unit, better: 'less' },
+    ...{ ours: [many[field] as number], peer: [none[field] as number] },
+  })
+  const figures = [
+    figure("a worker's heap", 'MiB', 'heapMiB'),
+    figure("a worker's CPU", 'ms/s', 'cpuMsPerSecond'),
+  ]
+  print(tableOfFigures(figures))
+  const setup = { ours: 'a million sleeping sagas', peer: 'none', figures: figures.map(reportOf) }
+  return { area: 'workflows-asleep', ...headlineOf(figures[0]), setup }
+}

@@ -1,0 +1,100 @@
+import { formatDurationMs } from '../../core/base/duration.ts'
+import { formatTable } from '../../core/base/format-table.ts'
+import { formatTime } from '../../core/base/format-time.ts'
+import { textLines } from '../../core/base/text-lines.ts'
+import type { SagaStatus } from './sagas/saga-status.ts'
+import type { SagaPage } from './sagas/search.ts'
+import type { SagaHistory } from './sagas/timeline.ts'
+import type { Unfinished } from './sagas/unfinished.ts'
+
+const valueCharsMax = 60
+
+export function stateText({ state, parked, decision }: SagaStatus): string {
+  if (parked !== undefined) return 'parked'
+  return state === 'running' && decision === 'commit' ? 'committing' : state
+}
+
+export function actionsText({ actions }: SagaStatus): string {
+  return actions.join(', ') || 'none'
+}
+
+export function formatList({ counts, transactions }: Unfinished): string {
+  if (counts.length === 0) return 'all transactions have ended\n'
+  const more = counts.reduce((sum, { open }) => sum + open, 0) - transactions.length
+  return tableOf(transactions) + (more > 0 ? `and ${more} more\n` : '')
+}
+
+export function formatPage({ transactions, cursor }: SagaPage): string {
+  return (transactions.length === 0 ? 'none found\n' : tableOf(transactions)) + moreText(cursor)
+}
+
+export function moreText(cursor: string | undefined): string {
+  return cursor === undefined ? '' : `there may be more: add --cursor "${cursor}"\n`
+}
+
+export function formatStatus(shown: SagaStatus): string {
+  if (shown.steps.length === 0) return `${headOf(shown)}no process has begun it\n`
+  const rows = shown.steps.map((step) => [
+    step.name,
+    step.state,
+    step.attempts,
+    step.dueMs === undefined ? '' : formatTime(step.dueMs),
+    step.error ?? '',
+  ])
+  return `${headOf(shown)}\n${formatTable([['STEP', 'STATE', 'ATTEMPTS', 'DUE', 'LAST ANSWER'], ...rows])}`
+}
+
+export function formatHistory(shown: SagaHistory): string {
+  const { parent, run, patches, steps } = shown
+  const head = headOf(shown, {
+    input: JSON.stringify(shown.input),
+    result: JSON.stringify(shown.result),
+    state: JSON.stringify(shown.published),
+    parent: parent && `${parent.name} ${parent.id}`,
+    run: run === 1 ? undefined : String(run),
+    patches: patches.join(', ') || undefined,
+  })
+  const rows = steps.map((step) => [
+    formatTime(step.atMs),
+    step.name,
+    step.child === undefined ? step.kind : `child ${step.child.name} ${step.child.id}`,
+    step.state,
+    step.attempts,
+    step.endMs === undefined ? '' : formatDurationMs(Math.max(0, step.endMs - step.atMs)),
+    step.error ?? shortened(JSON.stringify(step.result ?? step.progress) ?? ''),
+  ])
+  const table = formatTable([
+    ['STARTED', 'STEP', 'KIND', 'STATE', 'ATTEMPTS', 'TOOK', 'RESULT OR ERROR'],
+    ...rows,
+  ])
+  const stacks = [...steps, { name: 'its function', stack: shown.stack }].flatMap(({ name, stack }) =>
+    stack === undefined ? [] : ['', `last error of ${name}:`, ...stack.split('\n')],
+  )
+  return `${head}\n${table}${stacks.length === 0 ? '' : textLines(stacks)}`
+}
+
+function shortened(text: string): string {
+  return text.length > valueCharsMax ? `${text.slice(0, valueCharsMax)}…` : text
+}
+
+function tableOf(transactions: readonly SagaStatus[]): string {
+  const rows = transactions.map((each) => [
+    each.name,
+    each.id,
+    each.kind,
+    stateText(each),
+    formatTime(each.atMs),
+    each.openSteps.join(', '),
+    actionsText(each),
+  ])
+  return formatTable([['NAME', 'ID', 'KIND', 'STATE', 'STARTED', 'AT', 'SAFE ACTIONS'], ...rows])
+}
+
+function headOf(shown: SagaStatus, more: Readonly<Record<string, string | undefined>> = {}): string {
+  const { name, id, kind, decision = 'none yet', error, parked } = shown
+  const facts = { decision, because: error, 'parked at': parked, 'safe actions': actionsText(shown), ...more }
+  return textLines([
+    `${name} ${id} (${kind}) is ${stateText(shown)}`,
+    ...Object.entries(facts).flatMap(([label, value]) => (value === undefined ? [] : [`${label}: ${value}`])),
+  ])
+}

@@ -1,0 +1,140 @@
+import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import type { Call } from './call.ts'
+import type { Pass } from './pass.ts'
+import type { Replay } from './replay.ts'
+import { newEffort, type StepRecord, valueIn } from './saga-record.ts'
+
+export interface CallPlan {
+  readonly kind: StepRecord['kind']
+  /** Runs in every pass that reaches the step. */
+  reach?(step: StepRecord): void
+  /** Works towards the end of an open step. */
+  begin(call: Call): unknown
+  /** Runs in every pass in which it has lost a race. */
+  lose?(step: StepRecord): unknown
+  /** It cannot be stopped safely, so it may not join a race. */
+  readonly isCertain?: boolean
+}
+
+interface Pending {
+  readonly name: string
+  readonly plan: CallPlan
+  readonly outcome: Deferred<unknown>
+  call?: Call
+  isLost?: boolean
+}
+
+/** Turns the calls of a saga's function into steps: found in the history, or added to it. */
+export class Calls {
+  /** When the latest outcome came. */
+  nowMs: number
+  /** A step has ended in this pass. */
+  hasAdvanced = false
+  readonly #pass: Pass
+  readonly #replay: Replay
+  readonly #pending = new WeakMap<Promise<unknown>, Pending>()
+  #nextOrder = 0
+
+  constructor(pass: Pass, replay: Replay) {
+    const { steps, run, atMs } = pass.record
+    this.#pass = pass
+    this.#replay = replay
+    this.nowMs = run?.atMs ?? atMs
+    for (const { order = -1 } of steps) this.#nextOrder = Math.max(this.#nextOrder, order + 1)
+  }
+
+  make<Result>(given: string, plan: CallPlan): Promise<Result> {
+    const { journal, branches } = this.#pass
+    const replay = this.#replay
+    const name = replay.reach(given)
+    const pending: Pending = { name, plan, outcome: createDeferred() }
+    const { promise } = pending.outcome
+    // The function may await another step first.
+    promise.catch(() => {})
+    this.#pending.set(promise, pending)
+    const known = journal.history.get(name)
+    if (known !== undefined && !replay.fits(known, plan.kind)) return branches.halt()
+    if (known !== undefined) plan.reach?.(known)
+    if (known !== undefined && known.state !== 'open') this.#deliver(pending, known, false)
+    else if (replay.isOver) this.#begin(pending, known)
+    else {
+      const endWait = branches.wait()
+      replay.hold(name, () => {
+        endWait()
+        this.#begin(pending, known)
+      })
+    }
+    return promise as Promise<Result>
+  }
+
+  race(members: Readonly<Record<string, Promise<unknown>>>): Promise<{ name: string; value: unknown }> {
+    const entries =
+      typeof members === 'object' && !Array.isArray(members) ? Object.entries(members ?? {}) : []
+    if (entries.length === 0)
+      throw invalidArgument('members', members, "an object such as { paid: saga.waitFor('paid'), … }")
+    const all = entries.map(([name, promise]) => {
+      const pending = this.#pending.get(promise)
+      if (pending !== undefined && pending.plan.isCertain !== true) return pending
+      throw invalidArgument(
+        `members.${name}`,
+        typeof promise,
+        'a call of step, sleep, waitFor or child, not awaited',
+      )
+    })
+    const first = Promise.race(entries.map(([name, promise]) => promise.then((value) => ({ name, value }))))
+    const outcome = first.finally(() => all.forEach((pending) => this.#lose(pending)))
+    outcome.catch(() => {})
+    return outcome
+  }
+
+  #begin(pending: Pending, known: StepRecord | undefined): void {
+    const pass = this.#pass
+    const { record, journal, world } = pass
+    const { name, plan } = pending
+    if (!pass.goesOn()) return void pass.branches.halt()
+    const step =
+      known ??
+      journal.history.add({
+        name,
+        kind: plan.kind,
+        index: record.steps.length,
+        atMs: world.clock.wallMs(),
+        ...newEffort(),
+        queue: record.kind === 'choreography' ? record.queue : undefined,
+      })
+    let isFinished = false
+    const finish = (): void => {
+      if (!isFinished) this.#deliver(pending, step, true)
+      isFinished = true
+    }
+    pending.call = { step, finish }
+    if (known === undefined) plan.reach?.(step)
+    if (pending.isLost === true) this.#lose(pending)
+    else plan.begin(pending.call)
+  }
+
+  #lose(pending: Pending): void {
+    const { call } = pending
+    pending.isLost = true
+    if (call?.step.state !== 'open') return
+    const { step } = call
+    const undo = step.attempts === 0 ? undefined : step.undo
+    this.#pass.settle(step, 'failed', { isLost: true, error: 'it lost a race', dueMs: undefined, undo })
+    call.stop?.()
+    call.finish()
+  }
+
+  #deliver({ name, plan, outcome }: Pending, step: StepRecord, isNew: boolean): void {
+    const pass = this.#pass
+    pass.branches.deliver(step.order, () => {
+      if (step.order === undefined) pass.change(step, { order: this.#nextOrder++ })
+      this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)
+      this.hasAdvanced ||= isNew
+      if (step.state === 'done') return outcome.resolve(valueIn(step.result))
+      if (step.isLost === true && !pass.isDry) plan.lose?.(step)
+      const code = step.isLost === true ? 'aborted' : step.kind === 'wait' ? 'timeout' : 'failed'
+      outcome.reject(new AlthingError(code, `${name}: ${step.error}`, { details: { step: name } }))
+    })
+  }
+}

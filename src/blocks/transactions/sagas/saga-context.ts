@@ -1,0 +1,356 @@
+import { createHash } from 'node:crypto'
+import type { Duration } from '../../../core/base/duration.ts'
+import type { Fence } from '../../../core/block/fencing.ts'
+import { keySegment } from '../../../core/block/names.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { inputText } from '../json-text.ts'
+import type { SqlDatabase } from '../sql/sql-database.ts'
+import { Calls } from './calls.ts'
+import { Children } from './children.ts'
+import { Efforts, pauses, type Work } from './efforts.ts'
+import type { Pass } from './pass.ts'
+import type { Replay } from './replay.ts'
+import type {
+  ChildOptions,
+  ChildSaga,
+  RunningStep,
+  Saga,
+  SagaStepOptions,
+  StepContext,
+  TransactionOptions,
+  Winner,
+} from './saga.ts'
+import {
+  keys,
+  newEffort,
+  placeOf,
+  type SagaRecord,
+  type StepRecord,
+  stepKeyOf,
+  stepNonceOf,
+  valueBytesMax,
+  valueIn,
+} from './saga-record.ts'
+import { sagaForms } from './saga-start.ts'
+import { SqlSteps } from './sql-steps.ts'
+
+/** Gives the compensation of a step when it is due; `undefined` if there turns out to be nothing to undo. */
+type Undo = (step: StepRecord) => Work | undefined
+type Transact = (data: never, context: StepContext) => unknown
+type AnyTransaction = TransactionOptions<never, never>
+
+const stepTimeoutMs = 300_000
+const locksMax = 64
+
+/** What the function of a saga calls. It checks the arguments, and hands the work to its parts. */
+export class SagaContext implements Saga {
+  readonly id: string
+  readonly record: SagaRecord
+  readonly calls: Calls
+  readonly efforts: Efforts
+  readonly children: Children
+  readonly undos = new Map<StepRecord, () => Work | undefined>()
+  /** The queue of the service that goes on. */
+  handedTo: string | undefined
+  /** Of `continueAsNew`, as JSON. */
+  nextInput: string | undefined
+  readonly #pass: Pass
+  readonly #replay: Replay
+  readonly #draws = { random: 0, uuid: 0 }
+  #state: string | undefined
+
+  constructor(pass: Pass, replay: Replay, parkAfter: number) {
+    this.id = placeOf(pass.journal.path).id
+    this.record = pass.record
+    this.calls = new Calls(pass, replay)
+    this.efforts = new Efforts(pass, parkAfter)
+    this.children = new Children(pass, this.efforts)
+    this.#pass = pass
+    this.#replay = replay
+  }
+
+  /** `isBranch`: it calls a party of a commit, which is told to abort even after a no. */
+  step<Result>(
+    name: string,
+    run: (context: RunningStep) => Result | Promise<Result>,
+    options: SagaStepOptions<Result> & { readonly isBranch?: boolean } = {},
+  ): Promise<Result> {
+    if (typeof run !== 'function') throw invalidArgument(`step ${name}`, run, 'a function')
+    assertKnownOptions({ ...options, isBranch: undefined }, [
+      'compensate',
+      'attempts',
+      'timeout',
+      'heartbeatTimeout',
+    ])
+    const limits = limitsOf(options)
+    const undo: Undo = (step) => ({
+      timeoutMs: limits.timeoutMs === Infinity ? stepTimeoutMs : limits.timeoutMs,
+      run: (context) =>
+        options.compensate?.(valueIn(step.result) as Result, {
+          ...context,
+          stepKey: stepKeyOf(this.record, step),
+        }),
+    })
+    const work = { ...limits, isRepeatable: true, run: (context: RunningStep) => run(context) }
+    return this.#work(name, work, options.compensate && undo, options)
+  }
+
+  transaction<Result>(name: string, ...given: readonly unknown[]): Promise<Result> {
+    const [database, run, options = {}] = (
+      typeof given[0] === 'function' ? [undefined, ...given] : given
+    ) as [SqlDatabase<never> | undefined, Transact, AnyTransaction | undefined]
+    if (typeof run !== 'function') throw invalidArgument(`transaction ${name}`, run, 'a function')
+    assertKnownOptions(options, ['compensate', 'attempts', 'timeout'])
+    const [work, undo] =
+      typeof given[0] === 'function'
+        ? this.#inStore(run, options)
+        : this.#inSql(SqlSteps.of(this.#pass.world, database as SqlDatabase<never>), run, options)
+    return this.#work(name, work, options.compensate && undo, { isCertain: true })
+  }
+
+  child<Input, Result>(
+    name: string,
+    saga: ChildSaga<Input, Result>,
+    input: Input,
+    options: ChildOptions<Result> = {},
+  ): Promise<Result> {
+    const form = sagaForms.get(saga)
+    if (form === undefined)
+      throw invalidArgument(`child ${name}`, typeof saga, 'a handle from transactions.saga')
+    assertKnownOptions(options, ['id', 'timeout', 'compensate'])
+    const { id, timeout } = options
+    const undo = (step: StepRecord): Work | undefined =>
+      step.result === undefined || options.compensate === undefined
+        ? undefined
+        : {
+            timeoutMs: stepTimeoutMs,
+            run: (context) =>
+              options.compensate?.(valueIn(step.result) as Result, {
+                ...context,
+                stepKey: stepKeyOf(this.record, step),
+              }),
+          }
+    return this.calls.make(name, {
+      kind: 'child',
+      reach: (step) => void this.undos.set(step, () => undo(step)),
+      begin: (call) => this.children.run(call, { name: saga.name, form, input, id, timeout }),
+      lose: (step) => this.children.cancel(step),
+    })
+  }
+
+  sleep(name: string, duration: Duration): Promise<void> {
+    const forMs = durationArgument('duration', duration)
+    const pass = this.#pass
+    return this.calls.make(name, {
+      kind: 'sleep',
+      begin: (call) => {
+        const { step } = call
+        if (step.dueMs === undefined) this.#beginWait(step, forMs)
+        call.stop = pass.branches.wait(step.dueMs, () => {
+          pass.settle(step, 'done')
+          call.finish()
+        })
+      },
+    })
+  }
+
+  waitFor<Value>(name: string, options: { readonly timeout?: Duration } = {}): Promise<Value> {
+    assertKnownOptions(options, ['timeout'])
+    const forMs = options.timeout === undefined ? undefined : durationArgument('timeout', options.timeout)
+    const pass = this.#pass
+    return this.calls.make(name, {
+      kind: 'wait',
+      begin: (call) => {
+        const { step } = call
+        if (step.dueMs === undefined) this.#beginWait(step, forMs)
+        const onSignal = ({ value = '' }): void => {
+          this.efforts.keepText(step, value)
+          if (step.state !== 'open') call.finish()
+          else void pass.branches.halt()
+        }
+        call.stop = pass.mail.wait(`signal ${name}`, onSignal, step.dueMs, () => {
+          pass.journal.timeouts.push(name)
+          pass.settle(step, 'failed', { error: 'no signal came in time' })
+          call.finish()
+        })
+      },
+    })
+  }
+
+  race<Members extends Readonly<Record<string, Promise<unknown>>>>(
+    members: Members,
+  ): Promise<Winner<Members>> {
+    return this.calls.race(members) as Promise<Winner<Members>>
+  }
+
+  async pointOfNoReturn(): Promise<void> {
+    const pass = this.#pass
+    // A forced cancellation must replay past this place, to reach the compensations behind it.
+    if (this.record.isFinal === true || this.record.finalAt !== undefined) return
+    if (!this.#replay.isOver) await this.#untilReplayed()
+    if (pass.goesOn()) {
+      Object.assign(this.record, { isFinal: true, finalAt: this.record.steps.length })
+      await pass.branches.save()
+    }
+    if (!pass.goesOn()) await pass.branches.halt()
+  }
+
+  lock(name: string, options: { readonly waitTimeout?: Duration } = {}): Promise<Fence> {
+    assertKnownOptions(options, ['waitTimeout'])
+    const key = keys.locks + keySegment('name', name)
+    const waitMs = durationArgument('waitTimeout', options.waitTimeout ?? '30s')
+    const { world, journal, record } = this.#pass
+    const locks = new Set(record.locks).add(key)
+    if (locks.size > locksMax)
+      return Promise.reject(refusal('too-large', `a saga may hold at most ${locksMax} locks`))
+    record.locks = [...locks]
+    const work: Work = {
+      run: () => journal.lock(key),
+      timeoutMs: pauses.maxMs,
+      isSpent: ({ atMs }) => world.clock.wallMs() >= atMs + waitMs,
+      pauseMsMax: 1_000,
+      isQuiet: true,
+    }
+    return this.#work(`lock ${name}`, work, undefined, { isCertain: true })
+  }
+
+  continueAsNew(input?: unknown): Promise<never> {
+    this.nextInput = inputText('input', input, valueBytesMax)
+    return this.#pass.branches.halt()
+  }
+
+  patched(name: string): boolean {
+    return this.#replay.patched(name)
+  }
+
+  setState(value: unknown): void {
+    this.#state = inputText('state', value, valueBytesMax)
+    this.publish()
+  }
+
+  /** A replay passes through older states, which nobody may see. */
+  publish(): void {
+    const { branches, record } = this.#pass
+    if (this.#state === undefined || this.#state === record.shared) return
+    if (this.#replay.isBehind || branches.isReplaying) return
+    record.shared = this.#state
+    branches.hasNews = true
+  }
+
+  now(): number {
+    return this.calls.nowMs
+  }
+
+  random(): number {
+    return this.#draw('random').readUIntBE(0, 6) / 2 ** 48
+  }
+
+  uuid(): string {
+    const hex = this.#draw('uuid').toString('hex')
+    const variant = '89ab'[Number.parseInt(hex.slice(16, 17), 16) % 4]
+    return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20, 32)}`
+  }
+
+  /** Undoes the saga, even past the point of no return. */
+  turnBack(reason: string): void {
+    this.#pass.journal.turnBack(reason)
+  }
+
+  /** Passes the saga on to the service that works on this queue. */
+  handTo(queue: string): Promise<never> {
+    this.handedTo = queue
+    return this.#pass.branches.halt()
+  }
+
+  #draw(kind: 'random' | 'uuid'): Buffer {
+    const seed = this.record.seed ?? stepNonceOf(this.record)
+    return createHash('sha256')
+      .update(`${seed} ${kind} ${this.#draws[kind]++}`)
+      .digest()
+  }
+
+  #beginWait(step: StepRecord, forMs: number | undefined): void {
+    if (forMs === undefined) return
+    this.#pass.change(step, { dueMs: step.atMs + forMs })
+    this.#pass.branches.hasNews = true
+  }
+
+  #untilReplayed(): Promise<void> {
+    const endWait = this.#pass.branches.wait()
+    return new Promise<void>((resolve) => this.#replay.hold('pointOfNoReturn', resolve)).then(endWait)
+  }
+
+  #work<Result>(
+    name: string,
+    work: Work,
+    undo: Undo | undefined,
+    { isBranch, isCertain }: { readonly isBranch?: boolean; readonly isCertain?: boolean },
+  ): Promise<Result> {
+    return this.calls.make(name, {
+      kind: 'step',
+      isCertain,
+      reach: (step) => {
+        if (isBranch === true) step.isBranch = true
+        // The process that started the saga may have run this step without storing its start.
+        if (
+          undo === undefined &&
+          step.attempts === 0 &&
+          work.isRepeatable === true &&
+          this.#pass.mayHaveBegun
+        )
+          step.attempts = 1
+        if (undo === undefined) return
+        if (step.attempts === 0 && step.state === 'open') step.undo = newEffort()
+        this.undos.set(step, () => undo(step))
+      },
+      begin: (call) => this.efforts.run(call, work),
+    })
+  }
+
+  #inStore(run: Transact, options: AnyTransaction): readonly [Work, Undo] {
+    const limits = { ...limitsOf(options), isAtomic: true }
+    const undo: Undo = ({ state, result }) =>
+      state === 'done'
+        ? { ...limits, run: (_, data) => options.compensate?.(data as never, valueIn(result) as never) }
+        : undefined
+    return [{ ...limits, run: (context, data) => run(data as never, context) }, undo]
+  }
+
+  #inSql(steps: SqlSteps<never>, run: Transact, options: AnyTransaction): readonly [Work, Undo] {
+    const limits = limitsOf(options)
+    const work: Work = {
+      ...limits,
+      run: (context) => steps.run(context.key, context.signal, (connection) => run(connection, context)),
+      shutOut: ({ key }) => steps.shutOut(key),
+    }
+    const undo: Undo = (step) => ({
+      ...limits,
+      run: () =>
+        steps.undo(
+          stepKeyOf(this.record, step),
+          step.state === 'done' ? { result: valueIn(step.result) } : undefined,
+          (connection, result) => options.compensate?.(connection, result as never),
+        ),
+    })
+    return [work, undo]
+  }
+}
+
+function limitsOf({
+  attempts = 3,
+  timeout,
+  heartbeatTimeout,
+}: Pick<SagaStepOptions, 'attempts' | 'timeout' | 'heartbeatTimeout'>): Omit<Work, 'run'> {
+  const attemptsMax = wholeNumber('attempts', attempts ?? 3, 1, 1e6)
+  const heartbeatMs =
+    heartbeatTimeout === undefined ? undefined : durationArgument('heartbeatTimeout', heartbeatTimeout, 1)
+  const isUnlimited = timeout === undefined && heartbeatMs !== undefined
+  return {
+    timeoutMs: isUnlimited ? Infinity : durationArgument('timeout', timeout ?? stepTimeoutMs),
+    heartbeatMs,
+    isSpent: ({ failures }) => failures >= attemptsMax,
+  }
+}

@@ -1,0 +1,231 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { Batcher } from '../../../core/base/batcher.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
+import {
+  type Compare,
+  type Fence,
+  limitsOf,
+  type Operation,
+  type WriteOptions,
+} from '../../../core/contracts/store.ts'
+import { Uuids } from '../../ids/uuids.ts'
+import { inboxWrites } from '../../queues/inbox.ts'
+import { type Addition, additionOf } from '../../queues/job-addition.ts'
+import { retryAfter } from '../../queues/job-errors.ts'
+import { headerFrom } from '../../queues/job-options.ts'
+import { jobBody } from '../../queues/job-record.ts'
+import type { Queue } from '../../queues/queue.ts'
+import type { QueueLink } from '../../queues/queue-link.ts'
+import { QueueService, type QueueServiceOptions } from '../../queues/queue-service.ts'
+import type { JobWorker } from '../../queues/worker.ts'
+import { digestOf } from '../digest.ts'
+import { keys } from './saga-record.ts'
+
+/** Says "look at the record of this path". One job of a saga is active at a time. */
+export interface SagaJob {
+  readonly id: string
+  /** The path. */
+  readonly data: string
+  readonly attempt: number
+  readonly fence: Fence
+  readonly signal: AbortSignal
+}
+
+export interface Wake {
+  readonly queue: string
+  readonly path: string
+  readonly id: string
+  readonly delayMs?: number
+  /** It starts a saga, which a full store refuses. */
+  readonly isNewWork?: boolean
+}
+
+export interface Write {
+  readonly compare: readonly Compare[]
+  readonly then: readonly Operation[]
+}
+
+/** What sagas need of queues. The test kit has its own, which skips time. */
+export interface SagaJobs {
+  /** Later ones sort higher. */
+  newId(): string
+  /** Commits the write together with a job. False: a condition did not hold. */
+  write(write: Write, wake: Wake, options?: WriteOptions): Promise<boolean>
+  /** Removes a job that has not begun. */
+  remove(queue: string, id: string): Promise<unknown>
+  /** Takes an active job from its worker. It comes again shortly. */
+  interrupt(queue: string, id: string): Promise<unknown>
+  /** A job whose handler rejects comes again. */
+  work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void
+  /** Told when a caller waits for the end of a saga. What it returns takes the place of that wait. */
+  awaiting?<End>(path: string, end: Promise<End>): Promise<End>
+  /** Stands around each commit of a journal. */
+  committing?<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome>
+  drain(): Promise<void>
+  close(): Promise<void>
+}
+
+interface Due extends Write {
+  readonly addition: Addition
+  resolve(isWritten: boolean): void
+  reject(error: unknown): void
+}
+
+const sagaQueue = {
+  perKey: { concurrency: 1 },
+  attempts: 1_000,
+  backoff: { first: 100, most: 5_000 },
+  results: { most: 0 },
+}
+const againMs = 500
+
+export class QueuedSagaJobs implements SagaJobs {
+  readonly #queues: QueueService
+  readonly #options: QueueServiceOptions
+  readonly #ids: Uuids
+  readonly #opened = new Map<string, Queue<string>>()
+  readonly #batchers = new WeakMap<QueueLink, Batcher<Due>>()
+  readonly #workers: JobWorker<string>[] = []
+
+  constructor(options: QueueServiceOptions) {
+    this.#options = options
+    this.#queues = new QueueService(options)
+    this.#ids = new Uuids(options.world)
+  }
+
+  /** The settings count only where this service works on the queue. */
+  queue(name: string): Queue<string> {
+    const queue = this.#opened.get(name) ?? this.#queues.open<string>(name, sagaQueue)
+    this.#opened.set(name, queue)
+    return queue
+  }
+
+  newId(): string {
+    return this.#ids.v7()
+  }
+
+  async write(write: Write, wake: Wake, options: WriteOptions = {}): Promise<boolean> {
+    const { store, world } = this.#options
+    const { path, delayMs } = wake
+    const link = this.#link(wake.queue)
+    const atMs = world.clock.wallMs()
+    const header = headerFrom(
+      { key: path.length > 256 ? digestOf(path) : path, delay: delayMs || undefined },
+      atMs,
+    )
+    const addition = additionOf(link.keys, wake.id, jobBody(header, JSON.stringify(path)), atMs, true, header)
+    try {
+      if ((options.signal ?? options.timeoutMs ?? options.fence) !== undefined)
+        return await commit(link, [{ ...write, addition }], options)
+      return await new Promise((resolve, reject) =>
+        this.#batcher(link).add({ ...write, addition, resolve, reject }),
+      )
+    } catch (error) {
+      if (wake.isNewWork === true || !isStoreFull(error)) throw error
+    }
+    // A full store adds no job, but its reserve takes an inbox key behind the write of a running saga.
+    const then = [...write.then, ...(await inboxWrites(link, addition)).then]
+    return (await store.txn({ compare: write.compare, then }, options)).succeeded
+  }
+
+  remove(queue: string, id: string): Promise<unknown> {
+    return this.#link(queue).batcher.change({ id, ifState: ['delayed', 'waiting'], state: 'removed' })
+  }
+
+  interrupt(queue: string, id: string): Promise<unknown> {
+    return this.#link(queue).batcher.change({ id, ifState: ['active'], state: 'delayed', delayMs: againMs })
+  }
+
+  work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void {
+    const { logger } = this.#options.world
+    const handler = (job: SagaJob): Promise<void> =>
+      handle(job).catch((error: unknown) => {
+        // The job must come again however long this lasts. Only the first failure counts, to show that there was one.
+        logger.log('debug', 'a saga is interrupted', { saga: job.data, error: errorText(error) })
+        throw retryAfter(againMs, errorText(error), { counts: job.attempt === 1 })
+      })
+    this.#workers.push(this.queue(queue).process(handler, { concurrency }))
+  }
+
+  async drain(): Promise<void> {
+    await Promise.all(this.#workers.map((worker) => worker.drain()))
+  }
+
+  close(): Promise<void> {
+    return this.#queues.close()
+  }
+
+  #link(queue: string): QueueLink {
+    return QueueService.worksOf(this.#queues).links.to(queue)
+  }
+
+  /** Writes that are due together share one atomic step, which costs an engine far less than one each. */
+  #batcher(link: QueueLink): Batcher<Due> {
+    const batcher =
+      this.#batchers.get(link) ??
+      new Batcher<Due>({
+        lanes: 3,
+        bytesMax: 256 * 1024,
+        bytesOf: ({ then }) =>
+          then.reduce((sum, each) => sum + (each.op === 'put' ? each.value.length : 0), 0),
+        countMax: (due) => groupLength(link, due),
+        defer: (start) => detached(() => queueMicrotask(start)),
+        run: (group) => send(link, group),
+      })
+    this.#batchers.set(link, batcher)
+    return batcher
+  }
+}
+
+/** None of a group writes a key that another reads or writes. Mails to one saga may share the write of its mailbox. */
+function groupLength(link: QueueLink, due: readonly Due[]): number {
+  const operationsMax = limitsOf(link.store.capabilities).txnOperationsMax - 8
+  const [read, written] = [new Set<string>(), new Set<string>()]
+  let [count, compares, operations] = [0, 0, 0]
+  for (const { compare, then } of due) {
+    compares += compare.length
+    operations += then.length
+    const collides =
+      compare.some(({ key }) => written.has(key)) ||
+      then.some(
+        (each) => 'end' in each || read.has(each.key) || (written.has(each.key) && !ringsMailbox(each)),
+      )
+    if (collides || count === link.stepJobsMax || Math.max(compares, operations) > operationsMax) break
+    for (const { key } of compare) read.add(key)
+    for (const { key } of then) written.add(key)
+    count += 1
+  }
+  return Math.max(1, count)
+}
+
+function ringsMailbox({ op, key }: Operation): boolean {
+  return op === 'put' && key.startsWith(keys.mailboxes)
+}
+
+/** Where the group is refused, each of it tries alone. */
+async function send(link: QueueLink, group: readonly Due[]): Promise<void> {
+  try {
+    const isWritten = await commit(link, group)
+    if (isWritten || group.length === 1) return group.forEach((due) => due.resolve(isWritten))
+  } catch (error) {
+    const isRefused = isAlthingError(error) && error.outcome === 'none' && !error.retryable
+    if (!isRefused || group.length === 1) return group.forEach((due) => due.reject(error))
+  }
+  await Promise.all(group.map((due) => send(link, [due])))
+}
+
+async function commit(
+  link: QueueLink,
+  group: readonly (Write & Pick<Due, 'addition'>)[],
+  options?: WriteOptions,
+): Promise<boolean> {
+  const then = [...new Map(group.flatMap((due) => due.then).map((each) => [each.key, each])).values()]
+  const jobs = group.map(({ addition }) => addition.job)
+  const step = {
+    commands: [{ queue: link.queue, type: 'add', jobs } as const],
+    txn: { compare: group.flatMap((due) => due.compare), then },
+  }
+  return (await link.run(step, options)).refused === undefined
+}

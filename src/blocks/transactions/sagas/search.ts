@@ -1,0 +1,97 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
+import { keySegment } from '../../../core/block/names.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { checkOneOf } from '../../../core/contracts/log-arguments.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, sagaStates } from './saga-record.ts'
+import { isFailing, type SagaStatus, statusOf } from './saga-status.ts'
+
+/** `open` is all that have not ended. `parked` includes those that a bug has suspended. */
+export const searchStates = ['open', 'failing', 'parked', ...sagaStates] as const
+
+export interface SagaQuery extends CallOptions {
+  readonly name?: string
+  readonly state?: (typeof searchStates)[number]
+  /** Since its start. */
+  readonly olderThan?: Duration
+  readonly newerThan?: Duration
+  /** Default 100, at most 1,000. */
+  readonly limit?: number
+  readonly cursor?: string
+}
+
+export interface SagaPage {
+  /** Unfinished ones first, then by name and id. Of a long history, `steps` has only the newest and the running ones. */
+  readonly transactions: readonly SagaStatus[]
+  /** Present if there may be more, even when this page is empty. */
+  readonly cursor?: string
+}
+
+const pageSize = 500
+/** Of one call. */
+const readsMax = 40
+const endedStates: readonly unknown[] = ['completed', 'aborted', 'terminated']
+const places = { open: keys.open, ended: keys.ended }
+
+export async function searchSagas({ store, world }: SagaParts, query: SagaQuery): Promise<SagaPage> {
+  assertKnownOptions(query, [
+    'name',
+    'state',
+    'olderThan',
+    'newerThan',
+    'limit',
+    'cursor',
+    'signal',
+    'timeoutMs',
+  ])
+  const { name, state, cursor, signal, timeoutMs } = query
+  const limit = wholeNumber('limit', query.limit ?? 100, 1, 1_000)
+  const matches = filterOf(query, world.clock.wallMs())
+  const own = name === undefined ? '' : `${keySegment('name', name)}/`
+  const [, after, afterPath] = /^(open|ended)\/([!-~]+)$/.exec(cursor ?? '') ?? []
+  if (cursor !== undefined && after === undefined)
+    throw invalidArgument('cursor', cursor, 'that of an earlier page')
+  const transactions: SagaStatus[] = []
+  let reads = 0
+  for (const [place, prefix] of Object.entries(places)) {
+    const isWanted = state === undefined || endedStates.includes(state) === (place === 'ended')
+    if (!isWanted || (after === 'ended' && place === 'open')) continue
+    const range = prefixRange(prefix + own)
+    const resumed = after === place ? `${prefix}${afterPath}\0` : ''
+    for (let key = resumed > range.key ? resumed : range.key, more = key < range.end; more; ) {
+      const page = await store.range({ key, end: range.end, limit: pageSize }, { signal, timeoutMs })
+      reads += 1
+      for (const kv of page.kvs) {
+        const path = kv.key.slice(prefix.length)
+        const status = statusOf(path, recordIn(kv))
+        if (matches(status)) transactions.push(status)
+        if (transactions.length === limit || (reads >= readsMax && kv === page.kvs.at(-1)))
+          return { transactions, cursor: `${place}/${path}` }
+        key = `${kv.key}\0`
+      }
+      more = page.more && page.kvs.length > 0
+    }
+  }
+  return { transactions }
+}
+
+function filterOf(
+  { state, olderThan, newerThan }: SagaQuery,
+  nowMs: number,
+): (status: SagaStatus) => boolean {
+  if (state !== undefined) checkOneOf('state', state, searchStates)
+  const beforeMs = olderThan === undefined ? Infinity : nowMs - durationArgument('olderThan', olderThan)
+  const afterMs = newerThan === undefined ? -Infinity : nowMs - durationArgument('newerThan', newerThan)
+  return (status) => {
+    if (status.atMs > beforeMs || status.atMs < afterMs) return false
+    if (state === 'parked') return status.parked !== undefined
+    if (state === 'failing') return status.parked === undefined && isFailing(status)
+    return state === undefined || state === 'open' || status.state === state
+  }
+}

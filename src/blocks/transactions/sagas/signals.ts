@@ -1,0 +1,116 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import {
+  deleteKey,
+  isAbsent,
+  putJson,
+  readKeys,
+  recordIn,
+  writtenAt,
+} from '../../../core/block/key-operations.ts'
+import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { CallOptions, KeyValue } from '../../../core/contracts/store.ts'
+import { digestOf } from '../digest.ts'
+import { jobOfMail, mailKey, putMail } from './mailbox.ts'
+import type { Write } from './saga-jobs.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, placeOf, type SagaRecord, sentSignals, signalsIn, unknownSaga } from './saga-record.ts'
+
+export interface Signal {
+  readonly name: string
+  /** JSON text. */
+  readonly value: string
+  readonly key?: string | undefined
+  /** Stored with the signal if the saga is not running. */
+  readonly start?: SagaRecord
+}
+
+const waitingMax = 1_000
+const oldBytesMax = 256 * 1024
+
+/** `dropped`: it is a repeat, or the saga takes no more signals. */
+export async function sendSignal(
+  parts: SagaParts,
+  path: string,
+  signal: Signal,
+  options?: CallOptions,
+): Promise<'sent' | 'started' | 'dropped'> {
+  const { store, jobs, world } = parts
+  const { name, value, key, start } = signal
+  const sentId = key === undefined ? undefined : digestOf([path, name, key])
+  const wanted = [keys.open, keys.ended, keys.signals, keys.mailboxes].map((prefix) => prefix + path)
+  if (sentId !== undefined) wanted.push(keys.sent + sentId)
+  for (;;) {
+    const [open, ended, old, mailbox, sent] = await readKeys(store, wanted, options)
+    const record = open === undefined ? start : recordIn<SagaRecord>(open)
+    if (sent === undefined && record === undefined && ended === undefined) throw unknownSaga(path)
+    if (sent !== undefined || record === undefined) return 'dropped'
+    if (record.state !== 'running') {
+      if (start === undefined) return 'dropped'
+      const { name: saga, id } = placeOf(path)
+      throw new AlthingError('conflict', `${saga} ${id} is being rolled back`, {
+        outcome: 'none',
+        retryable: true,
+      })
+    }
+    const id = jobs.newId()
+    const wake = { queue: record.queue, path, id, isNewWork: open === undefined }
+    const oldForm = open !== undefined && mailbox === undefined && oldWrite(path, open, old, signal)
+    if (oldForm) {
+      if (await jobs.write(oldForm, wake, options)) return 'sent'
+      continue
+    }
+    if ((mailbox?.version ?? 0) >= waitingMax) await assertRoom(parts, path, options)
+    const mail = `signal-${id}`
+    const { compare, then } = open === undefined ? replacing(path, record) : stillOpen(open)
+    const write = {
+      compare: sentId === undefined ? compare : [...compare, isAbsent(keys.sent + sentId)],
+      then: [
+        ...then,
+        ...putMail(path, mail, { signal: name, value }),
+        ...(sentId === undefined ? [] : sentSignals.put(sentId, {}, world.clock.wallMs() + record.keepMs)),
+      ],
+    }
+    if (await jobs.write(write, open === undefined ? wake : { ...wake, id: jobOfMail(mail, id) }, options))
+      return open === undefined ? 'started' : 'sent'
+  }
+}
+
+/** Its steps may go on meanwhile: a busy saga must not starve its senders. */
+function stillOpen({ key, createRevision }: KeyValue): Write {
+  return { compare: [{ target: 'createRevision', key, op: '=', value: createRevision }], then: [] }
+}
+
+function replacing(path: string, record: SagaRecord): Write {
+  return {
+    compare: [isAbsent(keys.open + path)],
+    then: [putJson(keys.open + path, record), deleteKey(keys.ended + path)],
+  }
+}
+
+/** Until a newer worker has driven the saga, one of version 0.1.0 may do so. It reads only this form, with one signal for each name. */
+function oldWrite(
+  path: string,
+  open: KeyValue,
+  old: KeyValue | undefined,
+  signal: Signal,
+): Write | undefined {
+  const { name, value, key, start } = signal
+  const signals = signalsIn(old)
+  const fits = (old?.value.length ?? 0) + value.length < oldBytesMax && !signals.has(name)
+  if (!fits || (key ?? start ?? recordIn<SagaRecord>(open).checkedFrom) !== undefined) return undefined
+  return {
+    compare: [writtenAt(open.key, open.modRevision), writtenAt(keys.signals + path, old?.modRevision ?? 0)],
+    then: [putJson(keys.signals + path, [...signals.set(name, value)])],
+  }
+}
+
+async function assertRoom(
+  { store }: SagaParts,
+  path: string,
+  options: CallOptions | undefined,
+): Promise<void> {
+  const { count } = await store.range({ ...prefixRange(mailKey(path, 'signal-')), countOnly: true }, options)
+  const { name, id } = placeOf(path)
+  if (count >= waitingMax)
+    throw refusal('overloaded', `${name} ${id} has ${waitingMax} signals that it has not taken yet`)
+}

@@ -1,0 +1,22 @@
+import type { SagaHandle } from '../sagas/saga-handle.ts'
+import type { TransactionService } from '../transaction-service.ts'
+
+export const creditsPrefix = '/credits/'
+
+/** Counts each signal in the store, through a child. It ends whenever it is idle, so that signals race with its end, and its history needs pages. */
+export function defineTally(service: TransactionService): SagaHandle {
+  const credit = service.saga('credit', (saga, key: string) =>
+    saga.transaction('count', async (data) => {
+      data.put(creditsPrefix + key, ((await data.get<number>(creditsPrefix + key)) ?? 0) + 1)
+      return key.padEnd(1_000)
+    }),
+  )
+  return service.saga('tally', async (saga) => {
+    for (let credits = 0; credits < 3; credits++) {
+      const key = await saga.waitFor<string>('credit', { timeout: 100 }).catch(() => undefined)
+      if (key === undefined) return
+      await saga.child('credit', credit, key)
+    }
+    await saga.continueAsNew()
+  })
+}

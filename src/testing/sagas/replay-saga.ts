@@ -1,0 +1,42 @@
+import { History } from '../../blocks/transactions/sagas/history.ts'
+import { Journal } from '../../blocks/transactions/sagas/journal.ts'
+import type { Saga } from '../../blocks/transactions/sagas/saga.ts'
+import type { SagaParts } from '../../blocks/transactions/sagas/saga-parts.ts'
+import { pathOf } from '../../blocks/transactions/sagas/saga-record.ts'
+import { type SagaDefinition, SagaRun } from '../../blocks/transactions/sagas/saga-run.ts'
+import { recordOf, type SagaHistory } from '../../blocks/transactions/sagas/timeline.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { createNodeWorld } from '../../world/node-world.ts'
+
+const shownMax = 10
+
+/**
+ * Runs the function of a saga through stored histories, as a worker would after a deploy. No step runs, and no store is needed. Rejects with `conflict` if it
+ * would suspend any of them, and names the saga and the step.
+ */
+export async function replaySaga<Input>(
+  body: (saga: Saga, input: Input) => Promise<unknown>,
+  histories: SagaHistory | readonly SagaHistory[],
+): Promise<void> {
+  if (typeof body !== 'function') throw invalidArgument('body', body, 'the function of a saga')
+  // A dry run neither reads nor writes.
+  const parts = { world: createNodeWorld({ dataFolder: '.' }) } as SagaParts
+  const definition = { body: body as SagaDefinition['body'], parkAfter: 1, isChecked: true }
+  const all = [histories].flat()
+  const problems: string[] = []
+  for (const history of all) {
+    const record = recordOf(history)
+    const journal = new Journal(parts, pathOf(history.name, history.id), new History(record))
+    const problem = await new SagaRun(journal, definition).check(new AbortController().signal)
+    if (problem !== undefined) problems.push(`${history.name} ${history.id}: ${problem}`)
+  }
+  if (problems.length === 0) return
+  const list = problems.slice(0, shownMax).join('\n')
+  throw new AlthingError(
+    'conflict',
+    `the code does not fit ${problems.length} of ${all.length} histories:\n${list}`,
+    {
+      details: { problems },
+    },
+  )
+}

@@ -1,0 +1,267 @@
+import type { SagaJob, SagaJobs, Wake, Write } from '../../blocks/transactions/sagas/saga-jobs.ts'
+import { keys, placeOf, type SagaRecord } from '../../blocks/transactions/sagas/saga-record.ts'
+import { statusOf } from '../../blocks/transactions/sagas/saga-status.ts'
+import { Uuids } from '../../blocks/ids/uuids.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import { deleteKey, putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+
+interface Job extends Wake {
+  dueMs: number
+  attempt: number
+  /** While it is active. */
+  lost?: AbortController | undefined
+}
+
+interface Caller {
+  readonly path: string
+  reject(error: Error): void
+}
+
+/** The worker dies just before or just after this commit, counted from 1. */
+export interface Crash {
+  readonly commit: number
+  readonly when: 'before' | 'after'
+}
+
+const fencePrefix = '/althing/transactions/test-jobs/'
+const againMs = 500
+const skipsMax = 10_000
+
+/** Takes the place of the queues. When the test waits and no saga can move, it sets the clock to the next timer. */
+export class SkippingJobs implements SagaJobs {
+  /** With the skipping clock. */
+  readonly world: World
+  /** Sees the commits of the workers. */
+  readonly store: Store
+  commits = 0
+  /** Where it has crashed. */
+  crashedAt: string | undefined
+  readonly #raw: Store
+  readonly #crash: Crash | undefined
+  readonly #ids: Uuids
+  readonly #jobs = new Set<Job>()
+  readonly #handlers = new Map<string, (job: SagaJob) => Promise<void>>()
+  readonly #sleepers = new Set<{ readonly dueMs: number; resolve(): void }>()
+  readonly #callers = new Set<Caller>()
+  #nowMs: number
+  #skips = 0
+  #busy = 0
+  #changes = 0
+  #isClosed = false
+
+  constructor(raw: Store, world: World, crash: Crash | undefined) {
+    const { clock, timers } = world
+    // The clock stands still, so tests see exact times. A real timer, such as the timeout of a step, moves it as far as it has waited.
+    const after: World['timers']['after'] = (delayMs, callback, isAwaited) => {
+      const dueMs = this.#nowMs + delayMs
+      const fire = (): void => {
+        this.#nowMs = Math.max(this.#nowMs, Math.ceil(dueMs))
+        callback()
+      }
+      return timers.after(delayMs, fire, isAwaited)
+    }
+    const own: Partial<Store> = {
+      txn: (request, options) => this.#during(this.#commit(request, () => raw.txn(request, options))),
+      range: (request, options) => this.#during(raw.range(request, options)),
+    }
+    this.#nowMs = clock.wallMs()
+    this.world = {
+      ...world,
+      clock: { wallMs: () => this.#nowMs, monotonicMs: () => clock.monotonicMs() },
+      timers: { after, immediate: (callback) => timers.immediate(callback) },
+    }
+    this.store = new Proxy(raw, {
+      get(target, name) {
+        const value: unknown = Reflect.get(Object.hasOwn(own, name) ? own : target, name)
+        return typeof value === 'function' ? value.bind(target) : value
+      },
+    })
+    this.#raw = raw
+    this.#crash = crash
+    this.#ids = new Uuids(world)
+  }
+
+  newId(): string {
+    return this.#ids.v7()
+  }
+
+  async write(write: Write, wake: Wake): Promise<boolean> {
+    const commit = async (): Promise<TxnReply> => {
+      const reply = await this.#raw.txn(write)
+      if (reply.succeeded) this.#jobs.add({ ...wake, dueMs: this.#nowMs + (wake.delayMs ?? 0), attempt: 0 })
+      return reply
+    }
+    return (await this.#during(this.#commit(write, commit))).succeeded
+  }
+
+  remove(_queue: string, id: string): Promise<void> {
+    for (const job of this.#jobs) if (job.id === id && job.lost === undefined) this.#jobs.delete(job)
+    return Promise.resolve()
+  }
+
+  async interrupt(_queue: string, id: string): Promise<void> {
+    await this.#during(this.#lose([...this.#jobs].filter((job) => job.id === id)))
+  }
+
+  work(queue: string, _concurrency: number, handle: (job: SagaJob) => Promise<void>): void {
+    this.#handlers.set(queue, handle)
+    this.#look()
+  }
+
+  awaiting<End>(path: string, end: Promise<End>): Promise<End> {
+    const stuck = createDeferred<never>()
+    const caller = { path, reject: stuck.reject }
+    this.#callers.add(caller)
+    this.#skips = 0
+    this.#look()
+    return Promise.race([end, stuck.promise]).finally(() => {
+      this.#callers.delete(caller)
+      this.#look()
+    })
+  }
+
+  /** Resolves once the sagas have done all that is due by then. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#sleepers.add({ dueMs: this.#nowMs + ms, resolve })
+      this.#look()
+    })
+  }
+
+  drain(): Promise<void> {
+    return this.sleep(0)
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true
+    for (const { lost } of this.#jobs) lost?.abort(refusal('closed', 'the test is over'))
+    return Promise.resolve()
+  }
+
+  /** Locks and the starts of children go past the journal, under the fence of a job. */
+  #commit(request: TxnRequest, commit: () => Promise<TxnReply>): Promise<TxnReply> {
+    const isOfWorker =
+      request.then !== undefined && request.compare?.some(({ key }) => key.startsWith(fencePrefix))
+    return isOfWorker === true ? this.committing(request, commit) : commit()
+  }
+
+  async committing<Outcome>(request: TxnRequest, commit: () => Promise<Outcome>): Promise<Outcome> {
+    if (++this.commits !== this.#crash?.commit) return await commit()
+    this.crashedAt = placeOfCommit(request)
+    if (this.#crash.when === 'after') await commit()
+    await this.#lose([...this.#jobs])
+    throw refusal('lost', 'the worker has crashed')
+  }
+
+  async #lose(jobs: readonly Job[]): Promise<void> {
+    const active = jobs.filter(({ lost }) => lost !== undefined)
+    for (const { lost } of active) lost?.abort(refusal('lost', 'the job was taken from its worker'))
+    await Promise.all(active.map(({ id }) => this.#raw.txn({ then: [deleteKey(fencePrefix + id)] })))
+  }
+
+  async #during<T>(work: Promise<T>): Promise<T> {
+    this.#busy += 1
+    try {
+      return await work
+    } finally {
+      this.#busy -= 1
+      this.#look()
+    }
+  }
+
+  #look(): void {
+    const changes = ++this.#changes
+    const isLatest = (): boolean => changes === this.#changes && !this.#isClosed
+    const { timers } = this.world
+    // Reads wait for one turn of the loop before they reach the store.
+    timers.immediate(() => {
+      if (!isLatest()) return
+      this.#startDue()
+      timers.immediate(() => void this.#skip(() => isLatest() && this.#busy === 0).catch(() => {}))
+    })
+  }
+
+  #startDue(): void {
+    const taken = new Set([...this.#jobs].filter(({ lost }) => lost !== undefined).map(({ path }) => path))
+    for (const job of this.#jobs) {
+      const handle = this.#handlers.get(job.queue)
+      if (handle === undefined || job.dueMs > this.#nowMs || taken.has(job.path)) continue
+      taken.add(job.path)
+      void this.#during(this.#run(job, handle))
+    }
+  }
+
+  async #run(job: Job, handle: (job: SagaJob) => Promise<void>): Promise<void> {
+    const key = fencePrefix + job.id
+    job.lost = new AbortController()
+    const { signal } = job.lost
+    try {
+      const { revision: token } = await this.#raw.txn({ then: [putJson(key, 0)] })
+      await handle({ id: job.id, data: job.path, attempt: ++job.attempt, fence: { key, token }, signal })
+      this.#jobs.delete(job)
+    } catch {
+      job.dueMs = this.#nowMs + (signal.aborted ? 0 : againMs)
+    }
+    await this.#raw.txn({ then: [deleteKey(key)] }).catch(() => {})
+    job.lost = undefined
+  }
+
+  async #skip(isIdle: () => boolean): Promise<void> {
+    if (!isIdle()) return
+    const next = earliest([...this.#jobs].filter(({ queue }) => this.#handlers.has(queue)))
+    const sleeper = earliest([...this.#sleepers])
+    const paths = [...this.#callers, ...(next === undefined ? [] : [next])].map(({ path }) => path)
+    const records = await Promise.all(
+      paths.map(async (path) => (await readKeys(this.#raw, [keys.open + path]))[0]),
+    )
+    // A caller whose saga has ended is about to go on.
+    if (!isIdle() || records.slice(0, this.#callers.size).includes(undefined)) return
+    if (sleeper !== undefined && sleeper.dueMs < (next?.dueMs ?? Infinity)) {
+      this.#sleepers.delete(sleeper)
+      this.#nowMs = Math.max(this.#nowMs, Math.ceil(sleeper.dueMs))
+      sleeper.resolve()
+      return this.#look()
+    }
+    if (sleeper === undefined) {
+      if (this.#callers.size === 0) return
+      const open = records.flatMap((kv, i) => (kv ? [statusOf(paths[i] as string, recordIn(kv))] : []))
+      const parked = open.find((status) => status.parked !== undefined)
+      const [stuck = parked] =
+        parked === undefined && (next === undefined || ++this.#skips > skipsMax) ? open : []
+      if (stuck !== undefined) {
+        const why =
+          stuck.parked === undefined
+            ? `it stays at "${stuck.openSteps.join('", "')}"`
+            : `it is parked: ${stuck.parked}`
+        for (const { reject } of this.#callers)
+          reject(refusal('timeout', `${stuck.name} ${stuck.id} never ends, since ${why}`))
+        return
+      }
+    }
+    this.#nowMs = Math.max(this.#nowMs, Math.ceil(next?.dueMs ?? 0))
+    this.#look()
+  }
+}
+
+function earliest<Item extends { readonly dueMs: number }>(items: readonly Item[]): Item | undefined {
+  return items.reduce<Item | undefined>(
+    (first, item) => (first && first.dueMs <= item.dueMs ? first : item),
+    undefined,
+  )
+}
+
+function placeOfCommit({ then = [] }: TxnRequest): string {
+  for (const operation of then)
+    for (const prefix of [keys.open, keys.ended]) {
+      if (operation.op !== 'put' || !operation.key.startsWith(prefix)) continue
+      const { name } = placeOf(operation.key.slice(prefix.length))
+      const step = (JSON.parse(textFromBytes(operation.value)) as SagaRecord).steps.at(-1)
+      if (prefix === keys.ended) return `the end of ${name}`
+      return step === undefined ? `the start of ${name}` : `${name} at "${step.name}"`
+    }
+  return 'a lock or a page'
+}

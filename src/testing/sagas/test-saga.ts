@@ -1,0 +1,66 @@
+import { Althing } from '../../blocks/althing.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
+import { TransactionService } from '../../blocks/transactions/transaction-service.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { keepingAlive } from '../../core/contracts/waiting.ts'
+import { NodeLogger } from '../../world/logger.ts'
+import { createNodeWorld } from '../../world/node-world.ts'
+import { type Crash, SkippingJobs } from './skipping-jobs.ts'
+
+export interface SagaTest {
+  /** On an empty store in memory. Only its sagas skip time. */
+  readonly althing: Althing
+  /** Lets so much time pass at once, and resolves when the sagas have done all that was due. Waiting for a saga's result skips time too. */
+  sleep(this: void, duration: Duration): Promise<void>
+  /** The wall time that the sagas see. */
+  now(this: void): number
+}
+
+export interface SagaTestOptions {
+  /** Runs the test twice more for each commit of the worker: with a crash just before it, and just after it. Default false. */
+  readonly crashes?: boolean
+}
+
+/** Runs a test of sagas in which waiting takes no time. It must make its state anew in each run. */
+export async function testSaga(
+  test: (context: SagaTest) => unknown,
+  options: SagaTestOptions = {},
+): Promise<void> {
+  if (typeof test !== 'function') throw invalidArgument('test', test, 'an async function')
+  assertKnownOptions(options, ['crashes'])
+  const { crashes = false } = options
+  if (typeof crashes !== 'boolean') throw invalidArgument('crashes', crashes, 'true or false')
+  const commits = await runOnce(test, undefined)
+  if (!crashes) return
+  for (let commit = 1; commit <= commits; commit++)
+    for (const when of ['before', 'after'] as const) await runOnce(test, { commit, when })
+}
+
+/** Resolves with the number of commits. */
+async function runOnce(test: (context: SagaTest) => unknown, crash: Crash | undefined): Promise<number> {
+  // The runs with a crash would only repeat the lines of the first.
+  const logger = crash === undefined ? new NodeLogger('error') : { log: () => {} }
+  const real = createNodeWorld({ dataFolder: '.', logger })
+  const jobs = new SkippingJobs(await openLocalStore({ world: real }), real, crash)
+  const { store, world } = jobs
+  const althing = new Althing(store, world, { accept: ['durable'] })
+  const transactions = new TransactionService({ store, world, accept: ['durable'] }, jobs)
+  Object.defineProperty(althing, 'transactions', { value: transactions })
+  const sleep = async (duration: Duration): Promise<void> =>
+    await keepingAlive(real, jobs.sleep(durationArgument('duration', duration)))
+  try {
+    await test({ althing, sleep, now: () => world.clock.wallMs() })
+    return jobs.commits
+  } catch (cause) {
+    if (crash === undefined || jobs.crashedAt === undefined) throw cause
+    const place = `${crash.when} commit ${crash.commit} (${jobs.crashedAt})`
+    throw new AlthingError('failed', `with a crash ${place}: ${errorText(cause)}`, { cause })
+  } finally {
+    await transactions.close()
+    await althing.close()
+  }
+}

@@ -1,0 +1,48 @@
+import { open } from 'althing'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { Child, fixture, killAllChildren } from './support/child.ts'
+import { eventually } from './support/eventually.ts'
+
+afterAll(killAllChildren)
+
+test.skipIf(postgresUnavailable() !== undefined)(
+  'the examples survive SIGKILL, a release that does not fit, and a patched one',
+  async () => {
+    const server = await PostgresServer.start()
+    onTestFinished(() => server.stop())
+    await using althing = await open(server.url, { timeout: '1m' })
+    const { transactions, store } = althing
+    const count = async (prefix: string) => (await store.list(prefix, { limit: 1 })).count
+    const deploy = (release: string) => Child.script(fixture('workflow-worker'), [server.url, release])
+    const subscription = transactions.saga('subscription')
+    const leave = transactions.saga('leave')
+    const payroll = transactions.saga('payroll')
+
+    const first = deploy('first')
+    await subscription.start(1, { id: 'ada' })
+    await leave.start('a week off', { id: '7' })
+    await eventually('the second month', async () => (await count('charges/')) >= 2)
+    await payroll.start(1_000, { id: 'june' })
+    await eventually('some payments', async () => (await count('balances/')) >= 50)
+    await first.kill()
+    expect(await count('balances/')).toBeLessThan(1_000)
+
+    const unguarded = deploy('unguarded')
+    const parked = await eventually('the mismatch', async () => (await leave.status('7')).parked)
+    expect(parked).toContain('step "ask", but the code asks for "audit"')
+    await unguarded.kill()
+
+    deploy('patched')
+    expect(await payroll.result('june')).toBe(100_000)
+    await eventually('a reminder', async () => (await count('mails/')) >= 2)
+    await eventually('a month on the new code', () => store.get('audits/ada'))
+    await leave.signal('7', 'decision', true)
+    await subscription.signal('ada', 'cancel')
+    expect(await leave.result('7')).toBe(true)
+    expect(await subscription.result('ada')).toBe(await count('charges/'))
+    const { items } = await store.list('balances/', { limit: 2_000 })
+    expect(items.map(({ value }) => value)).toEqual(Array.from({ length: 1_000 }, () => 100))
+    expect([await store.get('audits/7'), await store.get('audits/june')]).toEqual([undefined, undefined])
+  },
+)
