@@ -27,6 +27,7 @@ import { benchLeases } from './areas/leases.ts'
 import { benchMapReduce } from './areas/map-reduce.ts'
 import { benchMembership } from './areas/membership.ts'
 import { benchMemory } from './areas/memory.ts'
+import { benchNexmark } from './areas/nexmark.ts'
 import { benchOverload } from './areas/overload.ts'
 import { benchProtocols } from './areas/protocols.ts'
 import { benchQueue } from './areas/queue.ts'
@@ -78,6 +79,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'kafka') return benchKafka(options, print)
   if (area === 'streams') return benchStreams(options, print)
   if (area === 'stream-size') return benchStreamSize(print)
+  if (area === 'nexmark') return benchNexmark(print)
   if (area === 'cache') return benchCache(ourCluster, options, print)
   if (area === 'redis') return benchRedis(options, print)
   if (area === 'cache-size') return benchCacheSize(print)

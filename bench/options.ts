@@ -23,6 +23,7 @@ export const areas = [
   'kafka',
   'streams',
   'stream-size',
+  'nexmark',
   'cache',
   'cache-size',
   'redis',
@@ -160,6 +161,7 @@ Areas
   kafka               the load of topic on a Kafka broker, beside the bare client
   streams             a windowed count and a join, rate and delay, beside the same written by hand over Redis Streams
   stream-size         the cost of an event with 10,000, 1,000,000 and 10,000,000 keys of state
+  nexmark             seven of Nexmark's queries beside Apache Flink: equal rows, events per CPU second, memory
   cache               get, set and read-through hits beside lru-cache, bentocache and cacheable; loads of a hot key in 8 processes
   cache-size          memory and time of an entry in a cache of 1,000, 100,000 and 1,000,000, beside lru-cache
   redis               caches and shared limits on Redis beside bentocache and rate-limiter-flexible, and Redis's memory

@@ -60,6 +60,13 @@ export const proxies = [
   { command: 'haproxy', debianPackage: 'haproxy', for: 'HAProxy, beside the gateway in benchmarks' },
 ]
 
+export const flink = {
+  command: 'flink',
+  pom: 'bench/nexmark/flink-pom.xml',
+  file: inTree('.cache', 'flink'),
+  for: 'Apache Flink, beside stream jobs in benchmarks',
+}
+
 function isOnPath(command) {
   return (process.env.PATH ?? '').split(path.delimiter).some((folder) => {
     try {
