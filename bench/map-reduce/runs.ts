@@ -120,10 +120,11 @@ export class Runs {
       async () => {
         const set = await althing.compute.mapReduce<string, string>(job, {
           ...options,
-          inputs: files.map((file) => ({ files: file })),
+          inputs: files.map((file) => ({ files: file, invalidBytes: 'replace' })),
         })
         writeFileSync(this.#output, '')
-        for await (const batch of set.batches())
+        // The script and awk do not sort their output either.
+        for await (const batch of set.batches({ sorted: false }))
           appendFileSync(this.#output, batch.map(([key, value]) => `${key} ${value}\n`).join(''))
         const [map] = set.stages
         await set.close()

@@ -16,7 +16,10 @@ export class NodeAesGcm {
     decipher.setAAD(bound)
     decipher.setAuthTag(sealed.subarray(sealed.length - tagBytes))
     try {
-      return Buffer.concat([decipher.update(sealed.subarray(0, sealed.length - tagBytes)), decipher.final()])
+      const plain = decipher.update(sealed.subarray(0, sealed.length - tagBytes))
+      // It only checks the tag: GCM holds no bytes back.
+      decipher.final()
+      return plain
     } catch {
       return undefined
     }

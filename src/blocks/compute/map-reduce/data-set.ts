@@ -1,8 +1,10 @@
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import type { FileInfo, WriteFileOptions } from '../../files/file-types.ts'
 import type { StageProgress } from '../records.ts'
+import { copyItems } from './column.ts'
 import type { Key } from './job-definition.ts'
 import { checkInput, type JobInput } from './job-input.ts'
 import { JobRun, type JobRunParts, type MapReduceOptions } from './job-run.ts'
@@ -43,10 +45,13 @@ export class DataSet<K extends Key = string, Value = unknown> {
     return this.#run.stages
   }
 
-  /** All pairs, sorted by key, a few thousand at a time. Faster than one by one. */
-  async *batches(): AsyncGenerator<[K, Value][]> {
-    for await (const { keys, values } of this.#run.pairs())
-      yield keys.map((key, at) => [key as K, values[at] as Value])
+  /** All pairs, a few thousand at a time. Faster than one by one, and faster still with `sorted: false`, which gives up the order of the keys. */
+  async *batches(options: { readonly sorted?: boolean } = {}): AsyncGenerator<[K, Value][]> {
+    warnOfUnknownOptions(options, ['sorted'])
+    for await (const chunk of options?.sorted === false ? this.#run.chunks() : this.#run.pairs()) {
+      const values = copyItems(chunk.values, [])
+      yield copyItems(chunk.keys, []).map((key, at) => [key as K, values[at] as Value])
+    }
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<[K, Value]> {

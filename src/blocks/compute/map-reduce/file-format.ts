@@ -11,6 +11,8 @@ export interface FileFormat {
   readonly format?: 'lines' | 'jsonl' | 'csv' | 'tsv'
   /** Of files without a byte-order mark, as `TextDecoder` names it: `'windows-1252'`, `'gbk'`. Default: UTF-8. */
   readonly encoding?: string
+  /** What bytes that are no text in that encoding do. `'replace'` makes U+FFFD of them, so different keys may become one. Default `'fail'`. */
+  readonly invalidBytes?: 'fail' | 'replace'
   /** Lines to ignore at the top of each file, such as a title. Default 0. */
   readonly skipLines?: number
   /** Between cells. Default for CSV: the comma, semicolon, tab or bar that the file uses. */
@@ -25,13 +27,15 @@ export interface FileFormat {
 
 const formats = ['lines', 'jsonl', 'csv', 'tsv']
 const tableOptions = ['delimiter', 'header', 'quote', 'multiline'] as const
-export const formatOptions = ['format', 'encoding', 'skipLines', ...tableOptions]
+export const formatOptions = ['format', 'encoding', 'invalidBytes', 'skipLines', ...tableOptions]
 
 /** `undefined` for plain lines with no options. Throws `invalid-argument`. */
 export function checkedFormat(input: FileFormat): FileFormat | undefined {
   warnOfUnknownOptions(input, ['files', 'stored', ...formatOptions])
-  const { format = 'lines', encoding, skipLines, delimiter, header, quote, multiline } = input
+  const { format = 'lines', encoding, invalidBytes, skipLines, delimiter, header, quote, multiline } = input
   if (!formats.includes(format)) throw invalidArgument('format', format, "'lines', 'jsonl', 'csv' or 'tsv'")
+  if (![undefined, 'fail', 'replace'].includes(invalidBytes))
+    throw invalidArgument('invalidBytes', invalidBytes, "'fail' or 'replace'")
   if (skipLines !== undefined) wholeNumber('skipLines', skipLines, 0, 1_000)
   for (const name of tableOptions)
     if (input[name] !== undefined && !isTable(input))
@@ -42,9 +46,9 @@ export function checkedFormat(input: FileFormat): FileFormat | undefined {
     throw invalidArgument('quote', quote, 'one character, or false')
   if (delimiter !== undefined && (!isMark(delimiter) || delimiter === '"' || delimiter === quote))
     throw invalidArgument('delimiter', delimiter, "one character other than a quote, such as ';'")
-  if (format === 'lines' && encoding === undefined && skipLines === undefined) return undefined
+  if (format === 'lines' && (encoding ?? invalidBytes ?? skipLines) === undefined) return undefined
   const name = encoding === undefined ? undefined : encodingName(encoding)
-  return { format, encoding: name, skipLines, delimiter, header, quote, multiline }
+  return { format, encoding: name, invalidBytes, skipLines, delimiter, header, quote, multiline }
 }
 
 export function isTable({ format }: FileFormat): boolean {

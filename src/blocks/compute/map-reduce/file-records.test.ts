@@ -54,24 +54,32 @@ describe('lines', () => {
       expect((await itemsOf(text, {}, split)).slice(1)).toEqual(['a', 'b', 'c', 'd', 'e', '', 'f'])
   })
 
-  test.each<FileFormat>([{}, { encoding: 'gbk' }, { format: 'jsonl' }, { ...csv, multiline: false }])(
-    'any bytes give the same items or a refusal, split or not: %j',
-    async (format) => {
-      const byte = fc.oneof(
-        { weight: 40, arbitrary: fc.constantFrom(...Buffer.from('\n\n\r,,;"11 ')) },
-        fc.nat(255),
+  test.each<FileFormat>([
+    {},
+    { invalidBytes: 'replace' },
+    { encoding: 'gbk' },
+    { format: 'jsonl' },
+    { ...csv, multiline: false },
+  ])('any bytes give the same items or a refusal, split or not: %j', async (format) => {
+    const byte = fc.oneof(
+      { weight: 40, arbitrary: fc.constantFrom(...Buffer.from('\n\n\r,,;"11 ')) },
+      fc.nat(255),
+    )
+    const outcome = (...args: Parameters<typeof read>) =>
+      itemsOf(...args).catch((error: { code?: string }) =>
+        error.code === 'invalid-argument' ? 'refused' : Promise.reject(error),
       )
-      const outcome = (...args: Parameters<typeof read>) =>
-        itemsOf(...args).catch((error: { code?: string }) =>
-          error.code === 'invalid-argument' ? 'refused' : Promise.reject(error),
-        )
-      const property = fc.asyncProperty(fc.array(byte, { size: 'small' }), size, size, async (...drawn) => {
-        const bytes = Uint8Array.from(drawn[0])
-        expect(await outcome(bytes, format, drawn[1], drawn[2])).toEqual(await outcome(bytes, format))
-      })
-      await fc.assert(property, { numRuns: 300 })
-    },
-  )
+    const property = fc.asyncProperty(fc.array(byte, { size: 'small' }), size, size, async (...drawn) => {
+      const bytes = Uint8Array.from(drawn[0])
+      expect(await outcome(bytes, format, drawn[1], drawn[2])).toEqual(await outcome(bytes, format))
+    })
+    await fc.assert(property, { numRuns: 300 })
+  })
+
+  test('replaces bad bytes if it is told to', async () => {
+    const bytes = Buffer.from('M\xfcller\nb\xe4', 'latin1')
+    expect(await itemsOf(bytes, { invalidBytes: 'replace' })).toEqual(['M\uFFFDller', 'b\uFFFD'])
+  })
 
   test.each([
     ['windows-1252', '4dfc6c6c65720a80', ['Müller', '€']],

@@ -19,7 +19,7 @@ export async function* readRecords(
   range: FileRange,
   format: FileFormat = {},
 ): AsyncGenerator<Items> {
-  const file = await FileText.open(files, range.path, format.encoding)
+  const file = await FileText.open(files, range.path, format)
   const isWhole = !file.isDivisible || spansLines(format)
   // The first range reads it all.
   if (isWhole && range.from > 0) return

@@ -5,6 +5,7 @@ import { asBuffer } from '../../../core/base/bytes.ts'
 import { decodeText } from '../../../core/base/decode-text.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { InputFiles } from '../workers/machine.ts'
+import type { FileFormat } from './file-format.ts'
 
 export type Reader = Pick<InputFiles, 'read' | 'gunzip'>
 
@@ -37,17 +38,18 @@ export class FileText {
   readonly #files: Reader
   readonly #isPacked: boolean
   readonly #encoding: string
+  readonly #isStrict: boolean
   readonly #markBytes: number
   /** Shares end behind this byte. */
   readonly #lineEnd: number
 
-  static async open(files: Reader, path: string, encoding: string | undefined): Promise<FileText> {
+  static async open(files: Reader, path: string, format: FileFormat): Promise<FileText> {
     const raw = await headOf(files.read(path, 0))
     const isPacked = raw.toString('hex', 0, 2) === '1f8b'
-    return new FileText(files, path, isPacked ? await headOf(unpacked(files, path)) : raw, isPacked, encoding)
+    return new FileText(files, path, isPacked ? await headOf(unpacked(files, path)) : raw, isPacked, format)
   }
 
-  private constructor(files: Reader, path: string, head: Buffer, isPacked: boolean, given?: string) {
+  private constructor(files: Reader, path: string, head: Buffer, isPacked: boolean, format: FileFormat) {
     const start = head.toString('hex', 0, 8)
     const isTar = head.toString('latin1', 257, 263) === 'ustar\0' || head.includes('ustar  \0')
     const kind = isTar ? 'a tar archive: unpack it' : otherKinds.find(([magic]) => magic.test(start))?.[1]
@@ -57,8 +59,9 @@ export class FileText {
     this.path = path
     this.#files = files
     this.#isPacked = isPacked
+    this.#isStrict = format.invalidBytes !== 'replace'
     this.#markBytes = mark.length / 2
-    this.#encoding = marked ?? given ?? (isWide ? `utf-16${head[0] === 0 ? 'be' : 'le'}` : 'utf-8')
+    this.#encoding = marked ?? format.encoding ?? (isWide ? `utf-16${head[0] === 0 ? 'be' : 'le'}` : 'utf-8')
     this.#lineEnd = head.includes(cr) && !head.includes(lf) ? cr : lf
     // In all other encodings, the byte of a line end is never part of a character.
     this.isDivisible = !isPacked && !/^(utf-16|iso-2022)/.test(this.#encoding)
@@ -66,7 +69,7 @@ export class FileText {
 
   /** The lines that begin at `from <= offset < to`, in pieces. Ranges that adjoin give all of the text once. Throws {@link Undecodable}. */
   async *read(from: number, to: number): AsyncGenerator<string> {
-    const decode = decoderOf(this.#encoding)
+    const decode = decoderOf(this.#encoding, this.#isStrict)
     let goodBytes = 0
     for await (const bytes of this.#share(from, to)) {
       const text = attempt(decode, bytes)
@@ -81,7 +84,7 @@ export class FileText {
 
   /** A decoder does not say where it failed. So a second one reads the same, and the last piece byte by byte. */
   async *#upToFault(from: number, to: number, goodBytes: number, last: Uint8Array): AsyncGenerator<string> {
-    const decode = decoderOf(this.#encoding)
+    const decode = decoderOf(this.#encoding, true)
     let left = goodBytes
     for await (const bytes of this.#share(from, to)) {
       if (left <= 0) break
@@ -96,7 +99,7 @@ export class FileText {
     }
     yield text
     throw new Undecodable(
-      `its bytes are not ${this.#encoding}. Set the input's encoding, such as 'windows-1252' or 'gbk', or save the file as UTF-8`,
+      `its bytes are not ${this.#encoding}. Set the input's encoding, such as 'windows-1252' or 'gbk'. If the file is only damaged, set invalidBytes to 'replace'`,
     )
   }
 
@@ -154,19 +157,19 @@ function attempt(decode: Decode, bytes?: Uint8Array): string | undefined {
   }
 }
 
-function decoderOf(encoding: string): Decode {
-  if (encoding === 'utf-8') return utf8Decoder()
-  const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: true })
+function decoderOf(encoding: string, isStrict: boolean): Decode {
+  if (encoding === 'utf-8') return utf8Decoder(isStrict)
+  const decoder = new TextDecoder(encoding, { fatal: isStrict, ignoreBOM: true })
   return (bytes) => decoder.decode(bytes, { stream: bytes !== undefined })
 }
 
 /** Several times as fast as a streaming `TextDecoder`. */
-function utf8Decoder(): Decode {
+function utf8Decoder(isStrict: boolean): Decode {
   let open: Uint8Array = new Uint8Array()
   return (bytes) => {
     const all = asBuffer(open.length === 0 ? (bytes ?? open) : Buffer.concat([open, bytes ?? Buffer.of()]))
     const whole = all.subarray(0, bytes === undefined ? all.length : wholeCharacters(all))
-    if (!isUtf8(whole)) throw new Undecodable()
+    if (isStrict && !isUtf8(whole)) throw new Undecodable()
     open = all.subarray(whole.length)
     return whole.toString()
   }

@@ -134,6 +134,12 @@ export class JobRun {
     return merge(this.#reduces.map((part) => this.#read(part)))
   }
 
+  /** The result, one partition after the other. */
+  async *chunks(): AsyncGenerator<Chunk> {
+    this.#assertOpen()
+    for (const part of this.#reduces) yield* this.#read(part)
+  }
+
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true

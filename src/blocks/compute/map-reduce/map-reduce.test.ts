@@ -7,7 +7,7 @@ import {
   type TestBed,
 } from '../../../core/block/test-bed.test-support.ts'
 import { ComputeService } from '../compute-service.ts'
-import type { MapReduceJob } from './job-definition.ts'
+import { compareKeys, type Key, type MapReduceJob } from './job-definition.ts'
 
 // oxlint-disable-next-line no-explicit-any -- jobs of every shape
 type Job = MapReduceJob<any, any, any, any>
@@ -88,6 +88,9 @@ describe('map-reduce', () => {
         partitions: 4,
       })
       expect(await set.toArray()).toEqual(sorted.map((key) => [key, 2]))
+      const unsorted: [Key, unknown][] = []
+      for await (const batch of set.batches({ sorted: false })) unsorted.push(...batch)
+      expect(unsorted.sort(([a], [b]) => compareKeys(a, b))).toEqual(sorted.map((key) => [key, 2]))
       expect(await (await compute.mapReduce('count', { input: [] })).toArray()).toEqual([])
     }))
 
