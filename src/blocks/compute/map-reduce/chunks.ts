@@ -30,6 +30,8 @@ export class ChunkWriter {
   readonly #style: ChunkStyle
   readonly #chunkChars: number
   #file: ShelfFile | undefined
+  /** The last chunk is stored while the next one is made. */
+  #storing: Promise<ShelfFile> | undefined
   #keys: Key[] = []
   #values: unknown[] = []
   /** Follows the size of the values seen. */
@@ -77,7 +79,11 @@ export class ChunkWriter {
         )
       }
       const chunk = draft.bytes()
-      this.#file = await this.#shelve(chunk, this.isKept)
+      await this.stored()
+      this.#storing = this.#shelve(chunk, this.isKept)
+      // It is awaited before the next chunk, unless the task fails first.
+      this.#storing.catch(() => {})
+      this.#file ??= await this.#storing
       this.#to += 1
       this.chars += draft.chars
       this.#bytes += chunk.length
@@ -85,7 +91,11 @@ export class ChunkWriter {
     }
   }
 
-  /** Ends the segment; there is none if nothing was added. */
+  async stored(): Promise<void> {
+    await this.#storing
+  }
+
+  /** Ends the segment; there is none if nothing was added. It can be read after {@link stored}. */
   async cut(): Promise<Segment[]> {
     await this.flush()
     if (this.#file === undefined || this.chars === 0) return []

@@ -37,13 +37,13 @@ export async function fileSplits(
   files: InputFiles,
   paths: readonly string[],
   splitBytes: number | undefined,
-  format?: FileFormat,
+  { format, inputs = 1 }: { readonly format?: FileFormat; readonly inputs?: number } = {},
 ): Promise<Split[]> {
   const listed = (await Promise.all(paths.map((path) => files.list(path)))).flat()
   const total = listed.reduce((sum, { bytes }) => sum + bytes, 0)
   // Workers go by the bytes. The name only spares tasks that would find nothing to do.
   const staysWhole = (path: string): boolean => spansLines(format ?? {}) || path.endsWith('.gz')
-  return splitFiles(listed, splitBytesFor(total, splitBytes), staysWhole).map((ranges) =>
+  return splitFiles(listed, splitBytesFor(total, splitBytes, inputs), staysWhole).map((ranges) =>
     withFormat({ kind: 'lines', ranges }, format),
   )
 }
@@ -69,8 +69,10 @@ export function checkSplitCount(count: number, splitSize: unknown): void {
     )
 }
 
-function splitBytesFor(total: number, given: number | undefined): number {
-  const bytes = given ?? Math.min(splitBytesMax, Math.max(mebibyte, Math.ceil(total / splitsWanted)))
+function splitBytesFor(total: number, given: number | undefined, inputs = 1): number {
+  // The inputs of a join share them.
+  const wanted = Math.max(splitsWanted / 2, Math.ceil(splitsWanted / inputs))
+  const bytes = given ?? Math.min(splitBytesMax, Math.max(mebibyte, Math.ceil(total / wanted)))
   // Before the splits are made: they could fill the memory.
   checkSplitCount(Math.ceil(total / bytes), given)
   return bytes
@@ -96,5 +98,6 @@ export async function valueSplits(
     if (writer.chars >= (splitBytes ?? Math.min(splitBytesMax, mebibyte * (1 + splits.length)))) await cut()
   }
   await cut()
+  await writer.stored()
   return splits
 }

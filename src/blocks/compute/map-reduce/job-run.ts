@@ -151,7 +151,8 @@ export class JobRun {
     const { partitions, cache: isKept = false, splitSize, compress = false } = this.#options
     this.#style = { compress, hasColumns: await this.#allReadColumns(signal) }
     for (const [input, each] of inputs.entries())
-      for (const part of await this.#mapsOf(each, input, signal)) this.#maps.push({ part, input })
+      for (const part of await this.#mapsOf(each, [input, inputs.length], signal))
+        this.#maps.push({ part, input })
     const { length } = this.#maps
     checkSplitCount(length, splitSize)
     this.#partitions = partitions ?? Math.min(64, Math.ceil(length / 2))
@@ -187,7 +188,11 @@ export class JobRun {
     return await part.get()
   }
 
-  async #mapsOf(given: JobInput | JobRun, input: number, signal: AbortSignal): Promise<Part[]> {
+  async #mapsOf(
+    given: JobInput | JobRun,
+    [input, inputs]: readonly [number, number],
+    signal: AbortSignal,
+  ): Promise<Part[]> {
     const { splitSize } = this.#options
     const map = (split: Split, near?: TaskSpec['near']) =>
       this.#run({ stage: 'map', split, input, partitions: this.#partitions }, near)
@@ -215,7 +220,10 @@ export class JobRun {
     }
     const splits =
       'files' in given
-        ? await fileSplits(this.#machine.files, [given.files].flat(), bytes, checkedFormat(given))
+        ? await fileSplits(this.#machine.files, [given.files].flat(), bytes, {
+            format: checkedFormat(given),
+            inputs,
+          })
         : await valueSplits(
             given,
             new ChunkWriter(this.#shelf.writer(undefined), this.#style, inputChunkChars),

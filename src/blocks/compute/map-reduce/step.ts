@@ -132,6 +132,7 @@ class Step {
       }
     }
     await buffer.spill(this.#writer, partitions)
+    await this.#writer.stored()
     return partitions
   }
 
@@ -174,7 +175,9 @@ class Step {
     const parts = { job, signal, params: this.#input.params, writer: this.#writer }
     if (isLast && job.reduceStream !== undefined) await streamAll(batches, parts)
     else await reduceAll(batches, parts, isLast)
-    return await this.#writer.cut()
+    const merged = await this.#writer.cut()
+    await this.#writer.stored()
+    return merged
   }
 
   #read(segment: Segment): AsyncGenerator<Chunk> {
