@@ -53,6 +53,20 @@ export const programs = [
   { command: 'chromium', debianPackage: 'chromium', for: 'the console in a browser' },
 ]
 
+/** Only the long tests want these. They run unchanged on the etcd, ZooKeeper and S3 endpoints. */
+export const longPrograms = [
+  { command: 'patroni', debianPackage: 'patroni', for: 'failing PostgreSQL over' },
+  ...['etcd', 'kazoo'].map((name) => ({
+    command: `python3-${name}`,
+    debianPackage: `python3-${name}`,
+    file: `/usr/lib/python3/dist-packages/${name}`,
+    for: 'Patroni',
+  })),
+  { command: 'kube-apiserver', condaPackage: 'kubernetes-server', for: 'Kubernetes on the etcd API' },
+  { command: 'rclone', debianPackage: 'rclone', for: 'syncing a folder to the S3 API' },
+  { command: 'restic', debianPackage: 'restic', for: 'backups to the S3 API' },
+]
+
 /** Only benchmarks want these. */
 export const proxies = [
   { command: 'wrk', debianPackage: 'wrk', for: 'the gateway under load, in benchmarks' },
@@ -99,7 +113,8 @@ export function missingText(missing) {
       each.debianPackage ?? (each.pom ? `list ${each.pom}` : `${each.condaPackage} of conda-forge`)
     return `${each.command} is missing (package ${source}). It is needed for ${each.for}.`
   })
-  return [...lines, '`npm run servers` installs them, as root on Debian with micromamba on PATH.'].join('\n')
+  const command = `npm run servers${missing.some((each) => longPrograms.includes(each)) ? ' -- --long' : ''}`
+  return [...lines, `\`${command}\` installs them, as root on Debian with micromamba on PATH.`].join('\n')
 }
 
 /** Installs what is missing, as far as it can. Resolves with the programs that are still missing. */

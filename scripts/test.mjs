@@ -3,7 +3,7 @@ import { checks } from './checks.mjs'
 import { ltsNode, ltsVersion } from './lts-node.mjs'
 import { build, install } from './prepare.mjs'
 import { capture, during } from './run.mjs'
-import { missingOf, missingText, programs } from './servers.mjs'
+import { longPrograms, missingOf, missingText, programs } from './servers.mjs'
 import { runtimeFilters, steps, suites } from './suites.mjs'
 import { TestRun } from './test-run.mjs'
 
@@ -52,7 +52,7 @@ async function onSecondNode() {
 }
 
 async function requireServers() {
-  const missing = missingOf(programs)
+  const missing = missingOf(level === 'long' ? [...programs, ...longPrograms] : programs)
   if (missing.length > 0) throw new Error(missingText(missing))
 }
 

@@ -6,7 +6,7 @@ export const longFiles: readonly string[] = [
   'test/conformance/{etcd-proxy,etcd-weaknesses,nats-three-servers,redis-topologies,shards}.test.ts',
   'test/conformance/kafka-{cluster,security}.test.ts',
   'test/processes/streams-kafka.test.ts',
-  'test/conformance/{differential,migrated-program,zookeeper-differential}.test.ts',
+  'test/conformance/{differential,migrated-program,s3-differential,zookeeper-differential}.test.ts',
   'test/recipes/{cluster,etcd,nats,postgres,redis-in-memory,shards}.test.ts',
   'test/processes/{agora-engines,renewal-on-engines}.test.ts',
   'src/engines/nats/nats-store.test.ts',
@@ -15,6 +15,8 @@ export const longFiles: readonly string[] = [
   'test/processes/{drill,etcd-failover,migrate-zookeeper,zookeeper-clients}.test.ts',
   'test/processes/deploy/lifecycle.test.ts',
   'test/simulation/resilience.test.ts',
+  // Programs in Python and Go on our endpoints.
+  'test/processes/drop-in/*.test.ts',
   // The protocols other than Raft on real processes. CI has them in the simulator.
   'test/processes/{convergent-shards,protocols,sync-groups}.test.ts',
   // Other runtimes, loaders and frameworks, each installed from the registry.

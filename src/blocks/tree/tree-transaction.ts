@@ -54,6 +54,9 @@ export interface StepsNote {
   readonly counts?: Readonly<Record<string, number>> | undefined
 }
 
+/** A longer note goes on in `steps-01` and so on, so that each key fits every store that the tree may move to. */
+const stepsPartBytes = 1024 * 1024
+
 interface Manner {
   /**
    * Deletions and creations without a number leave the value of the parent's counter alone, so any number of them succeed at once. Earlier releases, which
@@ -93,7 +96,7 @@ export function transactionOf(plan: TreePlan, { commutes, drawsNumbers = false }
     for (let at = compared; at < txn.compare.length; at++) above.compare.push(at)
     for (let at = written; at < txn.then.length; at++) above.then.push(at)
   }
-  if (plan.changes.length > 1) writeSteps(txn, plan)
+  if (plan.changes.length > 1) writeSteps(txn, plan, drawsNumbers)
   return txn
 }
 
@@ -180,7 +183,7 @@ function counterPut({ path, read }: Draft, node: TreeNode): Extract<Operation, {
 }
 
 /** The store tells the events of a revision by key, and one for each key. Watchers find the order of the steps at the highest node that the plan changes. */
-function writeSteps({ then, numbered }: TreeTransaction, plan: TreePlan): void {
+function writeSteps({ then, numbered }: TreeTransaction, plan: TreePlan, isWide: boolean): void {
   let highest: Draft | undefined
   for (const draft of plan.drafts.values()) {
     const isChanged = draft.node !== undefined && draft.node !== draft.stored
@@ -196,7 +199,15 @@ function writeSteps({ then, numbered }: TreeTransaction, plan: TreePlan): void {
     ),
     counts: counts.length === 0 ? undefined : Object.fromEntries(counts),
   } satisfies StepsNote)
-  then.push({ op: 'put', key: noteKey(highest.path, 'steps'), value, lease: highest.node.lease })
+  const first = noteKey(highest.path, 'steps')
+  const keyOf = (part: number): ByteString =>
+    part === 0 ? first : `${first}-${String(part).padStart(2, '0')}`
+  const parts = Math.ceil(value.length / stepsPartBytes)
+  for (let part = 0; part < parts; part++) {
+    const bytes = value.subarray(part * stepsPartBytes, (part + 1) * stepsPartBytes)
+    then.push({ op: 'put', key: keyOf(part), value: bytes, lease: highest.node.lease })
+  }
+  if (isWide) then.push({ op: 'delete', key: keyOf(parts), end: `${first}.` })
 }
 
 function unchanged(key: ByteString, kv: KeyValue | undefined): Compare {

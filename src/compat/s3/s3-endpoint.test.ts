@@ -207,7 +207,8 @@ describe('the S3 endpoint', () => {
     const [names, long] = [(count: number) => 'p/'.repeat(count - 1) + 'n', `${'x'.repeat(255)}/`.repeat(3)]
     const cases: [key: string, metadataBytes: number, told: string][] = [
       [names(31), 1, '200'],
-      [names(32), 1, '400 InvalidArgument'],
+      [names(512), 1, '200'],
+      ['.'.repeat(1_024), 1, '200'],
       [`${long}y/${'z'.repeat(254)}`, 1, '200'],
       [`${long}y/${'z'.repeat(255)}`, 1, '400 KeyTooLongError'],
       ['described', 2_048, '200'],
@@ -217,6 +218,45 @@ describe('the S3 endpoint', () => {
       const headers = { 'x-amz-meta-a': 'v'.repeat(bytes - 1) }
       expect([key, await send(`/media/${key}`, { body: 'text', headers })]).toEqual([key, told])
     }
+  })
+
+  test('takes any text for a key, and keeps it inside its bucket', async () => {
+    const { s3, althing } = bed
+    const keys = [
+      '../out',
+      '.s3-keys/x',
+      '.s3-uploads/x',
+      '/',
+      '/a',
+      'a\nb',
+      'a/',
+      'a/./b',
+      'a//b',
+      'f',
+      'f/x',
+      'n'.repeat(300),
+    ]
+    const odd = { Bucket: 'odd' }
+    await s3.createBucket(odd)
+    for (const key of keys) {
+      const path = `/odd/${encodeURI(key)}`
+      expect([key, await send(path, { body: 'text' }), await send(path, { method: 'GET' })]).toEqual([
+        key,
+        '200',
+        '200 text',
+      ])
+    }
+    const copy = { ...odd, Key: 'z//copy' }
+    const { UploadId } = await s3.createMultipartUpload(copy)
+    const part = await s3.uploadPartCopy({ ...copy, UploadId, PartNumber: 1, CopySource: 'odd//a' })
+    const Parts = [{ PartNumber: 1, ETag: part.CopyPartResult?.ETag }]
+    await s3.completeMultipartUpload({ ...copy, UploadId, MultipartUpload: { Parts } })
+    const { Contents = [] } = await s3.listObjectsV2(odd)
+    expect(Contents.map(({ Key, Size }) => [Key, Size])).toEqual([...keys, copy.Key].map((key) => [key, 4]))
+    expect((await althing.files.list('/odd')).entries.map(({ name }) => name)).toEqual(['.s3-keys', 'f'])
+    await expect(s3.deleteBucket(odd)).rejects.toMatchObject({ name: 'BucketNotEmpty' })
+    await s3.deleteObjects({ ...odd, Delete: { Objects: Contents.map(({ Key }) => ({ Key })) } })
+    await s3.deleteBucket(odd)
   })
 
   test('aborts unfinished uploads when they are old, if it is told to', async () => {
@@ -244,8 +284,7 @@ describe('the S3 endpoint', () => {
   test('refuses what it cannot hold or does not offer, before the body is sent', async () => {
     const waiting = { body: 'text', unsigned: { expect: '100-continue', 'content-length': '4' } }
     expect(await send('/media/d/file', waiting)).toBe('continue 200')
-    for (const key of ['d', 'd/file/x', 'a//b', '../out', 'a/./b', 'a%0Ab', '.s3-uploads/x', 'n'.repeat(256)])
-      expect([key, await send(`/media/${key}`, waiting)]).toEqual([key, '400 InvalidArgument'])
+    expect(await send(`/media/${'n'.repeat(1_025)}`, waiting)).toBe('400 KeyTooLongError')
     expect(await send('/none/a', waiting)).toBe('404 NoSuchBucket')
     const others: Sent[] = [
       { query: { acl: '' } },
@@ -254,7 +293,6 @@ describe('the S3 endpoint', () => {
     ]
     for (const other of others)
       expect(await send('/media/d/file', { ...waiting, ...other })).toBe('501 NotImplemented')
-    expect(await send('/media/d/', { body: 'text' })).toBe('400 InvalidArgument')
     expect(await send('/media', { method: 'DELETE', query: { cors: '' } })).toBe('501 NotImplemented')
     expect(
       await send('/media/d/file', { method: 'GET', query: { 'response-content-type': 'a\r\nb: c' } }),

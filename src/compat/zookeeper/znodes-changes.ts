@@ -46,7 +46,10 @@ export function changesOf(events: readonly WatchEvent[]): readonly ZnodeChange[]
   return changes
 }
 
-function stepsIn({ value }: KeyValue, events: readonly WatchEvent[]): readonly ZnodeChange[] | undefined {
+function stepsIn({ key }: KeyValue, events: readonly WatchEvent[]): readonly ZnodeChange[] | undefined {
+  const value = Buffer.concat(
+    events.flatMap((event) => (event.type === 'put' && event.kv.key.startsWith(key) ? [event.kv.value] : [])),
+  )
   const { changes, counts = {} } = objectFromBytes<StepsNote>(value) ?? {}
   const steps: StepsNote['changes'] | undefined = Array.isArray(changes) ? changes : undefined
   if (steps?.every((step) => isPath(step?.path)) !== true) return undefined

@@ -1,5 +1,5 @@
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Operation, Store } from '../../core/contracts/store.ts'
+import type { Operation, Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { equalBytes } from '../../core/base/bytes.ts'
 import { decodeMarker, encodeMarker, markerKey, type TargetMarker } from './marker.ts'
@@ -63,7 +63,7 @@ export class TargetWriter {
     const before = encodeMarker(this.#marker)
     const after = encodeMarker(next)
     await patiently(world, signal, async () => {
-      const reply = await store.txn({
+      const reply = await commit(store, {
         compare: [{ target: 'value', key: markerKey, op: '=', value: before }],
         then: [...changes, { op: 'put', key: markerKey, value: after }],
         else: [{ op: 'range', key: markerKey }],
@@ -77,6 +77,12 @@ export class TargetWriter {
     })
     this.#marker = next
   }
+}
+
+/** A cluster takes the largest values of etcd in a wide transaction. Other engines refuse them. */
+function commit(store: Store & { wideTxn?: Store['txn'] }, request: TxnRequest): Promise<TxnReply> {
+  const isLarge = request.then?.some((each) => each.op === 'put' && each.value.length > bytesMax) === true
+  return isLarge && store.wideTxn !== undefined ? store.wideTxn(request) : store.txn(request)
 }
 
 /** In pieces that each fit one transaction. */

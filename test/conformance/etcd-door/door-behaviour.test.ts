@@ -3,6 +3,7 @@ import { type EtcdWatchResponse, methods } from '../../../src/engines/etcd/messa
 import { DoorBed } from '../../../src/compat/endpoints/door-bed.test-support.ts'
 import { healthMethods } from '../../../src/compat/etcd/health-service.ts'
 import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
+import { Migration } from '../../../src/server/migration/migration.ts'
 
 let bed: DoorBed
 let follower: number
@@ -159,4 +160,13 @@ test('a node that stops ends its streams and finishes its calls, and a chosen le
   expect((await again.call(methods.leaseLeases, {})).leases).toEqual([{ id }])
   await again.call(methods.leaseRevoke, { id })
   expect((await bed.store.range({ key: 'leased' })).count).toBe(0)
+})
+
+test('a value over 1 MiB migrates to another cluster', async () => {
+  await using from = await DoorBed.open({ doors: ['etcd'] })
+  await using to = await DoorBed.open({ doors: [] })
+  using writer = new WireClient(from.address('etcd'))
+  await writer.call(methods.put, { key: 'large', value: new Uint8Array(1_500_000) })
+  await (await Migration.begin({ from: from.store, to: to.store, world: to.server().world })).cutOver()
+  expect((await to.store.range({ key: 'large' })).kvs[0]?.value.length).toBe(1_500_000)
 })

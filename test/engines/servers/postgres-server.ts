@@ -202,7 +202,7 @@ function signal(pid: number, name: NodeJS.Signals): void {
   }
 }
 
-function binaryFolder(): string | undefined {
+export function binaryFolder(): string | undefined {
   if (isOnPath('postgres') && isOnPath('initdb')) return ''
   try {
     const versions = readdirSync(debianFolder).sort((a, b) => Number(b) - Number(a))
@@ -212,7 +212,7 @@ function binaryFolder(): string | undefined {
   }
 }
 
-function runAs(folder: string): RunAs {
+export function runAs(folder: string): RunAs {
   if (process.getuid?.() !== 0) return { cwd: folder }
   const account = accountOf('postgres') as { uid: number; gid: number }
   chownSync(folder, account.uid, account.gid)

@@ -1,4 +1,4 @@
-import { buffer } from 'node:stream/consumers'
+import { buffer, text } from 'node:stream/consumers'
 import { describe, expect, test } from 'vitest'
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import type { FileService } from '../file-service.ts'
@@ -42,17 +42,38 @@ describe('the tree as buckets', () => {
       const buckets = await bucketsOf(files)
       const pick = <T>(...items: T[]): T => items[Math.floor(world.random.float() * items.length)] as T
       // On both sides of '/', and in another order in UTF-16.
-      const name = (): string => pick('a', 'a', 'a-', 'a-b', 'a-b.c', 'a.', 'a0', '\uff5e', '🙂')
+      const usual = (): string => pick('a', 'a', 'a-', 'a-b', 'a-b.c', 'a.', 'a0', '\uff5e', '🙂')
+      const long = (): string => pick('.', 'n', '🙂').repeat(pick(39, 40, 41, 119, 120, 121, 256))
+      const odd = (): string =>
+        pick(
+          '',
+          '.',
+          '..',
+          '\0',
+          '\n',
+          '%2F',
+          '~',
+          '\x7f',
+          '\x85',
+          '\xa0',
+          '\u{10ffff}',
+          '.s3-keys',
+          '.s3-uploads',
+        )
+      const name = (): string => pick(usual, usual, usual, usual, odd, odd, long)()
       const anyKey = (): string =>
         pick('', `${name()}/`, `${name()}/`, `a/${name()}/`) + name() + pick('', '', '/')
-      const keys = new Set<string>()
+      const keys = new Map<string, string>()
       for (let step = 0; step < 120; step++) {
-        const key = anyKey()
-        const clashes = [...keys].some((other) => other.startsWith(`${key}/`) || key.startsWith(`${other}/`))
-        const put = buckets.put({ bucket, key }, { data: '', attributes, check })
-        if (clashes) await expect(put).rejects.toMatchObject({ code: 'conflict' })
-        else keys.add((await put).key)
-        const gone = pick(anyKey(), pick('none', ...keys))
+        const key = pick(anyKey(), anyKey(), pick('a', ...keys.keys())) || '/'
+        const data = pick('', `${step}`)
+        keys.set((await buckets.put({ bucket, key }, { data, attributes, check })).key, data)
+        const read = pick(...keys.keys())
+        const found = await buckets.find({ bucket, key: read })
+        expect(found && (await text(buckets.bytes(bucket, found, { start: 0, end: found.size })))).toBe(
+          keys.get(read),
+        )
+        const gone = pick(anyKey(), anyKey(), pick(...keys.keys())) || '/'
         await buckets.remove(bucket, [{ key: gone, check }])
         keys.delete(gone)
         const start = (): string => [...anyKey()].slice(0, pick(0, 0, 1, 2, 3, 4, 9)).join('')
@@ -62,11 +83,11 @@ describe('the tree as buckets', () => {
           delimiter: pick('', '/', '-', '/a'),
           limit: pick(2, 7),
         }
-        expect([listing, await namesOf(buckets, listing)]).toEqual([listing, flatNames(keys, listing)])
+        expect([listing, await namesOf(buckets, listing)]).toEqual([listing, flatNames(keys.keys(), listing)])
       }
       await buckets.remove(
         bucket,
-        [...keys].map((key) => ({ key, check })),
+        [...keys.keys()].map((key) => ({ key, check })),
       )
       expect(await files.usage('/b')).toEqual({ bytes: 0, names: 0 })
     }, seed),
@@ -86,17 +107,33 @@ describe('the tree as buckets', () => {
       )
       for (const path of ['/b/left/deep/x', '/b/too/x']) await files.remove(path)
       expect(await namesOf(buckets, { ...everything, delimiter: '/' })).toEqual(['made/', 'new/'])
-      await expect(put('quota')).rejects.toMatchObject({ code: 'conflict' })
-      await put('left')
+      expect([(await put('quota')).isAside, (await put('left')).isAside]).toEqual([true, false])
       await expect(buckets.drop(bucket)).rejects.toMatchObject({ details: { reason: 'not-empty' } })
       await buckets.remove(
         bucket,
-        ['made/', 'new/', 'left'].map((key) => ({ key, check })),
+        ['made/', 'new/', 'left', 'quota'].map((key) => ({ key, check })),
       )
       await new Uploads(buckets).begin({ bucket, key: 'never' }, {})
       await buckets.drop(bucket)
       await expect(put('late')).rejects.toMatchObject({ details: { reason: 'bucket' } })
       expect((await files.list('/')).entries).toEqual([])
+    }))
+
+  test('sets aside what is no path, under a name that tells its key, until a program writes its file', () =>
+    withFiles(async ({ files }) => {
+      const buckets = await bucketsOf(files)
+      for (const key of ['conf', 'conf/main', 'uploads//a.png'])
+        await buckets.put({ bucket, key }, { data: 'x', attributes, check })
+      const { entries } = await files.list('/b/.s3-keys')
+      expect(entries.map(({ name }) => name)).toEqual(['conf%2Fmain', 'uploads%2F%2Fa%2Epng'])
+      await files.remove('/b/conf')
+      await files.write('/b/conf/main', 'newer', { parents: true })
+      expect((await buckets.find({ bucket, key: 'conf/main' }))?.size).toBe(5)
+      expect((await buckets.list(bucket, { ...everything, prefix: 'conf/m' })).objects).toMatchObject([
+        { size: 5 },
+      ])
+      await buckets.remove(bucket, [{ key: 'conf/main', check }])
+      expect(await namesOf(buckets, everything)).toEqual(['conf/', 'uploads//a.png'])
     }))
 })
 

@@ -1,4 +1,3 @@
-import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { Change, Draft } from '../draft.ts'
 import { fileKeys, lastPartOf } from '../file-keys.ts'
 import type { Path } from '../file-path.ts'
@@ -9,6 +8,8 @@ import { type Attributes, decodeEntry, encodeEntry, type Extent, type Span } fro
 import { pagesOf } from '../tree-walk.ts'
 import { type Listing, listKeys, type ObjectList } from './key-walk.ts'
 import {
+  asideOf,
+  asidePath,
   bucketAt,
   bucketPath,
   entryIfAny,
@@ -16,7 +17,6 @@ import {
   type ObjectName,
   objectAt,
   objectOf,
-  possibleTargetOf,
   type Precondition,
   putObject,
   removeObject,
@@ -77,21 +77,26 @@ export class Buckets {
   }
 
   async list(bucket: string, listing: Listing): Promise<ObjectList> {
-    const entry = await this.look((draft) => bucketAt(draft, bucket))
-    return await listKeys(this.parts.store, entry, listing, this.signal)
+    const places = await this.look((draft) => ({
+      tree: bucketAt(draft, bucket),
+      aside: asideOf(draft, bucket),
+    }))
+    return await listKeys(this.parts.store, places, listing, this.signal)
   }
 
   async find(name: ObjectName): Promise<StoredObject | undefined> {
-    const target = possibleTargetOf(name)
-    if (target !== undefined) return await this.look((draft) => objectAt(draft, target))
-    await this.head(name.bucket)
-    return undefined
+    const target = targetOf(name)
+    return await this.look((draft) => objectAt(draft, target))
   }
 
   /** Of this version. */
-  async *bytes(bucket: string, { key, entry }: StoredObject, span: Span): AsyncGenerator<Uint8Array> {
-    if (entry.kind === 'file')
-      yield* this.parts.reader.bytes(targetOf({ bucket, key }).path, entry, span, this.signal)
+  async *bytes(
+    bucket: string,
+    { key, entry, isAside }: StoredObject,
+    span: Span,
+  ): AsyncGenerator<Uint8Array> {
+    const path = (isAside === true ? undefined : targetOf({ bucket, key }).path) ?? asidePath({ bucket, key })
+    if (entry.kind === 'file') yield* this.parts.reader.bytes(path, entry, span, this.signal)
   }
 
   /** A put that cannot succeed is refused before its first byte is read. */
@@ -116,11 +121,9 @@ export class Buckets {
     const emptied = new Map<string, Path>()
     const results = await Promise.allSettled(
       objects.map(async ({ key, check }) => {
-        const target = possibleTargetOf({ bucket, key })
-        if (target === undefined) return check(await this.find({ bucket, key }))
-        await this.change((draft) => removeObject(draft, target, check))
-        const directory = target.isDirectory ? target.path : target.path.slice(0, -1)
-        emptied.set(directory.join('/'), directory)
+        const target = targetOf({ bucket, key })
+        for (const path of await this.change((draft) => removeObject(draft, target, check)))
+          emptied.set(path.join('/'), path)
       }),
     )
     await Promise.all([...emptied.values()].map((path) => this.prune(path)))
@@ -128,14 +131,13 @@ export class Buckets {
   }
 
   /** Tries a put out. Implied directories that hold no object are invisible, so they make way for a file. */
-  async prepare(target: Target, put: Change<unknown>): Promise<void> {
-    try {
-      await this.look(put)
-    } catch (error) {
-      if (!isAlthingError(error, 'conflict') || error.details?.['reason'] !== 'not-a-file') throw error
-      await this.#clear(target.path, false)
-      await this.look(put)
-    }
+  async prepare({ path, isDirectory }: Target, put: Change<unknown>): Promise<void> {
+    const isInTheWay = await this.look((draft) => {
+      const found = path !== undefined && !isDirectory && isImplied(entryIfAny(draft, path))
+      put(draft)
+      return found
+    })
+    if (isInTheWay && path !== undefined) await this.#clear(path, false)
   }
 
   /** Removes the directory and those above it, as far as they are implied and empty. Never rejects: no key shows one that is left. */

@@ -10,7 +10,8 @@ import type { KeyValue, Store } from '../../../core/contracts/store.ts'
 import { fileKeys } from '../file-keys.ts'
 import { decodeEntry, type DirectoryEntry, type Entry } from '../records.ts'
 import { readKeys } from '../store-view.ts'
-import { isImplied, objectOf, type StoredObject, uploadsName } from './object-rules.ts'
+import { asideNames, keyOfAside } from './aside-names.ts'
+import { isImplied, isReserved, objectOf, prefersAside, type StoredObject } from './object-rules.ts'
 
 export interface Listing {
   readonly prefix: string
@@ -43,16 +44,21 @@ export function commonPrefixOf(key: string, { prefix, delimiter }: Listing): str
 /** Each directory is read at its own moment. A key that is there all the while is never missed. */
 export async function listKeys(
   store: Store,
-  bucket: DirectoryEntry,
+  places: { readonly tree: DirectoryEntry; readonly aside: DirectoryEntry | undefined },
   listing: Listing,
   signal: AbortSignal,
 ): Promise<ObjectList> {
   const [prefix, after] = [byteStringFromText(listing.prefix), byteStringFromText(listing.after)]
   const walk = new KeyWalk(store, after < prefix ? prefix : `${after}\u0000`, signal)
+  const aside = new AsideWalk(store, after < prefix ? listing.prefix : listing.after, signal)
   const objects: StoredObject[] = []
   const prefixes: string[] = []
   let last = listing.after
-  for await (const found of walk.inside({ key: '', entry: bucket })) {
+  for await (const found of merged(
+    walk.inside({ key: '', entry: places.tree }),
+    aside.inside(places.aside),
+  )) {
+    if (found.key < walk.from) continue
     if (!found.key.startsWith(prefix)) break
     const key = textFromByteString(found.key)
     const common = commonPrefixOf(key, listing)
@@ -60,6 +66,7 @@ export async function listKeys(
       const bytes = byteStringFromText(common)
       // UTF-8 has no byte 0xff, so every prefix has an end.
       walk.from = prefixEnd(bytes) as ByteString
+      aside.skipTo(`${common}\u{10ffff}`)
       if (bytes <= after) continue
     }
     if (objects.length + prefixes.length === listing.limit) return { objects, prefixes, next: last }
@@ -68,6 +75,45 @@ export async function listKeys(
     last = common ?? key
   }
   return { objects, prefixes }
+}
+
+/** Both in one order, and each key once. A walk goes on only after its last key was taken, so it sees where the reader has skipped to. */
+async function* merged(tree: AsyncIterator<Found>, aside: AsyncIterator<Found>): AsyncGenerator<Found> {
+  const next = async (walk: AsyncIterator<Found>): Promise<Found | undefined> =>
+    (await walk.next()).value as Found | undefined
+  let [a, b] = await Promise.all([next(tree), next(aside)])
+  for (;;) {
+    const isAsideFirst =
+      a === undefined || (b !== undefined && (b.key === a.key ? prefersAside(b.key) : b.key < a.key))
+    const first = isAsideFirst ? b : a
+    if (first === undefined) return
+    yield first
+    if (a?.key === first.key) a = await next(tree)
+    if (b?.key === first.key) b = await next(aside)
+  }
+}
+
+/** The objects that are set aside, by their keys. */
+class AsideWalk {
+  readonly #files: KeyWalk
+
+  constructor(store: Store, from: string, signal: AbortSignal) {
+    this.#files = new KeyWalk(store, '', signal)
+    this.skipTo(from)
+  }
+
+  skipTo(key: string): void {
+    const from = byteStringFromText(asideNames(key).join('/'))
+    if (from > this.#files.from) this.#files.from = from
+  }
+
+  async *inside(directory: DirectoryEntry | undefined): AsyncGenerator<Found> {
+    if (directory === undefined) return
+    for await (const { key: path, entry } of this.#files.inside({ key: '', entry: directory })) {
+      const key = entry.kind === 'file' ? keyOfAside(textFromByteString(path)) : undefined
+      if (key !== undefined) yield { key: byteStringFromText(key), entry }
+    }
+  }
 }
 
 class KeyWalk {
@@ -90,7 +136,7 @@ class KeyWalk {
         waiting.pop()
         yield* this.#directory(due)
       }
-      if (key === uploadsName) continue
+      if (isReserved(key)) continue
       if (entry.kind === 'directory') waiting.push({ key: `${key}/`, entry })
       else if (key >= this.from) yield { key, entry }
     }

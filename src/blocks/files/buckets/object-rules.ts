@@ -1,9 +1,11 @@
 // How the tree reads as buckets and objects. A bucket is a directory of the root, and a key is a path below it. A directory is the
-// empty object `KEY/`, unless it is only implied by the keys below it.
+// empty object `KEY/`, unless it is only implied by the keys below it. An object that the tree cannot hold is set aside, and stays there
+// until it is deleted: a listing could miss one that moves.
 import { type AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Draft } from '../draft.ts'
+import { fileKeys } from '../file-keys.ts'
 import { parsePath, type Path } from '../file-path.ts'
-import { addDirectory, conflict, placeOf, removeEntry, type Stamps, writeFile } from '../namespace.ts'
+import { addDirectory, placeOf, removeEntry, type Stamps, writeFile } from '../namespace.ts'
 import {
   type Attributes,
   type DirectoryEntry,
@@ -12,6 +14,7 @@ import {
   type Extent,
   sizeOf,
 } from '../records.ts'
+import { asideName, asideNames } from './aside-names.ts'
 
 export interface ObjectName {
   readonly bucket: string
@@ -24,6 +27,7 @@ export interface StoredObject {
   readonly modifiedMs: number
   readonly attributes: Attributes
   readonly entry: Entry
+  readonly isAside?: boolean
 }
 
 /** Sees the object as it is at the moment of a change, and refuses the change by throwing. It may run many times. */
@@ -31,30 +35,38 @@ export type Precondition = (current: StoredObject | undefined) => void
 
 /** Where a key leads. */
 export interface Target extends ObjectName {
-  readonly path: Path
+  /** `undefined`: the key is no path. */
+  readonly path: Path | undefined
   readonly isDirectory: boolean
 }
 
 /** In each bucket, the directory of the uploads in parts. No key leads there. */
 export const uploadsName = '.s3-uploads'
 
-/** Throws `invalid-argument` for a key that a tree cannot hold. */
 export function targetOf({ bucket, key }: ObjectName): Target {
   const isDirectory = key.endsWith('/')
-  const path = parsePath('key', `/${bucketPath(bucket).join('')}/${isDirectory ? key.slice(0, -1) : key}`)
-  if (path[1] === uploadsName)
-    throw refusal('invalid-argument', `the name ${uploadsName} is kept for uploads in parts`)
-  return { bucket, key, path, isDirectory }
+  const top = bucketPath(bucket).join('')
+  try {
+    const path = parsePath('key', `/${top}/${isDirectory ? key.slice(0, -1) : key}`)
+    return { bucket, key, isDirectory, path: isReserved(path[1]) ? undefined : path }
+  } catch (error) {
+    if (!isAlthingError(error, 'invalid-argument')) throw error
+    return { bucket, key, isDirectory, path: undefined }
+  }
 }
 
-/** `undefined` where there can be no such object. */
-export function possibleTargetOf(name: ObjectName): Target | undefined {
-  try {
-    return targetOf(name)
-  } catch (error) {
-    if (isAlthingError(error, 'invalid-argument')) return undefined
-    throw error
-  }
+/** Of a name in a bucket's own directory. */
+export function isReserved(name: string | undefined): boolean {
+  return name === uploadsName || name === asideName
+}
+
+export function asidePath({ bucket, key }: ObjectName): Path {
+  return [bucket, asideName, ...asideNames(key)]
+}
+
+/** A key is in both places only if a program has written its file, which is then the newer, or if a directory's key has been given bytes. */
+export function prefersAside(key: string): boolean {
+  return key.endsWith('/')
 }
 
 export function bucketPath(bucket: string): Path {
@@ -97,11 +109,40 @@ export function isImplied(entry: Entry | undefined): entry is DirectoryEntry & {
   return entry?.kind === 'directory' && entry.role === 'implied'
 }
 
-export function objectAt(draft: Draft, { bucket, key, path, isDirectory }: Target): StoredObject | undefined {
-  bucketAt(draft, bucket)
-  const entry = entryIfAny(draft, path)
+/** The directory of the objects that are set aside. */
+export function asideOf(draft: Draft, bucket: string): DirectoryEntry | undefined {
+  const key = fileKeys.entry(bucketAt(draft, bucket).id, asideName)
+  // Most buckets have none, and that is worth remembering too.
+  draft.keep(key)
+  const { entry } = placeOf(draft, [bucket, asideName])
+  return entry?.kind === 'directory' ? entry : undefined
+}
+
+export function objectAt(draft: Draft, target: Target): StoredObject | undefined {
+  const [aside, inTree] = [objectAside(draft, target), objectInTree(draft, target)]
+  return prefersAside(target.key) ? (aside ?? inTree) : (inTree ?? aside)
+}
+
+function objectInTree(draft: Draft, { key, path, isDirectory }: Target): StoredObject | undefined {
+  const entry = path && entryIfAny(draft, path)
   const isObject = entry !== undefined && (entry.kind === 'directory') === isDirectory && !isImplied(entry)
   return isObject ? objectOf(key, entry) : undefined
+}
+
+function objectAside(draft: Draft, target: Target): StoredObject | undefined {
+  const entry = asideOf(draft, target.bucket) && entryIfAny(draft, asidePath(target))
+  return entry?.kind === 'file' ? { ...objectOf(target.key, entry), isAside: true } : undefined
+}
+
+/** No file is on the way, and the name is free or of the right kind. */
+function hasRoom(draft: Draft, path: Path, isDirectory: boolean): boolean {
+  try {
+    const { entry } = placeOf(draft, path)
+    return entry === undefined || (entry.kind === 'directory') === isDirectory
+  } catch (error) {
+    if (!isAlthingError(error, 'not-found') && !isAlthingError(error, 'conflict')) throw error
+    return error.code === 'not-found'
+  }
 }
 
 export function putObject(
@@ -110,31 +151,39 @@ export function putObject(
   { extents, attributes }: { readonly extents: readonly Extent[]; readonly attributes: Attributes },
   stamps: Stamps,
 ): StoredObject {
-  const { bucket, key, path, isDirectory } = target
-  bucketAt(draft, bucket)
+  const { key, isDirectory } = target
+  const isAside =
+    objectAt(draft, target)?.isAside === true ||
+    target.path === undefined ||
+    (isDirectory && extents.length > 0) ||
+    !hasRoom(draft, target.path, isDirectory)
+  const path = isAside ? asidePath(target) : target.path
   const place = placeOf(draft, path, stamps, 'implied')
-  if (!isDirectory)
-    return objectOf(key, writeFile(draft, { path, isAppend: false, attributes }, extents, stamps))
-  if (extents.length > 0)
-    throw refusal('invalid-argument', "a key that ends with '/' is a directory, and can hold no bytes")
-  const before = place.entry ?? addDirectory(draft, place, stamps)
-  if (before.kind === 'file') throw conflict('not-a-directory', path, 'is a file, not a directory')
+  if (isAside || !isDirectory)
+    return {
+      ...objectOf(key, writeFile(draft, { path, isAppend: false, attributes }, extents, stamps)),
+      isAside,
+    }
+  const before = place.entry?.kind === 'directory' ? place.entry : addDirectory(draft, place, stamps)
   const entry = { ...before, role: undefined, createdMs: stamps.nowMs(), attributes }
   draft.put(place.key, encodeEntry(entry))
   return objectOf(key, entry)
 }
 
-/** A directory stays, as one that the keys below it imply. */
-export function removeObject(draft: Draft, target: Target, check: Precondition): void {
-  const object = objectAt(draft, target)
-  check(object)
-  if (object === undefined) return
-  const { entry } = object
-  if (entry.kind === 'file')
-    removeEntry(draft, target.path, { recursive: false, ifMatch: undefined, look: undefined })
-  else
-    draft.put(
-      placeOf(draft, target.path).key,
-      encodeEntry({ ...entry, role: 'implied', attributes: undefined }),
-    )
+/** A directory stays, as one that the keys below it imply. Returns the directories that may have become empty. */
+export function removeObject(draft: Draft, target: Target, check: Precondition): Path[] {
+  check(objectAt(draft, target))
+  const { path, isDirectory } = target
+  const entry = objectInTree(draft, target)?.entry
+  const files = objectAside(draft, target) === undefined ? [] : [asidePath(target)]
+  const emptied: Path[] = files.map((file) => file.slice(0, -1))
+  if (path !== undefined) {
+    emptied.push(isDirectory ? path : path.slice(0, -1))
+    if (entry?.kind === 'file') files.push(path)
+    else if (entry !== undefined)
+      draft.put(placeOf(draft, path).key, encodeEntry({ ...entry, role: 'implied', attributes: undefined }))
+  }
+  for (const file of files)
+    removeEntry(draft, file, { recursive: false, ifMatch: undefined, look: undefined })
+  return emptied
 }
