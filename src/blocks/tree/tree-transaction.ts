@@ -7,9 +7,8 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
-import { counterFrom, type Numbering } from '../../core/model/wide-txn.ts'
+import { counterFrom, encodeCounter, type Numbering } from '../../core/model/wide-txn.ts'
 import {
-  type Counter,
   cversionOf,
   encodeNode,
   type FactsNote,
@@ -178,8 +177,7 @@ function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commu
 
 function counterPut({ path, read }: Draft, node: TreeNode): Extract<Operation, { op: 'put' }> {
   const at = (read.counter?.version ?? 0) + 1
-  const counter: Counter = { cversion: cversionOf(node), next: node.births, at }
-  return { op: 'put', key: counterKey(path), value: jsonBytes(counter) }
+  return { op: 'put', key: counterKey(path), value: encodeCounter(cversionOf(node), node.births, at) }
 }
 
 /** The store tells the events of a revision by key, and one for each key. Watchers find the order of the steps at the highest node that the plan changes. */

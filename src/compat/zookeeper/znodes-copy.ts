@@ -5,6 +5,7 @@ import { nodeFrom, type PathRead, pathRead, type TreeNode } from '../../blocks/t
 import {
   stateRange,
   childrenRange,
+  counterKey,
   nodeKey,
   nodesPrefix,
   noteOf,
@@ -17,6 +18,7 @@ import type { Watcher } from '../../cluster/store/watch-hub.ts'
 
 /** A copy that has not caught up by itself after so long asks the leader, which fails if there is none. */
 const catchUpMs = 200
+const missing: PathRead = { node: undefined, numChildren: 0 }
 
 /** The tree in this node's own copy of the store, which may be behind. Nobody's rights are checked here. */
 export class TreeCopy {
@@ -99,7 +101,10 @@ export class TreeCopy {
     const { model } = this.#host
     const last = this.#lastParent
     if (last?.revision === model.revision && last.path === path) return last.read
-    const read = this.#counted(path, model.get(nodeKey(path)), model.keysIn(stateRange(path)))
+    const node = model.get(nodeKey(path))
+    // Of a missing node only a counter can matter, which an earlier release has left behind.
+    if (node === undefined && path !== '/' && model.get(counterKey(path)) === undefined) return missing
+    const read = this.#counted(path, node, model.keysIn(stateRange(path)))
     if (read.counter !== undefined) this.#lastParent = { path, revision: model.revision, read }
     return read
   }

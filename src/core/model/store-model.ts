@@ -36,7 +36,7 @@ import type {
   StoreReader,
   StoreReply,
 } from './types.ts'
-import { validateMutation, validateRange } from './validate.ts'
+import { validateMutation, validateRange, validateWrittenOnce } from './validate.ts'
 import { withNumbers } from './wide-txn.ts'
 
 const ownerKeyLengthMax = 256
@@ -303,8 +303,12 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
   }
 
   #txn(txn: TxnMutation): Applied {
-    // Its numbers may make it write a key twice, so it is validated again.
-    if (txn.numberings?.[0] !== undefined) return this.#mutate(withNumbers(txn, this.#keys))
+    if (txn.numberings?.[0] !== undefined) {
+      const numbered = withNumbers(txn, this.#keys)
+      // Its numbers may make it write a key twice.
+      validateWrittenOnce(numbered.then, 'then')
+      return this.#txn(numbered)
+    }
     const { reply, record } = this.#txnReply(txn)
     const change = record === undefined ? undefined : this.#change(record)
     return { reply: { ok: true, type: 'txn', reply }, change }

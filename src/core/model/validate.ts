@@ -129,7 +129,7 @@ function validateBranch(operations: readonly Operation[], branch: string, limits
     bytes += validateOperation(operation, `${branch}[${i}]`, limits)
     if (operation.op !== 'range') writes++
   }
-  if (writes > 1 && !areFewDistinctPuts(operations)) validateWrittenOnce(operations, branch)
+  if (writes > 1) validateWrittenOnce(operations, branch)
   return bytes
 }
 
@@ -173,6 +173,7 @@ interface Written {
 
 /** The ranges written by the operations of a branch must not overlap, whatever keys there are: the answer must not depend on the state. */
 export function validateWrittenOnce(operations: readonly Operation[], branch: string): void {
+  if (areFewDistinctPuts(operations)) return
   const written: Written[] = []
   for (const [index, operation] of operations.entries()) {
     if (operation.op === 'range') continue

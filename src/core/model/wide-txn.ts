@@ -2,8 +2,8 @@
  * A client's transaction with room for the largest request of etcd or ZooKeeper, and with sequence numbers that are drawn when it is applied. Unlike a bulk
  * transaction, it has a session and replies, and every replica validates it.
  */
-import type { ByteString } from '../base/bytes.ts'
-import { jsonBytes, objectFromBytes } from '../base/json-bytes.ts'
+import { type ByteString, bytesFromText } from '../base/bytes.ts'
+import { objectFromBytes } from '../base/json-bytes.ts'
 import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { KeyRange, KeyValue } from '../contracts/store.ts'
 import type { TxnKeys, TxnMutation } from './txn.ts'
@@ -36,11 +36,48 @@ export interface Numbering {
   readonly then: readonly number[]
 }
 
-const lastNumber = /\d{10}(?=\D*$)/
+const digits = 10
+const counterLabels = ['{"cversion":', ',"next":', ',"at":']
+
+export function encodeCounter(cversion: number, next: number, at: number): Uint8Array {
+  return bytesFromText(`{"cversion":${cversion},"next":${next},"at":${at}}`)
+}
+
+/** Reads what {@link encodeCounter} writes. Every replica does so twice for each new child, and `JSON.parse` is several times slower. */
+function plainCounter(value: Uint8Array): Counter | undefined {
+  const numbers: number[] = []
+  let at = 0
+  for (const label of counterLabels) {
+    for (let i = 0; i < label.length; i++) if (value[at++] !== label.charCodeAt(i)) return undefined
+    const start = at
+    let number = 0
+    while (isDigit(value[at] ?? 0)) number = 10 * number + (value[at++] ?? 0) - 48
+    if (at === start || !Number.isSafeInteger(number)) return undefined
+    numbers.push(number)
+  }
+  const [cversion = 0, next = 0, madeFor = 0] = numbers
+  return at === value.length - 1 && value[at] === 125 && madeFor > 0
+    ? { cversion, next, at: madeFor }
+    : undefined
+}
+
+function isDigit(code: number): boolean {
+  return code >= 48 && code <= 57
+}
+
+/** Where the last ten digits of a key begin; -1 if its last digits are fewer. */
+function numberAt(key: ByteString): number {
+  let end = key.length
+  while (end > 0 && !isDigit(key.charCodeAt(end - 1))) end--
+  for (let at = end - digits; at < end; at++) if (!isDigit(key.charCodeAt(at))) return -1
+  return end - digits
+}
 
 /** Throws `corrupt`. */
 export function counterFrom(kv: Pick<KeyValue, 'key' | 'value'> | undefined): Counter {
   if (kv === undefined) return { cversion: 0, next: 0 }
+  const plain = plainCounter(kv.value)
+  if (plain !== undefined) return plain
   const { cversion, next, at = 0, ...rest } = objectFromBytes<Counter>(kv.value) ?? {}
   if ([cversion, next, at].every(Number.isSafeInteger))
     return { ...rest, cversion, next, ...(at === 0 ? {} : { at }) } as Counter
@@ -55,29 +92,33 @@ export function countOf(kv: KeyValue | undefined): number {
 
 /** Also for a path. */
 export function renumbered(key: ByteString, by: number): ByteString {
-  return key.replace(lastNumber, (digits) => String(Number(digits) + by).padStart(10, '0'))
+  const at = numberAt(key)
+  if (at < 0) return key
+  const number = Number(key.slice(at, at + digits)) + by
+  return key.slice(0, at) + String(number).padStart(digits, '0') + key.slice(at + digits)
 }
 
 /** Holds every key that a numbered one can become. */
 export function numberedRange(key: ByteString): KeyRange {
-  const stem = key.slice(0, Math.max(0, key.search(lastNumber)))
+  const stem = key.slice(0, Math.max(0, numberAt(key)))
   return { key: `${stem}0`, end: `${stem}:` }
 }
 
 /** Throws `invalid-argument`. The lists must be valid. */
 export function validateNumberings(txn: TxnMutation): void {
-  const taken = new Set<string>()
+  const taken = new Set<number>()
   const take = (list: 'compare' | 'then', index: number, isFit: boolean): void => {
-    if (!isFit || taken.has(list + index))
+    const place = list === 'then' ? index : ~index
+    if (!isFit || taken.has(place))
       throw invalidArgument('numberings', `${list}[${index}]`, 'a numbered key or a counter, named once')
-    taken.add(list + index)
+    taken.add(place)
   }
   for (const numbering of txn.numberings ?? []) {
     take('then', numbering.put, txn.then[numbering.put]?.op === 'put')
     for (const list of ['compare', 'then'] as const)
       for (const index of numbering[list]) {
         const entry = txn[list][index]
-        take(list, index, entry !== undefined && !('end' in entry) && lastNumber.test(entry.key))
+        take(list, index, entry !== undefined && !('end' in entry) && numberAt(entry.key) >= 0)
       }
   }
 }
@@ -92,12 +133,13 @@ export function withNumbers(txn: TxnMutation, keys: Pick<TxnKeys, 'get'>): TxnMu
     const current = keys.get(put.key)
     const by = Math.max(0, countOf(current) - numbering.from)
     const { cversion, next } = counterFrom(put)
-    const value = jsonBytes({ cversion: cversion + by, next: next + by, at: (current?.version ?? 0) + 1 })
-    then[numbering.put] = { ...put, value }
+    const value = encodeCounter(cversion + by, next + by, (current?.version ?? 0) + 1)
+    then[numbering.put] = { op: 'put', key: put.key, value, lease: put.lease, previous: put.previous }
+    if (by === 0) continue
     renumber(compare, numbering.compare, by)
     renumber(then, numbering.then, by)
   }
-  return { ...txn, compare, then, numberings: [] }
+  return { type: 'txn', compare, then, else: txn.else }
 }
 
 function renumber(list: { readonly key: ByteString }[], places: readonly number[], by: number): void {
