@@ -50,7 +50,7 @@ async function runKeyCommand() {
   }
 
   const cachedData = usesCache ? read() : undefined
-  const script = new Script(`(function (exports, require, __filename) {${source}\n})`, {
+  const script = new Script(source.toString('latin1'), {
     filename,
     cachedData,
   })

@@ -61,7 +61,8 @@ export async function bundleCommand(whole) {
   })
   // V8 keeps ASCII at one byte a character, which halves what each start must copy.
   const escaped = (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`
-  writeFileSync(file, readFileSync(file, 'utf8').replaceAll(/[\u0080-\uffff]/g, escaped))
+  const code = readFileSync(file, 'utf8').replaceAll(/[\u0080-\uffff]/g, escaped)
+  writeFileSync(file, `(function (exports, require, __filename) {${code}\n})`)
   const entry = readFileSync(inTree('scripts/command-entry.cjs'), 'utf8').replace('WHOLE_COMMAND', whole)
   writeFileSync(inTree('dist/src/cli/main.cjs'), entry, { mode: 0o755 })
 }
