@@ -275,6 +275,20 @@ groups:
           summary: 'Queue {{ $labels.queue }} has jobs in its dead-letter queue'
           description: 'althing queues jobs {{ $labels.queue }} --state dead shows why. Then replay or purge them.'
           runbook_url: 'docs/operations/runbook.md#althingjobsdead'
+      - alert: AlthingStreamFailed
+        expr: max by (cluster, stream) (althing_stream_failed) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Stream job {{ $labels.stream }} has failed'
+          description: 'althing streams show {{ $labels.stream }} names the error and its event. Fix the code, or run althing streams skip {{ $labels.stream }}.'
+          runbook_url: 'docs/operations/runbook.md#althingstreamfailed'
+      - alert: AlthingStreamDropsEvents
+        expr: max by (cluster, stream) (increase(althing_stream_dropped_events_total[3600s])) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Stream job {{ $labels.stream }} has dropped late or bad events'
+          description: 'althing streams show {{ $labels.stream }} counts them for each stage, and the log of its program names some.'
+          runbook_url: 'docs/operations/runbook.md#althingstreamdropsevents'
       - alert: AlthingBreakerOpen
         expr: max by (cluster, policy) (althing_policy_instances{state="open"}) > 0
         for: 600s

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { TestBrowser } from './browser.test-support.ts'
 import { UpCluster } from './local-cluster.test-support.ts'
 
-test('an operator sees what a watermark waits for, looks up a key, and stops the job at a savepoint', async () => {
+test('an operator sees what a watermark waits for, looks up a key, stops a job at a savepoint, and skips a bad event', async () => {
   const [cluster, browser] = [await UpCluster.start(1), await TestBrowser.start()]
   onTestFinished(() => browser.close().then(() => cluster.stop()))
   await using althing = await open(cluster.url, { timeout: '1m' })
@@ -41,5 +41,22 @@ test('an operator sees what a watermark waits for, looks up a key, and stops the
   await dialog.getByRole('button', { name: 'Take a savepoint' }).click()
   await job.done
   await page.locator('[data-test=savepoints]', { hasText: 'before' }).waitFor()
+
+  const payments = althing.topics.topic<number | null>('payments')
+  await payments.publishMany([1, null, 2].map((data) => ({ data, key: '<i>ann</i>' })))
+  const spent = aggregates.sum((cents: number | null) => cents as number)
+  const run = () =>
+    althing.streams.run('totals', (flow) => flow.from(payments).keyBy().aggregate('spent', spent), {
+      until: 'end',
+    })
+  await expect((await run()).done).rejects.toMatchObject({ code: 'failed' })
+  await page.goto(`${cluster.consoleOf(1)}#/streams/totals`)
+  await page.getByText(`at offset 1 of partition 0 of 'payments', key "<i>ann</i>"`).waitFor()
+  await page.getByRole('button', { name: 'Skip this event' }).click()
+  await dialog.getByRole('button', { name: 'Skip this event' }).click()
+  await page.locator('[data-test=failure]', { hasText: 'Start its program again' }).waitFor()
+  await (await run()).done
+  await page.locator('[data-stage=spent] [data-figure=bad]', { hasText: '1' }).waitFor()
+  expect(await althing.streams.state('totals', 'spent', '<i>ann</i>')).toBe(3)
   expect(browser.errors).toEqual([])
 })

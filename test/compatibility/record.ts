@@ -18,6 +18,7 @@ import { setUps, singleServer, withServers } from './outside-servers.ts'
 import { declarationsOf, reachable } from './public-types.ts'
 import { recordFiles } from './record-files.ts'
 import { recordShards } from './record-shards.ts'
+import { recordStreams } from './record-streams.ts'
 import { recordTopics } from './record-topics.ts'
 import { importPathsOf, loadRelease } from './release.ts'
 import { packFolder, store, storedFile, storeJson, unpackFolder } from './stored-data.ts'
@@ -163,6 +164,7 @@ async function recordInterfaces(): Promise<void> {
 
 await recordInterfaces()
 await recordTopics(release)
+await recordStreams(release)
 await recordShards(release)
 await recordFiles(release)
 await recordEmbedded('embedded-log', (directory) => open(`file:${directory}`, options))

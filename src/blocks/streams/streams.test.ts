@@ -1,48 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Log } from '../../core/contracts/log.ts'
-import { pause, pollUntil } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
+import { pause } from '../../core/contracts/waiting.ts'
 import type { Topic } from '../topics/topic.ts'
 import { Althing, open } from '../althing.ts'
-import { Simulation } from '../../testing/world/simulation.ts'
 import { aggregates } from './aggregates.ts'
+import { all, type Click, failureOf, filled, simulated, timed, until } from './job-fixture.test-support.ts'
 import type { Flow, KeyedStream, Stream } from './stream.ts'
 import type { JobOptions } from './stream-types.ts'
-
-type Click = readonly [key: string, timeMs: number, value?: unknown]
-
-const timed = { time: ([, timeMs]: Click) => timeMs }
-const failureOf = (call: Promise<unknown>) => call.then(() => undefined, asAlthingError)
-
-/** One simulated process; `another` is a second program on its store. */
-async function simulated(body: (althing: Althing, another: () => Althing) => Promise<void>): Promise<void> {
-  const simulation = new Simulation({ seed: 1 })
-  let isDone = false
-  simulation.process('app', async (world) => {
-    const althing = await open('file:data', { world })
-    await body(althing, () => new Althing(althing.raw, world))
-    await althing.close()
-    isDone = true
-  })
-  await simulation.runUntil(() => isDone, { limitMs: 3_600_000 })
-}
-
-async function until(world: World, isSo: () => Promise<boolean>): Promise<void> {
-  expect(await pollUntil(world, isSo, { everyMs: 200, timeoutMs: 600_000 })).toBe(true)
-}
-
-async function filled({ topics }: Althing, name: string, clicks: readonly Click[], partitions = 1) {
-  const topic = topics.topic<Click>(name, { partitions })
-  await topic.publishMany(clicks.map((data) => ({ data, key: data[0] })))
-  return topic
-}
-
-async function all({ topics }: Althing, name: string): Promise<unknown[]> {
-  const found: unknown[] = []
-  for await (const { data } of topics.topic(name).read({ until: 'end' })) found.push(data)
-  return found
-}
 
 /** The results of a batch run over the clicks, sorted. */
 async function resultsOf(

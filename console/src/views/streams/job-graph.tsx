@@ -16,6 +16,7 @@ const figures = {
   lag: ({ lag }) => count(lag),
   backlog: ({ backlogBytes }) => size(backlogBytes),
   late: ({ eventsLate }) => count(eventsLate),
+  bad: ({ eventsBad }) => count(eventsBad),
   stateSize: ({ stateBytes }) => size(stateBytes),
   busy: ({ busy }) => formatPercent(busy, locale.value),
   watermark: ({ watermarkMs }) =>

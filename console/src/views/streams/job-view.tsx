@@ -6,8 +6,7 @@ import { Badge, type Tone } from '../../parts/badge.tsx'
 import { Dialog } from '../../parts/dialog.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
 import { attempt } from '../../parts/toasts.tsx'
-import { formatMoment } from '../../text/format.ts'
-import { locale } from '../../text/language.ts'
+import { Failure } from './failure.tsx'
 import { JobGraph } from './job-graph.tsx'
 import { SavepointDialog, SavepointList } from './savepoints.tsx'
 import { StatePanel } from './state-panel.tsx'
@@ -42,17 +41,7 @@ export function JobView({ name }: { readonly name: string }) {
         {job?.members.length ? <p class="break">{t('runsIn', { members: job.members.join('; ') })}</p> : null}
       </div>
       <PartProblem problem={problem} />
-      {job?.failure === undefined ? null : (
-        <div class="notice bad break" data-test="failure">
-          <strong>
-            {t('failed', {
-              instance: job.failure.instance,
-              time: formatMoment(job.failure.atMs, locale.value),
-            })}
-          </strong>
-          <span class="mono">{job.failure.message}</span>
-        </div>
-      )}
+      {job?.failure === undefined ? null : <Failure name={name} failure={job.failure} onChange={refresh} />}
       {job === undefined ? null : <JobGraph stages={job.stages} />}
       {isInStore ? <StatePanel job={job} /> : null}
       {job === undefined || isInStore ? null : (

@@ -19,6 +19,11 @@ export const t = textsOf(
     'status.finished': 'Finished',
     runsIn: 'Runs in {members}',
     failed: '{instance} failed on {time}',
+    skip: 'Skip this event',
+    skipTitle: 'Skip the event {id}?',
+    skipMeaning:
+      'The job will go on without this event when its program runs again. Results will not include it, but the message stays in its topic.',
+    skipped: 'The job will skip this event. Start its program again.',
     inFiles:
       'The state is in {place}, and a node opens no files for its callers. For state, savepoints and removal, run “althing streams” on a machine that has the folder.',
     graph: 'Graph',
@@ -31,6 +36,7 @@ export const t = textsOf(
     lag: 'Lag',
     backlog: 'Backlog',
     late: 'Late events',
+    bad: 'Bad events',
     stateSize: 'State size',
     busy: 'Busy',
     watermark: 'Watermark',
@@ -82,6 +88,10 @@ export const t = textsOf(
     'status.finished': '已完成',
     runsIn: '运行于 {members}',
     failed: '{instance} 于 {time} 失败',
+    skip: '跳过此事件',
+    skipTitle: '跳过事件 {id}？',
+    skipMeaning: '程序再次运行时，作业会跳过此事件继续处理。结果中不会包含它，但消息仍保留在主题中。',
+    skipped: '作业将跳过此事件。请重新启动它的程序。',
     inFiles:
       '状态保存在 {place}，而节点不会替调用方打开文件。如需查询状态、管理保存点或移除作业，请在能访问该目录的机器上运行“althing streams”。',
     graph: '作业图',
@@ -94,6 +104,7 @@ export const t = textsOf(
     lag: '积压消息',
     backlog: '上游待处理',
     late: '迟到事件',
+    bad: '错误事件',
     stateSize: '状态大小',
     busy: '繁忙度',
     watermark: '水位线',

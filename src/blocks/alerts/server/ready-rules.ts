@@ -354,6 +354,27 @@ export const readyRules: readonly AlertRule[] = [
     advice: 'althing queues jobs {queue} --state dead shows why. Then replay or purge them.',
   },
   {
+    name: 'AlthingStreamFailed',
+    metric: 'althing_stream_failed',
+    by: ['stream'],
+    above: 0,
+    summary: 'Stream job {stream} has failed',
+    advice:
+      'althing streams show {stream} names the error and its event. Fix the code, or run althing streams skip {stream}.',
+  },
+  {
+    name: 'AlthingStreamDropsEvents',
+    metric: 'althing_stream_dropped_events_total',
+    measure: 'increase',
+    over: '1h',
+    by: ['stream'],
+    combine: 'max',
+    above: 0,
+    summary: 'Stream job {stream} has dropped late or bad events',
+    advice:
+      'althing streams show {stream} counts them for each stage, and the log of its program names some.',
+  },
+  {
     name: 'AlthingBreakerOpen',
     metric: 'althing_policy_instances',
     where: { state: 'open' },

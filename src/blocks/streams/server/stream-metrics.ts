@@ -8,25 +8,38 @@ export const plugin = blockMetrics({
   read: async ({ store, world, timeoutMs }) => {
     const call = { timeoutMs: timeoutMs / 2 }
     return await serveStreams({ store, world }, async (streams) => {
-      const jobs = (await streams.list(call)).map(async ({ name: job }) => {
+      const jobs = await streams.list(call)
+      const described = jobs.map(async ({ name: job }) => {
         const { stages = [] } = (await streams.describe(job, call).catch(() => undefined)) ?? {}
         return stages.map((stage) => ({ job, stage: stage.name, ...stage.totals }))
       })
-      return (await Promise.all(jobs)).flat()
+      return { jobs, stages: (await Promise.all(described)).flat() }
     })
   },
   table: {
     'stream_lag{stream,stage}': [
       'Messages of its topics that a stage of a stream job has not read yet',
-      (stages) => stages.map(({ job, stage, lag }) => [job, stage, lag]),
+      ({ stages }) => stages.map(({ job, stage, lag }) => [job, stage, lag]),
     ],
     'stream_late_events_total{stream,stage}': [
-      'Events that came to a stage after its watermark had passed them',
-      (stages) => stages.map(({ job, stage, eventsLate }) => [job, stage, eventsLate]),
+      'Events that came to a stage after their window had closed',
+      ({ stages }) => stages.map(({ job, stage, eventsLate }) => [job, stage, eventsLate]),
+    ],
+    'stream_bad_events_total{stream,stage}': [
+      'Events that a stage has skipped, or sent to the dead-letter topic',
+      ({ stages }) => stages.map(({ job, stage, eventsBad }) => [job, stage, eventsBad]),
+    ],
+    'stream_dropped_events_total{stream,stage}': [
+      'Late and bad events that a stage has passed to no stream or topic',
+      ({ stages }) => stages.map(({ job, stage, eventsDropped }) => [job, stage, eventsDropped]),
+    ],
+    'stream_failed{stream}': [
+      '1 while a stream job has failed and no process runs it',
+      ({ jobs }) => jobs.map(({ name, status }) => [name, status === 'failed' ? 1 : 0]),
     ],
     'stream_watermark_timestamp_seconds{stream,stage}': [
       'The lowest watermark of a stage',
-      (stages) => stages.map(({ job, stage, watermarkMs }) => [job, stage, seconds(watermarkMs)]),
+      ({ stages }) => stages.map(({ job, stage, watermarkMs }) => [job, stage, seconds(watermarkMs)]),
     ],
   },
 })

@@ -1,0 +1,209 @@
+import { expect, test, vi } from 'vitest'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { Althing } from '../althing.ts'
+import { aggregates } from './aggregates.ts'
+import { all, type Click, filled, simulated, timed, until } from './job-fixture.test-support.ts'
+import type { KeyedStream, Stream } from './stream.ts'
+import type { SourceOptions, WindowResult } from './stream-types.ts'
+
+const minute = 60_000
+const count = aggregates.count()
+const textOf = ({ value, isUpdate }: WindowResult<number>): string => `${value}${isUpdate ? ' update' : ''}`
+const nowOf = ({ world }: Althing): number => Math.floor(world.clock.wallMs())
+const minutes = (clicks: KeyedStream<Click>) => clicks.window('w', { size: '1m' }, count).map(textOf)
+
+/** A running job over `clicks`. `send` publishes to a partition, and `see` waits for results and checks that they are all. */
+async function running(
+  althing: Althing,
+  options: SourceOptions<Click>,
+  build: (clicks: KeyedStream<Click>) => Stream<unknown> = minutes,
+  partitions = 1,
+) {
+  const { topics, streams, world } = althing
+  const clicks = topics.topic<Click>('clicks', { partitions })
+  await streams.run(
+    'job',
+    (flow) =>
+      build(flow.from(clicks, { ...timed, ...options }).keyBy(([key]) => key)).to(topics.topic('results')),
+    { partitions: 1 },
+  )
+  return {
+    send: (timesMs: readonly number[], partition = 0) =>
+      clicks.publishMany(timesMs.map((timeMs) => ({ data: ['a', timeMs] as const, partition }))),
+    async see(results: readonly unknown[]) {
+      await until(world, async () => (await all(althing, 'results')).length >= results.length)
+      await pause(world, 1_000)
+      expect(await all(althing, 'results')).toEqual(results)
+    },
+    totals: async () => (await streams.describe('job')).stages.at(-1)?.totals,
+  }
+}
+
+test('a late event updates its window at once, and is counted and logged when even that is too late', () =>
+  simulated(async (althing) => {
+    const log = vi.spyOn(althing.world.logger, 'log')
+    const { send, see, totals } = await running(althing, {}, (clicks) =>
+      clicks.window('w', { size: 10, allowedLateness: 10 }, count).map(textOf),
+    )
+    await send([5, 1, 10])
+    await see(['2'])
+    await send([3])
+    await see(['2', '3 update'])
+    await send([20, 4, 4])
+    await see(['2', '3 update', '1'])
+    expect(await totals()).toMatchObject({ eventsIn: 7, eventsLate: 2, eventsDropped: 2 })
+    expect(
+      log.mock.calls.filter(([, text]) => text.includes('drops late')).map(([, , fields]) => fields),
+    ).toEqual([
+      { job: 'job', instance: 'w/0', event: `at offset 5 of partition 0 of 'clicks', key "a"`, behindMs: 16 },
+    ])
+  }))
+
+test.each([10 * minute, 1_440 * minute])('a clock that is %i ms fast makes no other event late', (aheadMs) =>
+  simulated(async (althing) => {
+    const { send, see, totals } = await running(althing, { maxDelay: '5s' }, (clicks) =>
+      clicks.window('w', { gap: '10s' }, count).map(textOf),
+    )
+    const nowMs = nowOf(althing)
+    await send([nowMs, nowMs + aheadMs, nowMs + 1, nowMs + 2])
+    await pause(althing.world, 20_000)
+    await send([nowOf(althing)])
+    await see(['3'])
+    expect(await totals()).toMatchObject({ eventsLate: 0 })
+  }),
+)
+
+test('a wrong time among old events does not move the watermark to the present', () =>
+  simulated(async (althing) => {
+    const { send, see } = await running(althing, {})
+    await send([1, nowOf(althing) + 1e10, 2, minute])
+    await see(['2'])
+  }))
+
+test('a last event from the near future closes windows, but not for good', () =>
+  simulated(async (althing) => {
+    const { send, see } = await running(althing, {})
+    const nowMs = nowOf(althing)
+    await send([nowMs, nowMs + 5 * minute])
+    await see(['1'])
+    await send([nowMs, nowMs + 5 * minute])
+    await see(['1', '2 update'])
+  }))
+
+test.each([
+  ['window', { size: '1m' }],
+  ['session', { gap: '1m' }],
+  ['pane', { size: '1m', every: '1s' }],
+])('a %s closes by the clock when its source is idle, and is updated by a backlog', (_, shape) =>
+  simulated(async (althing) => {
+    const { send, see, totals } = await running(althing, { idle: '1s' }, (clicks) =>
+      clicks
+        .window('w', shape, count)
+        .filter(({ startMs }) => startMs === minute)
+        .map(textOf),
+    )
+    await send([minute, minute + 1])
+    await see(['2'])
+    await send([minute + 2, minute + 3, 9 * minute])
+    await see(['2', '4 update'])
+    expect(await totals()).toMatchObject({ eventsLate: 0 })
+  }),
+)
+
+test('timers and outer joins fire once when the source is idle, and not again with the watermark', () =>
+  simulated(async (althing) => {
+    const { send, see } = await running(althing, { idle: '1s' }, (clicks) =>
+      clicks
+        .process<never, string>('p', {
+          onEvent: ([, timeMs], context) => context.setTimer(timeMs + 10),
+          onTimer: (context) => context.emit(`timer ${context.timeMs}`),
+        })
+        .keyBy()
+        .leftJoin('j', clicks.filter(() => false).keyBy(), { within: 5 }, (text) => text),
+    )
+    await send([100])
+    await see(['timer 110'])
+    await send([200])
+    await see(['timer 110', 'timer 210'])
+  }))
+
+test('an idle partition holds no window back, and a backlog in several partitions loses nothing', () =>
+  simulated(async (althing) => {
+    const { send, see, totals } = await running(althing, { idle: '1s' }, minutes, 2)
+    await pause(althing.world, 4_000)
+    await send([1, minute])
+    await pause(althing.world, 600)
+    await send([2], 1)
+    // Partition 0 stays busy.
+    for (let i = 0; i < 12; i++) await Promise.all([send([minute]), pause(althing.world, 500)])
+    expect(await all(althing, 'results')).toEqual(['2'])
+    expect(await totals()).toMatchObject({ eventsLate: 0, watermarkMs: minute })
+    await see(['2', '13'])
+  }))
+
+test('running totals follow the times of a backlog, and then wait for no silent partition', () =>
+  simulated(async (althing) => {
+    const clicks = althing.topics.topic<Click>('clicks', { partitions: 3 })
+    const times = Array.from({ length: 2_400 }, (_, i) => i)
+    await clicks.publishMany(times.map((timeMs) => ({ data: ['a', timeMs] as const, partition: timeMs % 2 })))
+    const last = { initial: () => 0, add: (_: number, [, timeMs]: Click) => timeMs }
+    const { send, see } = await running(althing, {}, (keyed) => keyed.aggregate('last', last), 3)
+    await see(times)
+    await send([9_999])
+    await see([...times, 9_999])
+  }))
+
+test('an instance of a class reaches an operator as it is, where no keyBy(fn) lies between', () =>
+  simulated(async (althing) => {
+    const clicks = await filled(althing, 'clicks', [['a', 1]])
+    const hosts = { initial: () => '', add: (_: string, url: URL) => url.host }
+    const source = { ...timed, maxDelay: '1h' }
+    await althing.streams.run(
+      'job',
+      (flow) =>
+        flow
+          .from(clicks, source)
+          .map(() => new URL('http://host'))
+          .keyBy()
+          .aggregate('hosts', hosts),
+      { ordered: true },
+    )
+    await until(althing.world, async () => (await althing.streams.state('job', 'hosts', 'a')) === 'host')
+  }))
+
+test.each<SourceOptions<string>>([{ preload: true }, { time: () => 0, idle: '2s' }])(
+  'a lookup with %j has its table for old events, and later rows from their time on',
+  (options) =>
+    simulated(async (althing) => {
+      const { topics, streams, world } = althing
+      const orders = await filled(althing, 'orders', [['lamp', 5]])
+      const prices = topics.topic<string>('prices')
+      for (const price of ['older', 'loaded']) await prices.publish(price, { key: 'lamp' })
+      await streams.run('job', (flow) =>
+        flow
+          .from(orders, timed)
+          .keyBy()
+          .lookup('price', flow.from(prices, options).keyBy(), (_, price) => price)
+          .to(topics.topic('results')),
+      )
+      for (let i = 0; i < 6; i++) {
+        await pause(world, 500)
+        await filled(althing, 'orders', [['lamp', nowOf(althing)]])
+        await pause(world, 10)
+        await prices.publish(`${i}`, { key: 'lamp' })
+      }
+      await pause(world, 600)
+      expect(await all(althing, 'results')).toEqual(['loaded', 'loaded', '0', '1', '2', '3', '4'])
+    }),
+)
+
+test('a day that slides by the second keeps a total for each second with events', () =>
+  simulated(async (althing) => {
+    const { send, see } = await running(althing, {}, (clicks) =>
+      clicks.window('w', { size: '1d', every: '1s' }, count).map(textOf),
+    )
+    await send([0, 1, 2_500, 4_000])
+    await see(['2', '2', '3', '3'])
+    const panes = await althing.streams.state<WindowResult<number>[]>('job', 'w', 'a')
+    expect(panes?.map(({ startMs, value }) => `${startMs} ${value}`)).toEqual(['0 2', '2000 1', '4000 1'])
+  }))

@@ -1,0 +1,73 @@
+// Folders with a stream job that earlier versions have written: see `record-streams.ts`.
+import { readdirSync } from 'node:fs'
+import { type Althing, open } from 'althing'
+import { afterAll, expect, test } from 'vitest'
+import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
+import { readStored, storedFile, unpackFolder } from './stored-data.ts'
+import { publishTimed, runOperators } from './stream-contents.ts'
+
+afterAll(removeScratchFolders)
+
+const beforeSavepoint = ['distinct first', 'join first old']
+const afterSavepoint = [
+  ...['first', 'second', 'unread'].map((click) => `lookup ${click} old`),
+  ...['second', 'unread', 'last'].map((click) => `join ${click} new`),
+  'lookup last new',
+  'sliding 100-200 4',
+  'session 110-190 4',
+  'timer first second unread last',
+  'distinct closing',
+]
+
+async function resultsOf({ topics }: Althing, name: string): Promise<string[]> {
+  const found: string[] = []
+  for await (const { data } of topics.topic<string>(name).read({ until: 'end' })) found.push(data)
+  return found.sort()
+}
+
+function opened(name: string): Promise<Althing> {
+  const folder = scratchFolder('streams')
+  unpackFolder(readStored(`streams/${name}`), folder)
+  return open(`file:${folder}`)
+}
+
+test.each(readdirSync(storedFile('streams')))(
+  'the job of %s goes on, also from its savepoint',
+  async (name) => {
+    await using althing = await opened(name)
+    await publishTimed(althing, 'prices', [
+      ['new', 135],
+      ['closing', 900],
+    ])
+    await publishTimed(althing, 'clicks', [
+      ['last', 140],
+      ['closing', 1_000],
+    ])
+    for (const [job, options, earlier] of [
+      ['operators', {}, beforeSavepoint],
+      ['again', { savepoint: 'kept' }, []],
+    ] as const) {
+      await using _job = await runOperators(althing, job, options)
+      await expect
+        .poll(() => resultsOf(althing, job), { timeout: 60_000 })
+        .toEqual([...earlier, ...afterSavepoint].sort())
+    }
+  },
+)
+
+test('a process waits until those of the first format have left, and then shuts them out', async () => {
+  await using althing = await opened('9873307.json.gz')
+  const prefix = '/althing/streams/jobs/operators/'
+  const stored = async () =>
+    Buffer.from((await althing.raw.range({ key: `${prefix}job` })).kvs[0]?.value ?? []).toString()
+  const before = await stored()
+  await althing.raw.txn({
+    then: [{ op: 'put', key: `${prefix}members/old`, value: Buffer.from('{"program":"old"}') }],
+  })
+  await using _job = await runOperators(althing, 'operators')
+  // Time for it to join, if it were to.
+  for (let i = 0; i < 20; i++) await publishTimed(althing, 'other', [['tick', i]])
+  expect([(await althing.streams.describe('operators')).members, await stored()]).toEqual([['old'], before])
+  await althing.raw.txn({ then: [{ op: 'delete', key: `${prefix}members/old` }] })
+  await expect.poll(stored, { timeout: 60_000 }).toContain('"format":2')
+})
