@@ -27,6 +27,7 @@ export const work = {
   resilience: [['order 42, not cancelled: true'], ['none'], [3]],
   sessions: [['1: hello']],
   'stream-jobs': [[750]],
+  'stream-operators': [['lamp,desk'], [900, 900, 4500, 900, 4500, 20]],
   streams: [
     ['/home', 0, 2],
     ['/home', 60_000, 1],
