@@ -6,9 +6,9 @@ import type { Panes } from '../operators/pane-windows.ts'
 import type { Session } from '../operators/session-windows.ts'
 import type { Version } from '../operators/table-join.ts'
 import { slidingOf } from '../operators/windows.ts'
-import { type Cell, KeyedState, valueAt } from '../state/keyed-state.ts'
+import { KeyedState, valueAt } from '../state/keyed-state.ts'
 import { RunStack } from '../state/run-stack.ts'
-import { plainKey, timedKey } from '../state/state-keys.ts'
+import { plain, timedKey } from '../state/state-keys.ts'
 import type { WindowResult } from '../stream-types.ts'
 import { type JobParts, shelfOf, withShelf } from './job-parts.ts'
 import { type Checkpoint, JobView, type StageRecord } from './job-records.ts'
@@ -60,9 +60,10 @@ async function valueOf(
     // From both ends, because one event with a wrong time may be far ahead of the rest.
     const times = Array.from({ length: windowsMax }, (_, i) => [lastMs - i * everyMs, firstMs + i * everyMs])
     const isOpen = (timeMs: number): boolean =>
-      timeMs >= 0 && timeMs <= lastMs && timedKey(timeMs, key) >= state.frontier
+      timeMs >= 0 && timeMs <= lastMs && !state.hasFired(timeMs, key)
     const open = [...new Set(times.flat())].filter(isOpen).sort((a, b) => a - b)
-    const cells = await state.cells(open.map((timeMs) => timedKey(timeMs, key)))
+    const cells = open.map((timeMs) => state.want(timeMs, key))
+    await state.load()
     const windows = open.map((timeMs, i) => ({
       key,
       startMs: timeMs + 1 - sizeMs,
@@ -71,8 +72,7 @@ async function valueOf(
     }))
     return windows.filter(({ value }) => value !== undefined) satisfies WindowResult<unknown>[]
   }
-  const [cell] = await state.cells([plainKey(key)])
-  const value = valueAt(cell as Cell, state.passedMs)
+  const value = valueAt(await state.cell(plain, key), state.passedMs)
   if (shape.kind === 'lookup') return (value as Version[] | undefined)?.at(-1)?.[1]
   if (shape.kind === 'distinct')
     return (

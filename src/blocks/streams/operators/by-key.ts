@@ -1,14 +1,13 @@
 // Operators whose state is one value for each key. They take their events in the order of time.
-import { type Cell, valueAt } from '../state/keyed-state.ts'
-import { plainKey, timedKey } from '../state/state-keys.ts'
+import { type Cell, type KeyedState, valueAt } from '../state/keyed-state.ts'
+import { plain } from '../state/state-keys.ts'
 import { checkedTimeMs, endOfTime, type KeyedEvent, madeAt, withData } from '../stream-event.ts'
 import type { ProcessContext, Processor } from '../stream-types.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 import { added, type AnyAggregate, resultOf } from './totals.ts'
 
-const inOrder: Pick<Operator, 'holds' | 'needs'> = {
-  holds: () => true,
-  needs: ({ key }, _, keys) => void keys.push(plainKey(key)),
+function inOrder(state: KeyedState): Pick<Operator, 'holds' | 'needs'> {
+  return { holds: () => true, needs: ({ key }, cells) => void cells.push(state.want(plain, key)) }
 }
 
 export function runningAggregate(
@@ -17,7 +16,7 @@ export function runningAggregate(
   ttlMs: number | undefined,
 ): Operator {
   return {
-    ...inOrder,
+    ...inOrder(state),
     take(event, _, cells, at) {
       const cell = cells[at] as Cell
       const total = added(aggregate, valueAt(cell, event.clockMs), event)
@@ -30,7 +29,7 @@ export function runningAggregate(
 /** A key keeps when each event that it let pass stops to hide others, for as long as such another can come. The first format has one such time, as the expiry. */
 export function distinct({ state, emit, late }: OperatorParts, withinMs: number): Operator {
   return {
-    ...inOrder,
+    ...inOrder(state),
     take(event, _, cells, at) {
       const { timeMs, clockMs } = event
       if (timeMs + withinMs <= clockMs) return late(event)
@@ -67,7 +66,7 @@ export function ownOperator<Data, State, Out>(
       setTimer(wanted) {
         if (processor.onTimer === undefined) throw new TypeError('setTimer needs onTimer')
         const atMs = Math.max(earliestMs, checkedTimeMs('the time of a timer', wanted))
-        if (atMs <= latestMs) state.mark(timedKey(atMs, key))
+        if (atMs <= latestMs) state.mark(atMs, key)
       },
     }
     // A function that throws may have changed the state in place, and memory must not differ from the checkpoint.
@@ -80,13 +79,13 @@ export function ownOperator<Data, State, Out>(
     return handling === undefined ? keep() : Promise.resolve(handling).then(keep)
   }
   return {
-    ...inOrder,
+    ...inOrder(state),
     isAsync: true,
     take: (event, _, cells, at) =>
       call(event, cells[at] as Cell, [event.clockMs, endOfTime], (context) =>
         processor.onEvent(event.data as Data, context),
       ),
-    ownKey: ({ key }) => plainKey(key),
+    ownCell: ({ key }) => state.want(plain, key),
     fire:
       processor.onTimer === undefined
         ? undefined

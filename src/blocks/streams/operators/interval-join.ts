@@ -1,7 +1,6 @@
-import type { Cell } from '../state/keyed-state.ts'
-import { timedKey } from '../state/state-keys.ts'
+import type { Cell, DueEntry } from '../state/keyed-state.ts'
 import { atOnce, type KeyedEvent, madeAt } from '../stream-event.ts'
-import type { DueEntry, Operator, OperatorParts } from './operator.ts'
+import type { Operator, OperatorParts } from './operator.ts'
 
 /** The first format has only time and data. */
 type Waiting = [timeMs: number, data: unknown, clockMs?: number, isSettled?: boolean]
@@ -38,16 +37,21 @@ export class IntervalJoin implements Operator {
     this.#lastOldSlice = withinMs === 0 ? -1 : Math.floor(parts.time.firstFormatUntilMs / this.#widthMs)
   }
 
-  needs({ key, timeMs, clockMs }: KeyedEvent, _: number, keys: string[]): void {
-    const { withinMs } = this
+  needs({ key, timeMs, clockMs }: KeyedEvent, cells: (Cell | undefined)[]): void {
+    const {
+      withinMs,
+      parts: { state },
+    } = this
     if (timeMs + withinMs < clockMs) return
+    const name = this.#mark + key
     for (let slice = this.sliceOf(timeMs - withinMs); slice <= this.sliceOf(timeMs + withinMs); slice++) {
-      keys.push(this.sliceKey(slice, key))
-      if (slice <= this.#lastOldSlice) keys.push(timedKey((slice + 1) * this.#widthMs - 1 + withinMs, key))
+      const endMs = this.endOf(slice)
+      cells.push(slice === this.sliceOf(timeMs) ? state.want(endMs, name) : state.probe(endMs, name))
+      if (slice <= this.#lastOldSlice) cells.push(state.probe(endMs - withinMs, key))
     }
   }
 
-  take(event: KeyedEvent, side: number, cells: readonly Cell[], first: number): void {
+  take(event: KeyedEvent, side: number, cells: readonly (Cell | undefined)[], first: number): void {
     const { withinMs } = this
     const { state, late } = this.parts
     const { key, data, timeMs, clockMs } = event
@@ -57,8 +61,8 @@ export class IntervalJoin implements Operator {
     let isMatched = false
     for (let slice = this.sliceOf(timeMs - withinMs); slice <= this.sliceOf(timeMs + withinMs); slice++) {
       if (slice === this.sliceOf(timeMs)) home = at
-      if (this.#meet(event, side, cells[at++] as Cell)) isMatched = true
-      if (slice <= this.#lastOldSlice) this.#meet(event, side, cells[at++] as Cell)
+      if (this.#meet(event, side, cells[at++])) isMatched = true
+      if (slice <= this.#lastOldSlice) this.#meet(event, side, cells[at++])
     }
     const cell = cells[home] as Cell
     const slice = (cell.value ?? [[], []]) as Slice
@@ -67,15 +71,16 @@ export class IntervalJoin implements Operator {
     if (isOuter) waiting.push([timeMs, data, clockMs, isMatched])
     else waiting.push(clockMs === timeMs ? [timeMs, data] : [timeMs, data, clockMs])
     state.set(cell, slice)
-    if (isOuter && !isMatched) state.mark(timedKey(timeMs + withinMs, timerMark + key))
+    if (isOuter && !isMatched) state.mark(timeMs + withinMs, timerMark + key)
   }
 
   protected sliceOf(timeMs: number): number {
     return Math.floor(Math.max(0, timeMs) / this.#widthMs)
   }
 
-  protected sliceKey(slice: number, key: string): string {
-    return timedKey((slice + 1) * this.#widthMs - 1 + 2 * this.withinMs, this.#mark + key)
+  /** The time of its entry. */
+  protected endOf(slice: number): number {
+    return (slice + 1) * this.#widthMs - 1 + 2 * this.withinMs
   }
 
   protected resultOf(side: number, own: unknown, other: unknown): unknown {
@@ -87,8 +92,8 @@ export class IntervalJoin implements Operator {
   }
 
   /** Returns whether a partner came before the event's reach had passed. */
-  #meet(event: KeyedEvent, side: number, cell: Cell): boolean {
-    if (cell.value === undefined) return false
+  #meet(event: KeyedEvent, side: number, cell: Cell | undefined): boolean {
+    if (cell?.value === undefined) return false
     const { withinMs } = this
     const { state, emit } = this.parts
     const { key, timeMs, clockMs, origin } = event
@@ -115,8 +120,8 @@ export class OuterJoin extends IntervalJoin {
     return key.startsWith(sliceMark)
   }
 
-  ownKey({ timeMs, key }: DueEntry): string {
-    return this.sliceKey(this.sliceOf(timeMs - this.withinMs), key.slice(1))
+  ownCell({ timeMs, key }: DueEntry): Cell {
+    return this.parts.state.want(this.endOf(this.sliceOf(timeMs - this.withinMs)), sliceMark + key.slice(1))
   }
 
   fire({ timeMs, key }: DueEntry, own: Cell): void {

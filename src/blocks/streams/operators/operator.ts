@@ -1,5 +1,5 @@
 import type { OperatorShape } from '../graph.ts'
-import type { Cell, KeyedState } from '../state/keyed-state.ts'
+import type { Cell, DueEntry, KeyedState } from '../state/keyed-state.ts'
 import type { Emit, KeyedEvent } from '../stream-event.ts'
 
 export interface OperatorParts {
@@ -23,7 +23,7 @@ export interface InstanceTime {
   readonly firstFormatUntilMs: number
 }
 
-/** One instance of an operator with state. It names the keys that events need, so that the state of a whole batch is fetched in one go. */
+/** One instance of an operator with state. It names the entries that events need, so that the state of a whole batch is fetched in one go. */
 export interface Operator {
   /** The result depends on when the event is taken. So it waits until all events and timers with an earlier clock are done. */
   holds?(event: KeyedEvent, side: number): boolean
@@ -31,19 +31,19 @@ export interface Operator {
   readonly waitsForTable?: boolean
   /** It calls asynchronous functions of the user, which may meet an outage. */
   readonly isAsync?: boolean
-  needs(event: KeyedEvent, side: number, keys: string[]): void
-  /** The cells of the keys that it needs begin at `at`. */
-  take(event: KeyedEvent, side: number, cells: readonly Cell[], at: number): void | Promise<void>
+  /** Adds the cells that it wants of the state. */
+  needs(event: KeyedEvent, cells: (Cell | undefined)[]): void
+  /** The cells that it needs begin at `at`. */
+  take(
+    event: KeyedEvent,
+    side: number,
+    cells: readonly (Cell | undefined)[],
+    at: number,
+  ): void | Promise<void>
   /** The time of a timed entry has passed. The entry goes afterwards. Without this, timed entries just go. */
   fire?(entry: DueEntry, own: Cell): void | Promise<void>
-  /** The key of `own`, if `fire` looks at it. */
-  ownKey?(entry: DueEntry): string | undefined
+  /** Wants `own` of the state, if `fire` looks at it. */
+  ownCell?(entry: DueEntry): Cell | undefined
   /** The entry is only to go with the watermark, and does not fire. */
   isPassive?(key: string): boolean
-}
-
-export interface DueEntry {
-  readonly timeMs: number
-  readonly key: string
-  value: unknown
 }

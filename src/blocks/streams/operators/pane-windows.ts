@@ -1,6 +1,6 @@
 import { firstWhere } from '../../../core/base/first-where.ts'
 import type { Cell } from '../state/keyed-state.ts'
-import { plainKey, timedKey } from '../state/state-keys.ts'
+import { plain } from '../state/state-keys.ts'
 import { copyOf } from '../state/value-codec.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 import { added, type AnyAggregate, emitWindow, merged } from './totals.ts'
@@ -28,7 +28,7 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
   }
   return {
     holds: ({ timeMs, clockMs }) => clockMs >= firstEndMs(timeMs),
-    needs: ({ key }, _, keys) => void keys.push(plainKey(key)),
+    needs: ({ key }, cells) => void cells.push(state.want(plain, key)),
     take(event, _, cells, at) {
       const { key, timeMs, clockMs } = event
       const lastMs = lastEndMs(timeMs)
@@ -49,12 +49,11 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
         endMs <= lastMs;
         endMs += everyMs
       ) {
-        const timer = timedKey(endMs - 1, key)
-        if (timer >= state.frontier) return state.mark(timer)
+        if (!state.hasFired(endMs - 1, key)) return state.mark(endMs - 1, key)
         emitOne(key, panes, endMs, clockMs)
       }
     },
-    ownKey: ({ key }) => plainKey(key),
+    ownCell: ({ key }) => state.want(plain, key),
     fire({ timeMs, key }, own) {
       const panes = own.value as Panes | undefined
       if (panes === undefined) return
@@ -66,8 +65,7 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
       panes[0] = Math.max(firedMs, endMs)
       keep(own, panes)
       const nextMs = endMs + everyMs
-      if ((startsMs[from(startsMs, nextMs - sizeMs)] ?? nextMs) < nextMs)
-        state.mark(timedKey(nextMs - 1, key))
+      if ((startsMs[from(startsMs, nextMs - sizeMs)] ?? nextMs) < nextMs) state.mark(nextMs - 1, key)
       emitOne(key, panes, endMs, endMs <= firedMs ? timeMs : undefined)
     },
   }

@@ -1,7 +1,7 @@
-import type { Cell } from '../state/keyed-state.ts'
-import { plainKey, timedKey } from '../state/state-keys.ts'
+import type { Cell, DueEntry } from '../state/keyed-state.ts'
+import { plain } from '../state/state-keys.ts'
 import type { KeyedEvent } from '../stream-event.ts'
-import type { DueEntry, Operator, OperatorParts } from './operator.ts'
+import type { Operator, OperatorParts } from './operator.ts'
 import { added, type AnyAggregate, emitWindow, merged } from './totals.ts'
 
 /** `'fired'`: its result is out. `'changed'`: a result of a part of it is out. */
@@ -25,11 +25,11 @@ export class SessionWindows implements Operator {
     return clockMs > timeMs
   }
 
-  needs({ key }: KeyedEvent, _: number, keys: string[]): void {
-    keys.push(plainKey(key))
+  needs({ key }: KeyedEvent, cells: (Cell | undefined)[]): void {
+    cells.push(this.#parts.state.want(plain, key))
   }
 
-  take(event: KeyedEvent, _: number, cells: readonly Cell[], at: number): void {
+  take(event: KeyedEvent, _: number, cells: readonly (Cell | undefined)[], at: number): void {
     const { state, late } = this.#parts
     const { key, timeMs, clockMs } = event
     const cell = cells[at] as Cell
@@ -49,18 +49,18 @@ export class SessionWindows implements Operator {
       first[2] = total
       return state.set(cell, all)
     }
-    const timer = timedKey(endMs - 1, key)
     const session: Session = [startMs, endMs, total]
     const sessions = all.filter((each) => !met.includes(each))
     sessions.splice(sessions.findLastIndex(([fromMs]) => fromMs <= startMs) + 1, 0, session)
-    if (timer < state.frontier) return this.#emit(key, cell, sessions, session, [state.passedMs, clockMs])
+    if (state.hasFired(endMs - 1, key))
+      return this.#emit(key, cell, sessions, session, [state.passedMs, clockMs])
     if (met.some((each) => each[3] !== undefined)) session[3] = 'changed'
     state.set(cell, sessions)
-    state.mark(timer)
+    state.mark(endMs - 1, key)
   }
 
-  ownKey({ key }: DueEntry): string {
-    return plainKey(key)
+  ownCell({ key }: DueEntry): Cell {
+    return this.#parts.state.want(plain, key)
   }
 
   fire({ timeMs, key }: DueEntry, own: Cell): void {
@@ -68,7 +68,7 @@ export class SessionWindows implements Operator {
     const sessions = (own.value ?? []) as Session[]
     const due = sessions.find((each) => each[3] !== 'fired' && each[0] <= timeMs)
     if (due === undefined) return
-    if (due[1] - 1 > timeMs) return state.mark(timedKey(due[1] - 1, key))
+    if (due[1] - 1 > timeMs) return state.mark(due[1] - 1, key)
     const passedMs = timeMs < time.watermarkMs ? timeMs + 1 : state.passedMs
     this.#emit(key, own, sessions, due, [passedMs, due[3] === 'changed' ? timeMs : undefined])
   }

@@ -1,5 +1,5 @@
 import type { Cell } from '../state/keyed-state.ts'
-import { plainKey } from '../state/state-keys.ts'
+import { plain } from '../state/state-keys.ts'
 import { atOnce, type KeyedEvent, madeAt, withData } from '../stream-event.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 
@@ -33,11 +33,11 @@ export function tableJoin(
   return {
     holds: (_, side) => side === 0,
     waitsForTable: true,
-    needs: ({ key }, _, keys) => void keys.push(plainKey(key)),
+    needs: ({ key }, cells) => void cells.push(state.want(plain, key)),
     take: (event, side, cells, at) =>
       side === 0 ? enrich(event, cells[at] as Cell) : change(cells[at] as Cell, event),
     // In the first format, events wait in timed entries.
-    ownKey: ({ key }) => plainKey(key),
+    ownCell: ({ key }) => state.want(plain, key),
     fire({ timeMs, key, value }, own) {
       for (const data of value as unknown[]) enrich(madeAt(key, timeMs, data), own)
     },

@@ -1,6 +1,6 @@
 import type { OperatorShape } from '../graph.ts'
 import type { Cell } from '../state/keyed-state.ts'
-import { plainKey, timedKey } from '../state/state-keys.ts'
+import { plain } from '../state/state-keys.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 import { added, type AnyAggregate, emitWindow } from './totals.ts'
 
@@ -27,25 +27,21 @@ export function slidingOf({ sizeMs = 1, everyMs = 1, latenessMs = 0 }: OperatorS
   }
 }
 
-/** Of a window that has fired, and may still change. */
-export function firedKey(endMs: number, key: string): string {
-  return plainKey(`${endMs}:${key}`)
-}
-
 /** An open window is a timed entry at its last millisecond. If it can change after it has fired, its total moves to a plain entry that expires. */
 export function slidingWindows(
   { state, shape, emit, late, time }: OperatorParts,
   aggregate: AnyAggregate,
 ): Operator {
   const { sizeMs, everyMs, latenessMs, firstEndMs, lastEndMs } = slidingOf(shape)
+  const firedCell = (endMs: number, key: string): Cell => state.want(plain, `${endMs}:${key}`)
   const mayHaveFired = (endMs: number, clockMs: number): boolean =>
     endMs <= clockMs || endMs <= time.firedAheadMs
   return {
     holds: latenessMs === 0 ? undefined : ({ timeMs, clockMs }) => clockMs >= firstEndMs(timeMs),
-    needs({ key, timeMs, clockMs }, _, keys) {
+    needs({ key, timeMs, clockMs }, cells) {
       for (let endMs = lastEndMs(timeMs); endMs > timeMs && endMs + latenessMs > clockMs; endMs -= everyMs) {
-        keys.push(timedKey(endMs - 1, key))
-        if (mayHaveFired(endMs, clockMs)) keys.push(firedKey(endMs, key))
+        cells.push(state.want(endMs - 1, key))
+        if (mayHaveFired(endMs, clockMs)) cells.push(firedCell(endMs, key))
       }
     },
     take(event, _, cells, first) {
@@ -56,7 +52,7 @@ export function slidingWindows(
       for (; endMs > timeMs && endMs + latenessMs > clockMs; endMs -= everyMs) {
         const open = cells[at++] as Cell
         const fired = mayHaveFired(endMs, clockMs) ? (cells[at++] as Cell) : undefined
-        if (fired === undefined || open.key >= state.frontier) {
+        if (fired === undefined || !state.hasFired(endMs - 1, key)) {
           state.set(open, added(aggregate, open.value === undefined ? fired?.value : open.value, event))
           continue
         }
@@ -65,8 +61,8 @@ export function slidingWindows(
         emitWindow(emit, aggregate, { key, startMs: endMs - sizeMs, endMs, value }, clockMs)
       }
     },
-    ownKey: ({ timeMs, key }) =>
-      latenessMs > 0 || timeMs < time.firedAheadMs ? firedKey(timeMs + 1, key) : undefined,
+    ownCell: ({ timeMs, key }) =>
+      latenessMs > 0 || timeMs < time.firedAheadMs ? firedCell(timeMs + 1, key) : undefined,
     fire({ timeMs, key, value }, fired: Cell | undefined) {
       const endMs = timeMs + 1
       const updatedMs = fired?.value === undefined ? undefined : timeMs

@@ -1,6 +1,6 @@
 import { firstWhere } from '../../../core/base/first-where.ts'
-import type { Cell, KeyedState } from '../state/keyed-state.ts'
-import { heldKey } from '../state/state-keys.ts'
+import type { KeyedState } from '../state/keyed-state.ts'
+import { held as heldSpace } from '../state/state-keys.ts'
 import { packValue, unpackValue } from '../state/value-codec.ts'
 import type { KeyedEvent } from '../stream-event.ts'
 
@@ -15,7 +15,7 @@ interface Chunk extends Held {
   readonly count: number
 }
 
-const indexKey = heldKey('')
+const indexKey = ''
 const chunkEvents = 500
 const chunkBytesMax = 1024 * 1024
 const chunksAtOnce = 8
@@ -46,7 +46,7 @@ export class HeldEvents {
 
   /** Before any other call, if the checkpoint has held events. */
   async restore(): Promise<void> {
-    const [{ value }] = (await this.#state.cells([indexKey])) as [Cell]
+    const { value } = await this.#state.cell(heldSpace, indexKey)
     ;[this.#arrivals, this.#chunks] = value as [number, Chunk[]]
   }
 
@@ -82,7 +82,11 @@ export class HeldEvents {
     if (!this.#hasIndexChanged) return
     this.#hasIndexChanged = false
     this.#chunks.sort(order)
-    this.#state.replace(indexKey, this.#chunks.length === 0 ? undefined : [this.#arrivals, this.#chunks])
+    this.#state.replace(
+      heldSpace,
+      indexKey,
+      this.#chunks.length === 0 ? undefined : [this.#arrivals, this.#chunks],
+    )
   }
 
   #push(held: Held): void {
@@ -105,14 +109,16 @@ export class HeldEvents {
       return this.#store(all.slice(all.length >> 1))
     }
     const [{ event, arrival }] = all as [Held]
-    this.#state.replace(keyOf(arrival), bytes)
+    this.#state.replace(heldSpace, keyOf(arrival), bytes)
     this.#chunks.push({ event: bare(event, '', undefined), arrival, count: all.length })
     this.#hasIndexChanged = true
   }
 
   async #load(first: readonly Chunk[]): Promise<void> {
     if (first.length === 0) return
-    for (const cell of await this.#state.cells(first.map(({ arrival }) => keyOf(arrival)))) {
+    const cells = first.map(({ arrival }) => this.#state.want(heldSpace, keyOf(arrival)))
+    await this.#state.load()
+    for (const cell of cells) {
       for (const held of unpackValue(cell.value as Uint8Array) as Held[]) this.#push(held)
       this.#state.set(cell, undefined)
     }
@@ -123,7 +129,7 @@ export class HeldEvents {
 }
 
 function keyOf(arrival: number): string {
-  return heldKey(arrival.toString(36))
+  return arrival.toString(36)
 }
 
 /** The origin of an event may be its whole message. */

@@ -13,6 +13,7 @@ import {
 import type { Stage } from '../jobs/plan.ts'
 import { KeyedState } from '../state/keyed-state.ts'
 import type { RunStack } from '../state/run-stack.ts'
+import { endOfTime, type StreamEvent } from '../stream-event.ts'
 import type { JobSettings } from '../stream-options.ts'
 import { LostEvents } from './bad-events.ts'
 import type { Commits } from './commits.ts'
@@ -40,6 +41,7 @@ export interface InstanceParts extends JobParts {
 
 const tendEveryMs = 1_000
 const yieldEveryMs = 20
+const coldBatchMin = 4_000
 const figuresOverMs = 2_000
 
 /**
@@ -61,6 +63,12 @@ export class Instance {
   /** The first commit fixes where it begins. */
   #hasUncommitted = true
   #commitAtMs = 0
+  /** Until then, events that have their turn go before a commit, which would only store them. */
+  #releaseUntilMs = 0
+  /** When each input last gave events. */
+  readonly #takenAtMs: number[] = []
+  /** Grows while state comes from runs, where a larger batch needs fewer reads for each key. */
+  #batchSize = 0
   #tendAtMs = 0
   #yieldAtMs = 0
   #figures: InstanceFigures
@@ -127,8 +135,10 @@ export class Instance {
       for (const input of this.#inputs) await input.tend()
     }
     this.#advance()
-    const isCommitDue = this.#nowMs >= this.#commitAtMs
-    const isFull = this.#outputs.isFull || this.#state.isFull
+    const isReleasing = work.canRelease && this.#nowMs < this.#releaseUntilMs
+    // At the end of a batch run there is nothing to wait for.
+    const isCommitDue = !isReleasing && (this.#nowMs >= this.#commitAtMs || work.watermarkMs === endOfTime)
+    const isFull = this.#outputs.isFull || (this.#state.isFull && !isReleasing)
     if (this.#outputs.isHeld && !(this.#hasUncommitted && isCommitDue)) return await this.#wait()
     if (this.#hasUncommitted && (isCommitDue || isFull)) return await this.#fireAndCommit()
     // What is due fires before more comes in: otherwise the state would grow without end.
@@ -147,11 +157,37 @@ export class Instance {
   }
 
   async #take(input: Input): Promise<void> {
-    const { operator } = this.#parts.stage
+    const {
+      stage: { operator },
+      settings,
+    } = this.#parts
+    const [state, i] = [this.#state, this.#inputs.indexOf(input)]
     this.#hasUncommitted = true
-    const side = operator?.inputs[this.#inputs.indexOf(input)]?.side ?? 0
-    await this.#work.accept(await input.take(), side, input.isSource)
+    const events = await this.#gather(input)
+    const { reads } = state
+    await this.#work.accept(events, operator?.inputs[i]?.side ?? 0, input.isSource)
     await this.#outputs.settle(operator === undefined ? lowest(input.progress, 'watermarkMs') : 0)
+    this.#takenAtMs[i] = this.#nowMs
+    this.#releaseUntilMs = this.#nowMs + settings.commitEveryMs
+    // A join may give many results for each event, and cannot commit within a batch.
+    const isCold =
+      10 * (state.reads - reads) > Math.max(coldBatchMin, events.length) && operator?.shape.kind !== 'join'
+    this.#batchSize = isCold
+      ? Math.min(state.batchMax, Math.max(coldBatchMin, 8 * events.length))
+      : this.#batchSize >> 1
+  }
+
+  /** It waits only for messages that are in the topic already. */
+  async #gather(input: Input): Promise<readonly StreamEvent[]> {
+    const batches = [await input.take()]
+    const untilMs = this.#nowMs + 4 * this.#parts.settings.commitEveryMs
+    for (let count = batches[0]?.length ?? 0; count < this.#batchSize && this.#nowMs < untilMs; ) {
+      this.#changed = createDeferred()
+      if (input.isReady) count += batches[batches.push(await input.take()) - 1]?.length ?? 0
+      else if (!input.isSource || lowest(input.progress, 'readMs') === endOfTime) break
+      else await this.#wait(untilMs)
+    }
+    return batches.length === 1 ? (batches[0] ?? []) : batches.flat()
   }
 
   #advance(): void {
@@ -168,18 +204,25 @@ export class Instance {
     this.#progress = progress
   }
 
-  /** The one that is furthest behind in time: the events of the other would only wait in the state. */
+  /** The one that is furthest behind in time: the events of another would only wait in the state. So it waits a moment for one that is being fed. */
   #nextInput(isPaused: boolean): Input | undefined {
     const { view, id } = this.#parts
     const ready = this.#inputs.filter(
       (input, i) => input.isReady && !(input.isSource && (isPaused || isAheadOfOthers(view(), id, i))),
     )
-    return ready.sort((a, b) => lowest(a.progress, 'watermarkMs') - lowest(b.progress, 'watermarkMs'))[0]
+    const [next] = ready.sort((a, b) => lowest(a.progress, 'watermarkMs') - lowest(b.progress, 'watermarkMs'))
+    if (next === undefined) return undefined
+    const lateMs = this.#nowMs - 2 * this.#parts.settings.commitEveryMs
+    const isComing = (other: Input, i: number): boolean =>
+      !other.isReady &&
+      (this.#takenAtMs[i] ?? 0) > lateMs &&
+      lowest(other.progress, 'readMs') < lowest(next.progress, 'watermarkMs')
+    return this.#inputs.some(isComing) ? undefined : next
   }
 
-  async #wait(): Promise<void> {
+  async #wait(untilMs = this.#hasUncommitted ? this.#commitAtMs : Number.POSITIVE_INFINITY): Promise<void> {
     const beganMs = this.#nowMs
-    const waitMs = this.#hasUncommitted ? Math.min(tendEveryMs, this.#commitAtMs - beganMs) : tendEveryMs
+    const waitMs = Math.min(tendEveryMs, untilMs - beganMs)
     // A job keeps its process alive, also on `memory:`.
     const timer = this.#parts.world.timers.after(Math.max(0, waitMs), () => this.wake(), true)
     await this.#changed.promise

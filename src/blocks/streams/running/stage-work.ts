@@ -1,12 +1,12 @@
-import { Heap } from '../../../core/base/heap.ts'
 import { isOutage } from '../../topics/outages.ts'
 import type { Checkpoint } from '../jobs/job-records.ts'
 import type { Stage } from '../jobs/plan.ts'
-import type { DueEntry, InstanceTime, Operator } from '../operators/operator.ts'
-import type { Cell, Due, KeyedState } from '../state/keyed-state.ts'
-import { keyAfter, keyOf, timedKey, timeOf } from '../state/state-keys.ts'
+import type { InstanceTime, Operator } from '../operators/operator.ts'
+import type { Cell, DueEntry, KeyedState } from '../state/keyed-state.ts'
+import { after, isBefore, type Position } from '../state/state-keys.ts'
 import { isStorable } from '../state/value-codec.ts'
-import { endOfTime, type KeyedEvent, madeAt, type StreamEvent } from '../stream-event.ts'
+import { type KeyedEvent, madeAt, type StreamEvent } from '../stream-event.ts'
+import { Agenda } from './agenda.ts'
 import type { LostEvents } from './bad-events.ts'
 import { HeldEvents } from './held-events.ts'
 import type { Outputs } from './outputs.ts'
@@ -24,34 +24,7 @@ export interface WorkParts {
 
 const firedAtOnce = 20_000
 const releasedAtOnce = 1_000
-
-/** Timed entries in the order in which they fire: those that a scan has found, and those that are added meanwhile. */
-class Agenda {
-  readonly #due: Due
-  readonly #added = new Heap<string>((a, b) => a < b)
-  readonly #news: string[]
-  #at = 0
-  #last = ''
-
-  constructor(due: Due, news: string[]) {
-    this.#due = due
-    this.#news = news
-  }
-
-  /** The next entry below the key. */
-  next(below: string): string | undefined {
-    if (this.#news.length > 0)
-      for (const key of this.#news.splice(0)) if (key < this.#due.until) this.#added.push(key)
-    for (;;) {
-      const [found, added] = [this.#due.keys[this.#at], this.#added.peek()]
-      const key = added === undefined || (found !== undefined && found < added) ? found : added
-      if (key === undefined || key >= below) return undefined
-      if (key === added) this.#added.pop()
-      else this.#at++
-      if (key > this.#last) return (this.#last = key)
-    }
-  }
-}
+const start: Position = { timeMs: 0, key: '' }
 
 /** Event time in one instance. It hands events to the operator, holds back those whose order matters, and fires timed entries between them. */
 export class StageWork implements InstanceTime {
@@ -66,7 +39,7 @@ export class StageWork implements InstanceTime {
   /** Held events with an earlier clock have their turn. */
   #releaseMs = 0
   /** No timed entry before this is left to fire ahead of the watermark. */
-  #aheadFrom = ''
+  #aheadFrom = start
 
   constructor(parts: WorkParts) {
     const { stage, state, outputs, lostEvents, saved } = parts
@@ -126,6 +99,11 @@ export class StageWork implements InstanceTime {
     this.#progress = progress
     if (this.#operator?.waitsForTable === true) this.#releaseMs = Math.max(progress.watermarkMs, tableMs)
     else this.#releaseMs = Math.max(aheadMs + (isSorted ? 1 : 0), this.#parts.isOrdered ? 0 : readMs)
+    const { state } = this.#parts
+    if (this.#operator?.fire !== undefined || state.passedMs >= progress.watermarkMs || this.canRelease)
+      return
+    state.passed = { timeMs: progress.watermarkMs, key: '' }
+    state.forgetPassed()
   }
 
   /** `isDirect`: the events come straight from the user's functions. */
@@ -149,6 +127,11 @@ export class StageWork implements InstanceTime {
       else taken.push(event)
     }
     if (taken.length > 0) await this.#take(operator, taken, side)
+    if (events.length < releasedAtOnce || taken.length === events.length) return
+    // They are released in small parts, but their state is best fetched at once.
+    for (const event of events as readonly KeyedEvent[])
+      if (event.clockMs >= watermarkMs) operator.needs(event, [])
+    await this.#parts.state.load()
   }
 
   /** Hands the next held events to the operator. */
@@ -157,10 +140,8 @@ export class StageWork implements InstanceTime {
     const events = await this.held.next(this.#releaseMs, releasedAtOnce)
     const untilMs = Math.min(this.watermarkMs, events.at(-1)?.clockMs ?? 0)
     if (operator.fire === undefined) return this.held.drop(await this.#take(operator, events, 0))
-    await this.#withAgenda(untilMs, undefined, async (agenda, due) =>
-      this.held.drop(
-        await this.#take(operator, events, 0, (timeMs) => this.#fireBefore(agenda, due, timeMs)),
-      ),
+    await this.#withAgenda(untilMs, undefined, async (agenda) =>
+      this.held.drop(await this.#take(operator, events, 0, agenda)),
     )
   }
 
@@ -169,43 +150,37 @@ export class StageWork implements InstanceTime {
     if (this.canRelease) return await this.release()
     const { state } = this.#parts
     const { watermarkMs } = this
-    if (this.#operator?.fire === undefined) state.frontier = timedKey(watermarkMs, '')
+    if (this.#operator?.fire === undefined) state.passed = { timeMs: watermarkMs, key: '' }
     else if (state.passedMs >= watermarkMs) await this.#fireAhead()
-    else
-      await this.#withAgenda(watermarkMs, undefined, (agenda, due) =>
-        this.#fireBefore(agenda, due, watermarkMs),
-      )
+    else await this.#withAgenda(watermarkMs, undefined, (agenda) => this.#fireBefore(agenda, watermarkMs))
   }
 
   get #mayFireAhead(): boolean {
     const { aheadMs, watermarkMs } = this.#progress
-    return (
-      aheadMs > watermarkMs && this.#operator?.fire !== undefined && this.#aheadFrom < timedKey(aheadMs, '')
-    )
+    return aheadMs > watermarkMs && this.#operator?.fire !== undefined && this.#aheadFrom.timeMs < aheadMs
   }
 
-  /** Returns how many it has taken: all, unless `fireBefore` says that it has not come as far as the next. */
+  /** Returns how many it has taken: all, unless the agenda has more to fire before the next than it can at once. */
   async #take(
     operator: Operator,
     events: readonly KeyedEvent[],
     side: number,
-    fireBefore?: (timeMs: number) => Promise<boolean>,
+    agenda?: Agenda,
   ): Promise<number> {
     const { state } = this.#parts
-    const keys: string[] = []
+    const cells: (Cell | undefined)[] = []
     const firsts = events.map((event) => {
-      const first = keys.length
-      operator.needs(event, side, keys)
+      const first = cells.length
+      operator.needs(event, cells)
       return first
     })
-    const cells = await state.cells(keys)
-    this.#aheadFrom = ''
-    let { passedMs } = state
+    if (!state.isLoaded) await state.load()
+    this.#aheadFrom = start
     for (let i = 0; i < events.length; i++) {
       const event = events[i] as KeyedEvent
-      if (fireBefore !== undefined && passedMs < Math.min(event.clockMs, this.watermarkMs)) {
-        passedMs = Math.min(event.clockMs, this.watermarkMs)
-        if (!(await fireBefore(passedMs))) return i
+      if (agenda !== undefined) {
+        const untilMs = Math.min(event.clockMs, this.watermarkMs)
+        if (state.passedMs < untilMs && !(await this.#fireBefore(agenda, untilMs))) return i
       }
       try {
         const taking = operator.take(event, side, cells, firsts[i] as number)
@@ -219,65 +194,64 @@ export class StageWork implements InstanceTime {
 
   async #withAgenda(
     untilMs: number,
-    from: string | undefined,
-    work: (agenda: Agenda, due: Due) => Promise<unknown>,
+    from: Position | undefined,
+    work: (agenda: Agenda) => Promise<unknown>,
   ): Promise<void> {
     const { state } = this.#parts
     const due = await state.due(untilMs, firedAtOnce, from)
-    const operator = this.#operator
-    if (operator?.ownKey !== undefined)
-      await state.cells(due.keys.flatMap((timed) => this.#ownKeyOf(entryOf(timed)) ?? []))
-    state.added = []
-    await work(new Agenda(due, state.added), due)
+    for (const entry of due.entries) this.#ownCellOf(entry)
+    if (!state.isLoaded) await state.load()
+    const agenda = new Agenda(due)
+    state.added = agenda.news
+    await work(agenda)
     state.added = undefined
   }
 
   /** Resolves with whether all before the time has fired. A chain of timers could go on for long, so it stops after a number of them. */
-  async #fireBefore(agenda: Agenda, due: Due, timeMs: number): Promise<boolean> {
+  async #fireBefore(agenda: Agenda, timeMs: number): Promise<boolean> {
     const { state } = this.#parts
-    const wanted = timedKey(timeMs, '')
-    const until = wanted < due.until ? wanted : due.until
-    for (let fired = 0, timed = agenda.next(until); timed !== undefined; timed = agenda.next(until)) {
-      const firing = this.#fire(timed, due, false)
+    const wanted = { timeMs, key: '' }
+    const until = isBefore(agenda.until, wanted) ? agenda.until : wanted
+    for (let fired = 0, entry = agenda.next(until); entry !== undefined; entry = agenda.next(until)) {
+      const firing = this.#fire(entry, false)
       if (firing !== undefined) await firing
-      state.frontier = keyAfter(timed)
+      state.passed = after(entry)
       if (++fired > firedAtOnce) return false
     }
-    if (until > state.frontier) state.frontier = until
+    if (isBefore(state.passed, until)) state.passed = { timeMs: until.timeMs, key: until.key }
     return until === wanted
   }
 
-  /** Entries that fire here are deleted one by one, because the frontier stays: events may still come for their times. */
+  /** Entries that fire here are deleted one by one, because the watermark stays: events may still come for their times. */
   async #fireAhead(): Promise<void> {
-    const { frontier } = this.#parts.state
+    const { passed } = this.#parts.state
     const { aheadMs } = this.#progress
     this.firedAheadMs = Math.max(this.firedAheadMs, aheadMs)
-    const from = this.#aheadFrom > frontier ? this.#aheadFrom : frontier
-    await this.#withAgenda(Math.min(aheadMs, endOfTime), from, async (agenda, due) => {
-      for (
-        let fired = 0, timed = agenda.next(due.until);
-        timed !== undefined;
-        timed = agenda.next(due.until)
-      ) {
-        await this.#fire(timed, due, true)
-        this.#aheadFrom = keyAfter(timed)
-        if (++fired > firedAtOnce) return
-      }
-      this.#aheadFrom = due.until
-    })
+    await this.#withAgenda(
+      aheadMs,
+      isBefore(passed, this.#aheadFrom) ? this.#aheadFrom : passed,
+      async (agenda) => {
+        const { until } = agenda
+        for (let fired = 0, entry = agenda.next(until); entry !== undefined; entry = agenda.next(until)) {
+          await this.#fire(entry, true)
+          this.#aheadFrom = after(entry)
+          if (++fired > firedAtOnce) return
+        }
+        this.#aheadFrom = until
+      },
+    )
   }
 
-  #fire(timed: string, due: Due, isAhead: boolean): void | Promise<void> {
+  #fire(entry: DueEntry, isAhead: boolean): void | Promise<void> {
     const { state } = this.#parts
-    const entry = entryOf(timed)
-    if (this.#operator?.isPassive?.(entry.key) === true) return
-    const cached = state.cached(timed)?.value
-    entry.value = cached === undefined ? due.values.get(timed) : cached
-    if (isAhead) state.replace(timed, undefined)
-    const ownKey = this.#ownKeyOf(entry)
-    const own = ownKey === undefined ? undefined : state.cached(ownKey)
-    if (ownKey === undefined || own !== undefined) return this.#call(entry, own)
-    return state.cells([ownKey]).then(([cell]) => this.#call(entry, cell))
+    const { timeMs, key } = entry
+    if (this.#operator?.isPassive?.(key) === true) return
+    // An event may have changed it since the scan.
+    const cached = state.cached(timeMs, key)?.value
+    if (cached !== undefined) entry.value = cached
+    if (isAhead) state.replace(timeMs, key, undefined)
+    const own = this.#ownCellOf(entry)
+    return state.isLoaded ? this.#call(entry, own) : state.load().then(() => this.#call(entry, own))
   }
 
   #call(entry: DueEntry, own: Cell | undefined): void | Promise<void> {
@@ -289,9 +263,9 @@ export class StageWork implements InstanceTime {
     }
   }
 
-  #ownKeyOf(entry: DueEntry): string | undefined {
+  #ownCellOf(entry: DueEntry): Cell | undefined {
     const operator = this.#operator
-    return operator?.isPassive?.(entry.key) === true ? undefined : operator?.ownKey?.(entry)
+    return operator?.isPassive?.(entry.key) === true ? undefined : operator?.ownCell?.(entry)
   }
 
   /** An outage that the user's function has met may pass, and is not the fault of the event. */
@@ -299,8 +273,4 @@ export class StageWork implements InstanceTime {
     if (this.#operator?.isAsync === true && isOutage(error)) throw error
     this.#parts.lostEvents.reject(event, error)
   }
-}
-
-function entryOf(timed: string): DueEntry {
-  return { timeMs: timeOf(timed), key: keyOf(timed), value: undefined }
 }

@@ -5,7 +5,9 @@ import { FolderShelf } from './folder-shelf.ts'
 import { type Cell, KeyedState, valueAt } from './keyed-state.ts'
 import type { RunInfo } from './run-format.ts'
 import { RunStack } from './run-stack.ts'
-import { keyAfter, plainKey, timedKey } from './state-keys.ts'
+import { after, isTimed, keyOf, plain, prefixOf, timedKey, timeOf } from './state-keys.ts'
+
+const plainKey = (key: string): string => prefixOf(plain) + key
 
 /** The state of one instance, with what its owner does. */
 class Owner {
@@ -24,7 +26,13 @@ class Owner {
   }
 
   async cell(key: string): Promise<Cell> {
-    return (await this.state.cells([key]))[0] as Cell
+    return (await this.cells([key]))[0] as Cell
+  }
+
+  async cells(keys: readonly string[]): Promise<Cell[]> {
+    const cells = keys.map((key) => this.state.want(isTimed(key) ? timeOf(key) : plain, keyOf(key)))
+    await this.state.load()
+    return cells
   }
 
   async commit(): Promise<void> {
@@ -63,11 +71,12 @@ test('is a sorted map, through checkpoints, merges, evictions and crashes', asyn
             .filter((key) => key < timedKey(nowMs, ''))
             .sort()
             .slice(0, 3)
-          const { keys, values } = await state.due(nowMs, 3)
-          expect(keys.map((key) => [key, values.get(key)])).toEqual(
+          const { entries } = await state.due(nowMs, 3)
+          expect(entries.map(({ timeMs, key, value }) => [timedKey(timeMs, key), value])).toEqual(
             due.map((key) => [key, model.get(key)?.[0]]),
           )
-          state.frontier = due.length === 0 ? timedKey(nowMs, '') : keyAfter(due.at(-1) as string)
+          const last = entries.at(-1)
+          state.passed = last === undefined ? { timeMs: nowMs, key: '' } : after(last)
           for (const key of due) model.delete(key)
         } else {
           const key = 'inMs' in each ? timedKey(nowMs + each.inMs, each.name) : plainKey(each.name)
@@ -91,16 +100,15 @@ test('holds far more than its memory in few runs, and gives the space of expired
   const keysOf = (round: number) =>
     Array.from({ length: 500 }, (_, i) => plainKey(`${i * 60 + (round % 60)}`))
   for (let round = 0; round < 60; round++) {
-    for (const cell of await owner.state.cells(keysOf(round))) owner.state.set(cell, cell.key, 10)
+    for (const cell of await owner.cells(keysOf(round))) owner.state.set(cell, plainKey(cell.key), 10)
     await owner.commit()
   }
   expect(owner.saved.runs.length).toBeLessThan(16)
   for (const round of [0, 31, 59])
-    expect((await owner.state.cells(keysOf(round))).map((cell) => cell.value)).toEqual(keysOf(round))
-  owner.state.frontier = timedKey(10, '')
+    expect((await owner.cells(keysOf(round))).map((cell) => cell.value)).toEqual(keysOf(round))
+  owner.state.passed = { timeMs: 10, key: '' }
   for (let round = 0; round < 120; round++) {
-    for (const cell of await owner.state.cells(keysOf(round).map((key) => `${key}+`)))
-      owner.state.set(cell, 1, 10)
+    for (const cell of await owner.cells(keysOf(round).map((key) => `${key}+`))) owner.state.set(cell, 1, 10)
     await owner.commit()
   }
   expect(owner.saved.runs.reduce((sum, { entries }) => sum + entries, 0)).toBeLessThan(15_000)

@@ -1,14 +1,25 @@
+import { firstWhere } from '../../../core/base/first-where.ts'
 import { hashOfKey } from './bloom-filter.ts'
+import type { Run } from './run.ts'
 import type { RunInfo } from './run-format.ts'
 import { scanRuns, type Visit } from './run-scan.ts'
 import { type Expiry, isExpired, type RunStack } from './run-stack.ts'
-import { isTimed, keyAfter, timedKey, timeOf } from './state-keys.ts'
+import {
+  after,
+  isBefore,
+  isTimed,
+  type Position,
+  positionOf,
+  prefixOf,
+  timedKey,
+  timeOf,
+} from './state-keys.ts'
 import { unpackValue } from './value-codec.ts'
 
-/** One key of the state, in memory. Change it with {@link KeyedState.set}. */
+/** One entry of the state, in memory. Change it with {@link KeyedState.set}. */
 export interface Cell {
   readonly key: string
-  hash: number
+  bucket: Bucket
   /** `undefined`: none. */
   value: unknown
   /** In event time; 0: never. */
@@ -18,15 +29,29 @@ export interface Cell {
   bytes: number
 }
 
+/** The cells of one time. They are forgotten together when the watermark has passed it. */
+interface Bucket {
+  readonly timeMs: number
+  readonly cells: Map<string, Cell>
+  dirty: Cell[]
+  /** Its keys in order, if it has no others since. */
+  sorted: string[] | undefined
+  bytes: number
+}
+
+export interface DueEntry extends Position {
+  value: unknown
+}
+
 export interface Due {
-  readonly keys: readonly string[]
-  readonly values: ReadonlyMap<string, unknown>
-  /** There is no other entry below this key. */
-  readonly until: string
+  readonly entries: readonly DueEntry[]
+  /** There is no other entry before this. */
+  readonly until: Position
 }
 
 /** A cell, its key and its place in a map. Values take about three times their stored size. */
 const cellBytes = 160
+const bucketBytes = 300
 const valueFactor = 3
 
 export function valueAt(cell: Cell, timeMs: number): unknown {
@@ -38,25 +63,33 @@ export class KeyedState implements Expiry {
   readonly #runs: RunStack
   readonly #memoryBytes: number
   /** Cells move to the young generation when they are used, and the old one is forgotten as a whole. */
-  #young = new Map<string, Cell>()
-  #old = new Map<string, Cell>()
+  #young = new Map<number, Bucket>()
+  #old = new Map<number, Bucket>()
   #youngBytes = 0
-  #dirty: Cell[] = []
-  #dirtyTimed: Cell[] = []
-  /** Timed keys below it have fired, and count as gone. */
-  frontier: string
-  /** While it is set, it gets each timed key that is given a value. */
-  added: string[] | undefined
+  /** Every timed entry from this time on is in the young generation, so no run is asked for it. */
+  #completeFromMs: number
+  #unknown: Cell[] = []
+  /** Timed entries before it have fired, and count as gone. */
+  passed: Position
+  /** While it is set, it gets each timed entry that is given a value. */
+  added: DueEntry[] | undefined
+  /** Entries that were read from runs. */
+  reads = 0
 
   constructor(runs: RunStack, frontier: string, memoryBytes: number) {
     this.#runs = runs
-    this.frontier = frontier
+    this.passed = positionOf(frontier)
     this.#memoryBytes = memoryBytes
+    this.#completeFromMs = Math.max(0, ...runs.all.map(timedEndOf))
+  }
+
+  get frontier(): string {
+    return timedKey(this.passed.timeMs, this.passed.key)
   }
 
   /** No event or timer before this time is left. */
   get passedMs(): number {
-    return timeOf(this.frontier)
+    return this.passed.timeMs
   }
 
   /** It can forget cells only at a checkpoint. */
@@ -64,79 +97,110 @@ export class KeyedState implements Expiry {
     return 2 * this.#youngBytes > this.#memoryBytes
   }
 
-  /** In the order of the keys. They are valid until the next checkpoint. */
-  async cells(keys: readonly string[]): Promise<Cell[]> {
-    const unknown: Cell[] = []
-    const cells = keys.map((key) => this.#young.get(key) ?? this.#admit(key, unknown))
-    if (unknown.length === 0) return cells
-    for (const cell of unknown) cell.hash = hashOfKey(cell.key)
-    await this.#runs.find(unknown, (cell, entry) => {
+  /** So many cells may be asked for at once. */
+  get batchMax(): number {
+    return Math.floor(this.#memoryBytes / 4 / cellBytes)
+  }
+
+  hasFired(timeMs: number, key: string): boolean {
+    const { passed } = this
+    return timeMs === passed.timeMs ? key < passed.key : timeMs < passed.timeMs
+  }
+
+  /** `timeMs` may be `plain` or `held`. The cell is valid from the next `load` until the next checkpoint. */
+  want(timeMs: number, key: string): Cell {
+    const bucket = this.#bucketOf(timeMs)
+    return bucket.cells.get(key) ?? this.#admit(bucket, key, timeMs < this.#completeFromMs)
+  }
+
+  /** As `want`, for an entry that is only read. `undefined`: there is none. */
+  probe(timeMs: number, key: string): Cell | undefined {
+    return timeMs < this.#completeFromMs ? this.want(timeMs, key) : this.cached(timeMs, key)
+  }
+
+  /** Its cell, if that has been asked for since the last checkpoint or is still at hand. */
+  cached(timeMs: number, key: string): Cell | undefined {
+    return this.#young.get(timeMs)?.cells.get(key)
+  }
+
+  get isLoaded(): boolean {
+    return this.#unknown.length === 0
+  }
+
+  /** Fetches all that was wanted, in one go. */
+  async load(): Promise<void> {
+    const cells = this.#unknown
+    this.#unknown = []
+    if (this.#runs.all.length === 0) return
+    let [timeMs, prefix] = [Number.NaN, '']
+    const wanted = cells.map((cell) => {
+      if (cell.bucket.timeMs !== timeMs) prefix = prefixOf((timeMs = cell.bucket.timeMs))
+      const key = prefix + cell.key
+      return { key, hash: hashOfKey(key), cell }
+    })
+    await this.#runs.find(wanted, ({ cell }, entry) => {
+      this.reads++
       cell.value = entry.isDeleted ? undefined : unpackValue(entry.value)
       cell.expiresMs = entry.expiresMs
       this.#weigh(cell, entry.entryBytes)
     })
-    return cells
   }
 
-  /** Its cell, if that has been asked for since the last checkpoint or is still in memory. */
-  cached(key: string): Cell | undefined {
-    return this.#young.get(key)
+  async cell(timeMs: number, key: string): Promise<Cell> {
+    const cell = this.want(timeMs, key)
+    await this.load()
+    return cell
   }
 
   /** Also after a change in place. */
   set(cell: Cell, value: unknown, expiresMs = 0): void {
-    if (this.added !== undefined && cell.value === undefined && isTimed(cell.key)) this.added.push(cell.key)
+    const { bucket } = cell
+    if (this.added !== undefined && cell.value === undefined && bucket.timeMs >= 0)
+      this.added.push({ timeMs: bucket.timeMs, key: cell.key, value })
     cell.value = value
     cell.expiresMs = expiresMs
     if (cell.isDirty) return
     cell.isDirty = true
-    if (isTimed(cell.key)) this.#dirtyTimed.push(cell)
-    else this.#dirty.push(cell)
+    bucket.dirty.push(cell)
   }
 
   /** A timed entry without content: a timer. */
-  mark(timed: string): void {
-    const cell = this.#young.get(timed) ?? this.#admit(timed, [])
-    if (cell.value === undefined) this.set(cell, true)
+  mark(timeMs: number, key: string): void {
+    if (this.cached(timeMs, key)?.value === undefined) this.replace(timeMs, key, true)
   }
 
   /** Without reading it first. */
-  replace(key: string, value: unknown): void {
-    this.set(this.#young.get(key) ?? this.#admit(key, []), value)
+  replace(timeMs: number, key: string, value: unknown): void {
+    const bucket = this.#bucketOf(timeMs)
+    this.set(bucket.cells.get(key) ?? this.#admit(bucket, key, false), value)
   }
 
-  /** The timed entries from `from` to before `untilMs`, in order. At about `max` it stops early, and `until` tells where. */
-  async due(untilMs: number, max: number, from = this.frontier): Promise<Due> {
-    let until = timedKey(untilMs, '')
-    const values = new Map<string, unknown>()
-    const runs = this.#runs.all.filter((run) => run.scannedFrom < until && run.lastKey >= from)
-    const visit: Visit = (key, entry) => {
-      if (key >= until) return false
-      if (!entry.isDeleted) values.set(key, this.#young.get(key)?.value ?? unpackValue(entry.value))
-      if (values.size === max) until = keyAfter(key)
-      return true
+  /** The timed entries from `from` to before `untilMs`, in order: at most `max`. */
+  async due(untilMs: number, max: number, from = this.passed): Promise<Due> {
+    this.forgetPassed()
+    const stored = await this.#storedDue(from, untilMs, max)
+    const young = this.#youngDue(from, stored.until, max + 1)
+    const all = [...stored.entries, ...young]
+    if (stored.entries.length > 0 && young.length > 0) all.sort((a, b) => (isBefore(a, b) ? -1 : 1))
+    return { entries: all.slice(0, max), until: all[max] ?? stored.until }
+  }
+
+  forgetPassed(): void {
+    for (const { timeMs, bytes } of this.#young.values()) {
+      if (timeMs < 0 || timeMs >= this.passed.timeMs) continue
+      this.#young.delete(timeMs)
+      this.#youngBytes -= bytes
     }
-    await scanRuns(runs, from, visit, from === this.frontier)
-    const stored = values.size
-    const { frontier } = this
-    this.#dirtyTimed = this.#dirtyTimed.filter(({ key }) => key >= frontier)
-    for (const { key, value } of this.#dirtyTimed) if (key >= from && key < until) values.set(key, value)
-    const all = values.size === stored ? [...values.keys()] : [...values.keys()].sort()
-    const keys = all.filter((key) => values.get(key) !== undefined)
-    return { keys: keys.slice(0, max), values, until: keys[max] ?? until }
   }
 
   /** Makes the changes durable. They count once a checkpoint names the runs. */
   async forCheckpoint(): Promise<{ runs: RunInfo[]; committed(): Promise<void> }> {
-    const { frontier } = this
-    const dirty = this.#dirtyTimed.filter(({ key }) => key >= frontier).concat(this.#dirty)
-    const changed = dirty.map(({ key }) => key)
-    for (const cell of dirty) cell.isDirty = false
-    this.#dirty = []
-    this.#dirtyTimed = []
-    // Texts sort by themselves in half the time that a function takes.
-    if (changed.length > 0) await this.#write(changed.sort().map((key) => this.#young.get(key) as Cell))
+    this.forgetPassed()
+    const changed = [...this.#young.values()].filter(({ dirty }) => dirty.length > 0)
+    if (changed.length > 0) await this.#write(changed.sort(storedOrder))
     if (this.isFull) {
+      for (const timeMs of this.#young.keys())
+        this.#completeFromMs = Math.max(this.#completeFromMs, timeMs + 1)
       this.#old = this.#young
       this.#young = new Map()
       this.#youngBytes = 0
@@ -144,28 +208,100 @@ export class KeyedState implements Expiry {
     return await this.#runs.forCheckpoint(this)
   }
 
-  async #write(cells: readonly Cell[]): Promise<void> {
-    const writer = this.#runs.writer(cells.length)
-    for (const cell of cells) {
-      this.#weigh(cell, writer.add(cell.key, cell.value, cell.expiresMs))
-      if (writer.isFull) await writer.write()
+  /** Without those that have a young cell. */
+  async #storedDue(from: Position, untilMs: number, max: number): Promise<Due> {
+    const entries: DueEntry[] = []
+    const [first, end] = [timedKey(from.timeMs, from.key), prefixOf(Math.min(untilMs, this.#completeFromMs))]
+    const visit: Visit = (stored, entry) => {
+      if (stored >= end) return false
+      const { timeMs, key } = positionOf(stored)
+      if (!entry.isDeleted && this.cached(timeMs, key) === undefined)
+        entries.push({ timeMs, key, value: unpackValue(entry.value) })
+      return entries.length < max
+    }
+    const runs = this.#runs.all.filter((run) => run.scannedFrom < end && run.lastKey >= first)
+    if (first < end) await scanRuns(runs, first, visit, from === this.passed)
+    const last = entries[max - 1]
+    return { entries, until: last === undefined ? { timeMs: untilMs, key: '' } : after(last) }
+  }
+
+  #youngDue(from: Position, until: Position, max: number): DueEntry[] {
+    const entries: DueEntry[] = []
+    const buckets = [...this.#young.values()].filter(
+      ({ timeMs }) => timeMs >= from.timeMs && timeMs <= until.timeMs,
+    )
+    for (const bucket of buckets.sort(storedOrder)) {
+      const { timeMs, cells } = bucket
+      if (timeMs === until.timeMs && until.key === '') break
+      const keys = (bucket.sorted ??= [...cells.keys()].sort())
+      const first =
+        timeMs === from.timeMs ? firstWhere(keys.length, (i) => (keys[i] as string) >= from.key) : 0
+      for (let i = first; i < keys.length; i++) {
+        const { key, value } = cells.get(keys[i] as string) as Cell
+        if (entries.length === max || (timeMs === until.timeMs && key >= until.key)) return entries
+        if (value !== undefined) entries.push({ timeMs, key, value })
+      }
+    }
+    return entries
+  }
+
+  async #write(buckets: readonly Bucket[]): Promise<void> {
+    const writer = this.#runs.writer(buckets.reduce((sum, { dirty }) => sum + dirty.length, 0))
+    for (const bucket of buckets) {
+      const prefix = prefixOf(bucket.timeMs)
+      // Texts sort by themselves in half the time that a function takes.
+      const keys = bucket.dirty.map(({ key }) => key).sort()
+      bucket.dirty = []
+      for (const key of keys) {
+        const cell = bucket.cells.get(key) as Cell
+        cell.isDirty = false
+        if (bucket.timeMs >= 0 && this.hasFired(bucket.timeMs, key)) continue
+        this.#weigh(cell, writer.add(prefix + key, cell.value, cell.expiresMs))
+        if (writer.isFull) await writer.write()
+      }
     }
     this.#runs.add(await writer.finish())
   }
 
-  #admit(key: string, unknown: Cell[]): Cell {
-    let cell = this.#old.get(key)
+  #bucketOf(timeMs: number): Bucket {
+    let bucket = this.#young.get(timeMs)
+    if (bucket !== undefined) return bucket
+    bucket = { timeMs, cells: new Map(), dirty: [], sorted: undefined, bytes: 0 }
+    this.#young.set(timeMs, bucket)
+    this.#grow(bucket, bucketBytes)
+    return bucket
+  }
+
+  #admit(bucket: Bucket, key: string, mayBeStored: boolean): Cell {
+    let cell = this.#old.get(bucket.timeMs)?.cells.get(key)
     if (cell === undefined) {
-      cell = { key, hash: 0, value: undefined, expiresMs: 0, isDirty: false, bytes: 0 }
-      unknown.push(cell)
-    }
-    this.#young.set(key, cell)
-    this.#youngBytes += cellBytes + valueFactor * cell.bytes
+      cell = { key, bucket, value: undefined, expiresMs: 0, isDirty: false, bytes: 0 }
+      if (mayBeStored) this.#unknown.push(cell)
+    } else cell.bucket = bucket
+    bucket.cells.set(key, cell)
+    bucket.sorted = undefined
+    this.#grow(bucket, cellBytes + valueFactor * cell.bytes)
     return cell
   }
 
   #weigh(cell: Cell, bytes: number): void {
-    this.#youngBytes += valueFactor * (bytes - cell.bytes)
+    this.#grow(cell.bucket, valueFactor * (bytes - cell.bytes))
     cell.bytes = bytes
   }
+
+  #grow(bucket: Bucket, bytes: number): void {
+    bucket.bytes += bytes
+    this.#youngBytes += bytes
+  }
+}
+
+/** The run has no timed entry from this time on. */
+function timedEndOf({ firstKey, lastKey }: Run): number {
+  if (!isTimed(firstKey)) return 0
+  return isTimed(lastKey) ? timeOf(lastKey) + 1 : Number.POSITIVE_INFINITY
+}
+
+/** Times first, then `held`, then `plain`. */
+function storedOrder({ timeMs: a }: Bucket, { timeMs: b }: Bucket): number {
+  return a < 0 === b < 0 ? a - b : b - a
 }

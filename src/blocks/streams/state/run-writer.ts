@@ -3,7 +3,7 @@ import { addToFilter, emptyFilter, hashOfKey } from './bloom-filter.ts'
 import { Run } from './run.ts'
 import { type BlockReader, entryHeadBytes, type Footer, withChecksum } from './run-format.ts'
 import { pieceBytesMax, type Shelf } from './shelf.ts'
-import { isTimed, keyOf } from './state-keys.ts'
+import { keyOf } from './state-keys.ts'
 import { packValue } from './value-codec.ts'
 
 /** What one look-up reads. */
@@ -44,7 +44,7 @@ export class RunWriter {
     if (valueBytes > valueBytesMax)
       throw refusal(
         'too-large',
-        `the state under ${JSON.stringify(isTimed(key) ? keyOf(key) : key.slice(1))} has ${valueBytes} bytes, but may have ${valueBytesMax}`,
+        `the state under ${JSON.stringify(keyOf(key))} has ${valueBytes} bytes, but may have ${valueBytesMax}`,
       )
     const at = this.#blockBytes
     const block = this.#reserve(entryHeadBytes + 3 * key.length + valueBytes)

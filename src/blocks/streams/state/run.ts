@@ -36,6 +36,10 @@ export class Run {
     this.scannedFrom = footer.firstKeys[0] as string
   }
 
+  get firstKey(): string {
+    return this.#footer.firstKeys[0] as string
+  }
+
   get lastKey(): string {
     return this.#footer.lastKey
   }

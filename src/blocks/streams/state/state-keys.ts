@@ -1,41 +1,47 @@
-// The state of an instance has two kinds of keys. Timed ones sort by their time and before all plain ones, so the watermark passes them from the front.
+// The state of an instance has timed entries, and others. Timed ones sort by their time and before all others, so the watermark passes them from the front.
 const timeDigits = 10
-const plainPrefix = 'k'
 
-/** Events come in runs of the same few windows, and a number in base 36 is slow to make. */
-const prefixes = Array.from({ length: 13 }, () => ({ timeMs: -1, text: '' }))
+/** In place of a time: the entry of a key, and one with events that wait for their turn. */
+export const plain = -1
+export const held = -2
 
-export function plainKey(key: string): string {
-  return plainPrefix + key
+/** Of an entry, or between two. */
+export interface Position {
+  readonly timeMs: number
+  readonly key: string
 }
 
-/** Of the events that wait for their turn. */
-export function heldKey(name: string): string {
-  return `h${name}`
+export function isBefore(a: Position, b: Position): boolean {
+  return a.timeMs === b.timeMs ? a.key < b.key : a.timeMs < b.timeMs
+}
+
+/** The lowest position above this one. */
+export function after({ timeMs, key }: Position): Position {
+  return { timeMs, key: `${key}\0` }
+}
+
+/** What the stored keys of a time begin with. */
+export function prefixOf(timeMs: number): string {
+  if (timeMs < 0) return timeMs === plain ? 'k' : 'h'
+  return `@${timeMs.toString(36).padStart(timeDigits, '0')}`
 }
 
 export function timedKey(timeMs: number, key: string): string {
-  const known = prefixes[timeMs % prefixes.length] as (typeof prefixes)[number]
-  if (known.timeMs !== timeMs) {
-    known.timeMs = timeMs
-    known.text = `@${timeMs.toString(36).padStart(timeDigits, '0')}`
-  }
-  return known.text + key
+  return prefixOf(timeMs) + key
 }
 
-export function isTimed(stateKey: string): boolean {
-  return stateKey.charCodeAt(0) === 0x40
+export function isTimed(stored: string): boolean {
+  return stored.startsWith('@')
 }
 
 export function timeOf(timed: string): number {
   return Number.parseInt(timed.slice(1, 1 + timeDigits), 36)
 }
 
-export function keyOf(timed: string): string {
-  return timed.slice(1 + timeDigits)
+export function keyOf(stored: string): string {
+  return stored.slice(isTimed(stored) ? 1 + timeDigits : 1)
 }
 
-/** The lowest key above this one. */
-export function keyAfter(stateKey: string): string {
-  return `${stateKey}\0`
+export function positionOf(timed: string): Position {
+  return { timeMs: timeOf(timed), key: keyOf(timed) }
 }
