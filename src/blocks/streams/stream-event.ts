@@ -34,7 +34,6 @@ export const timeMsMax = 2 ** 48
 
 const isoTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/
 const keyCharsMax = 1_024
-const loneSurrogate = /\p{Surrogate}/u
 
 export function withData({ key, timeMs, clockMs, origin }: StreamEvent, data: unknown): StreamEvent {
   return { key, data, timeMs, clockMs, origin }
@@ -65,7 +64,12 @@ function isoTimeMs(text: string): number | undefined {
 /** Throws `invalid-argument`. */
 export function checkedKey(field: string, key: unknown): string {
   if (typeof key === 'number' && Number.isFinite(key)) return String(key)
-  if (typeof key === 'string' && key.length <= keyCharsMax && !loneSurrogate.test(key)) return key
+  if (
+    typeof key === 'string' &&
+    key.length <= keyCharsMax &&
+    (key as string & { isWellFormed(): boolean }).isWellFormed()
+  )
+    return key
   throw invalidArgument(field, key, `a number, or well-formed text of at most ${keyCharsMax} characters`)
 }
 

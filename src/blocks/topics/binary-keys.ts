@@ -1,8 +1,11 @@
+import { textFromBytes } from '../../core/base/bytes.ts'
+
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 const mark = '\uFFFD0x'
 
 /** The message key for any bytes: their text if they are UTF-8, and otherwise U+FFFD, `0x` and their hex digits. Different bytes give different keys. */
 export function keyFromBytes(bytes: Uint8Array): string {
+  if (isAscii(bytes)) return textFromBytes(bytes)
   const text = decoder.decode(bytes)
   if (!text.includes('\uFFFD') || Buffer.compare(keyToBytes(text), bytes) === 0) return text
   return mark + Buffer.from(bytes).toString('hex')
@@ -15,4 +18,9 @@ export function keyToBytes(key: string): Uint8Array {
     if (keyFromBytes(bytes) === key) return bytes
   }
   return Buffer.from(key)
+}
+
+function isAscii(bytes: Uint8Array): boolean {
+  for (let i = 0; i < bytes.length; i++) if ((bytes[i] as number) >= 0x80) return false
+  return true
 }

@@ -15,6 +15,9 @@ export function byteStringFromText(text: string): ByteString {
   return notAscii.test(text) ? byteStringFromBytes(encoder.encode(text)) : text
 }
 
+/** Scratch space: a new array for each text would cost more than the rest. */
+const codesOfLength: (number[] | undefined)[] = Array.from({ length: inHeapBytesMax + 1 })
+
 /** Decodes UTF-8. Throws a `TypeError` when the bytes are not valid UTF-8. */
 export function textFromByteString(bytes: ByteString): string {
   return notAscii.test(bytes) ? decoder.decode(bytesFromByteString(bytes)) : bytes
@@ -42,11 +45,11 @@ export function bytesFromText(text: string): Uint8Array {
 /** Decodes UTF-8. Throws a `TypeError` when the bytes are not valid UTF-8. */
 export function textFromBytes(bytes: Uint8Array): string {
   if (!(bytes instanceof Uint8Array) || bytes.length > inHeapBytesMax) return decoder.decode(bytes)
-  const codes: number[] = []
+  const codes = (codesOfLength[bytes.length] ??= Array.from(bytes))
   for (let i = 0; i < bytes.length; i++) {
     const code = bytes[i] as number
     if (code >= 0x80) return decoder.decode(bytes)
-    codes.push(code)
+    codes[i] = code
   }
   return String.fromCharCode(...codes)
 }

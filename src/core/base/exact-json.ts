@@ -151,12 +151,23 @@ function isLongInteger(text: string): boolean {
 const token = /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g
 /** Only these can be numbers that JavaScript cannot hold. */
 const suspicious = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/
+/** In a short text, a look at the parsed numbers costs less than that search. */
+const walkedCharsMax = 512
 
 /** A fraction is the nearest number, as everywhere in JavaScript. Throws a `SyntaxError`, and a `RangeError` for a number that would become `Infinity`. */
 export function parseExactJson(text: string, dialect: JsonDialect = 'internal'): unknown {
   const value = JSON.parse(text) as unknown
-  const mayHaveBigints = dialect === 'internal' ? text.includes('\t') : suspicious.test(text)
-  return mayHaveBigints ? withBigints(text, dialect) : value
+  if (dialect === 'internal') return text.includes('\t') ? withBigints(text, dialect) : value
+  if (text.length <= walkedCharsMax && !hasHugeNumber(value)) return value
+  return suspicious.test(text) ? withBigints(text, dialect) : value
+}
+
+function hasHugeNumber(value: unknown): boolean {
+  if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER
+  if (typeof value !== 'object' || value === null) return false
+  if (Array.isArray(value)) return value.some(hasHugeNumber)
+  for (const name in value) if (hasHugeNumber((value as Record<string, unknown>)[name])) return true
+  return false
 }
 
 /** Sends such numbers past `JSON.parse` as texts that begin with a NUL; a text that has one there itself gets a second. */

@@ -65,12 +65,16 @@ export class IntervalJoin implements Operator {
       if (slice <= this.#lastOldSlice) this.#meet(event, side, cells[at++])
     }
     const cell = cells[home] as Cell
-    const slice = (cell.value ?? [[], []]) as Slice
-    const waiting = slice[side] as Waiting[]
     const isOuter = this.#isOuter[side] === true
-    if (isOuter) waiting.push([timeMs, data, clockMs, isMatched])
-    else waiting.push(clockMs === timeMs ? [timeMs, data] : [timeMs, data, clockMs])
-    state.set(cell, slice)
+    const waiting: Waiting = isOuter
+      ? [timeMs, data, clockMs, isMatched]
+      : clockMs === timeMs
+        ? [timeMs, data]
+        : [timeMs, data, clockMs]
+    const slice = cell.value as Slice | undefined
+    slice?.[side]?.push(waiting)
+    // Most slices have one event, and an array that grows takes room for seventeen.
+    state.set(cell, slice ?? (side === 0 ? [[waiting], []] : [[], [waiting]]))
     if (isOuter && !isMatched) state.mark(timeMs + withinMs, timerMark + key)
   }
 

@@ -212,7 +212,8 @@ export class KeyedState implements Expiry {
   async #storedDue(from: Position, untilMs: number, max: number): Promise<Due> {
     const entries: DueEntry[] = []
     const [first, end] = [timedKey(from.timeMs, from.key), prefixOf(Math.min(untilMs, this.#completeFromMs))]
-    const visit: Visit = (stored, entry) => {
+    const visit: Visit = (entry) => {
+      const stored = entry.key
       if (stored >= end) return false
       const { timeMs, key } = positionOf(stored)
       if (!entry.isDeleted && this.cached(timeMs, key) === undefined)

@@ -7,6 +7,7 @@
  */
 import { crc32 } from 'node:zlib'
 import { AlthingError } from '../../../core/contracts/errors.ts'
+import { hashOfAscii, hashOfKey } from './bloom-filter.ts'
 
 export const entryHeadBytes = 12
 export const checksumBytes = 4
@@ -48,6 +49,11 @@ export function checkedPart(bytes: Uint8Array, from: number, to: number, run: st
   )
 }
 
+/** Little endian, without the checks of `Buffer`'s own: the block has passed its checksum. */
+function twoBytes(block: Uint8Array, at: number): number {
+  return (block[at] as number) | ((block[at + 1] as number) << 8)
+}
+
 /** Steps through the entries of a block. */
 export class BlockReader {
   readonly #block: Buffer
@@ -64,23 +70,44 @@ export class BlockReader {
     const block = this.#block
     this.#at = this.#end
     if (this.#at >= block.length) return false
-    this.#valueAt = this.#at + entryHeadBytes + block.readUInt16LE(this.#at)
-    this.#end = this.#valueAt + block.readUInt32LE(this.#at + 2)
+    this.#valueAt = this.#at + entryHeadBytes + twoBytes(block, this.#at)
+    this.#end = this.#valueAt + twoBytes(block, this.#at + 2) + 0x1_0000 * twoBytes(block, this.#at + 4)
     return true
   }
 
-  /** Goes on to the entry with this key, in UTF-8. */
-  seek(key: Uint8Array): boolean {
+  /** Goes on to the entry with this key. */
+  seek(text: string): boolean {
     const block = this.#block
+    // One character for each byte.
+    const key = /^[\0-\x7f]*$/.test(text) ? text : Buffer.from(text).toString('latin1')
     while (this.next()) {
       const keyAt = this.#at + entryHeadBytes
       if (this.#valueAt - keyAt !== key.length) continue
       // Neighbours differ at the end.
       let i = key.length - 1
-      while (i >= 0 && block[keyAt + i] === key[i]) i--
+      while (i >= 0 && block[keyAt + i] === key.charCodeAt(i)) i--
       if (i < 0) return true
     }
     return false
+  }
+
+  /** In the order of the keys as texts. */
+  compare(other: BlockReader): number {
+    const mine = this.#block
+    const theirs = other.#block
+    let i = this.#at + entryHeadBytes
+    let j = other.#at + entryHeadBytes
+    for (; i < this.#valueAt && j < other.#valueAt; i++, j++) {
+      const a = mine[i] as number
+      const b = theirs[j] as number
+      // Only from U+E000 on does UTF-8 sort otherwise than UTF-16.
+      if (a !== b) return a < 0xee || b < 0xee ? a - b : this.key < other.key ? -1 : 1
+    }
+    return this.#valueAt - i - (other.#valueAt - j)
+  }
+
+  get hash(): number {
+    return hashOfAscii(this.#block, this.#at + entryHeadBytes, this.#valueAt) ?? hashOfKey(this.key)
   }
 
   get key(): string {
@@ -88,7 +115,11 @@ export class BlockReader {
   }
 
   get expiresMs(): number {
-    return this.#block.readUIntLE(this.#at + 6, 6)
+    const block = this.#block
+    const at = this.#at
+    return (
+      twoBytes(block, at + 6) + 0x1_0000 * (twoBytes(block, at + 8) + 0x1_0000 * twoBytes(block, at + 10))
+    )
   }
 
   get isDeleted(): boolean {

@@ -1,54 +1,49 @@
 import type { Run } from './run.ts'
 import { BlockReader } from './run-format.ts'
 
-const blocksAtOnceMax = 16
+const blocksAtOnceMax = 32
 
 /** The place of a scan in one run. */
 class Cursor {
-  /** `undefined`: it must be filled, or has ended. */
-  key: string | undefined
   entry = new BlockReader(Buffer.alloc(0))
   readonly run: Run
+  /** The newest run has 0. */
+  readonly age: number
   #blocks: Buffer[] = []
   #nextBlock: number
   /** A scan for what is due mostly ends in its first block. */
   #blocksAtOnce = 1
 
-  constructor(run: Run, from: string) {
+  constructor(run: Run, age: number, from: string) {
     this.run = run
+    this.age = age
     this.#nextBlock = Math.max(0, run.blockOf(from))
   }
 
-  /** As far as what has been read goes. */
-  advance(): void {
-    this.key = undefined
+  /** `false`: it must be filled. */
+  advance(): boolean {
     while (!this.entry.next()) {
       const block = this.#blocks.shift()
-      if (block === undefined) return
+      if (block === undefined) return false
       this.entry = new BlockReader(block)
     }
-    this.key = this.entry.key
+    return true
   }
 
-  /** Reads on to the first key at or after `from`, if there is one. */
-  async fill(from: string): Promise<void> {
-    while (this.key === undefined) {
+  /** Reads on to the next entry, or the first at or after `from`. `false`: the run has ended. */
+  async fill(from?: string): Promise<boolean> {
+    for (;;) {
       this.#blocks = await this.run.blocks(this.#nextBlock, this.#blocksAtOnce)
-      if (this.#blocks.length === 0) return
+      if (this.#blocks.length === 0) return false
       this.#nextBlock += this.#blocks.length
       this.#blocksAtOnce = Math.min(blocksAtOnceMax, 4 * this.#blocksAtOnce)
-      this.#advanceTo(from)
+      while (this.advance()) if (from === undefined || this.entry.key >= from) return true
     }
-  }
-
-  #advanceTo(from: string): void {
-    do this.advance()
-    while (this.key !== undefined && this.key < from)
   }
 }
 
 /** `false` ends the scan; it waits for a promise. The entry is valid until the function returns. */
-export type Visit = (key: string, entry: BlockReader) => boolean | Promise<boolean>
+export type Visit = (entry: BlockReader) => boolean | Promise<boolean>
 
 /** Visits the newest entry of each key from `from` on, in order. `runs`: the newest first. `isFinal`: no later scan of them begins before `from`. */
 export async function scanRuns(
@@ -57,23 +52,31 @@ export async function scanRuns(
   visit: Visit,
   isFinal = true,
 ): Promise<void> {
-  const cursors = runs.map((run) => new Cursor(run, from))
-  await Promise.all(cursors.map((cursor) => cursor.fill(from)))
-  for (const { run, key } of cursors)
-    if (isFinal && key !== undefined && key > run.scannedFrom) run.scannedFrom = key
-  for (;;) {
-    let lowest: Cursor | undefined
-    for (const cursor of cursors)
-      if (cursor.key !== undefined && (lowest === undefined || cursor.key < (lowest.key as string)))
-        lowest = cursor
-    if (lowest === undefined) return
-    const key = lowest.key as string
-    const goesOn = visit(key, lowest.entry)
+  const all = runs.map((run, age) => new Cursor(run, age, from))
+  const isFilled = await Promise.all(all.map((cursor) => cursor.fill(from)))
+  const cursors = all.filter((_, i) => isFilled[i]).sort(order)
+  for (const { run, entry } of cursors)
+    if (isFinal && entry.key > run.scannedFrom) run.scannedFrom = entry.key
+  for (let lowest = cursors[0]; lowest !== undefined; lowest = cursors[0]) {
+    const goesOn = visit(lowest.entry)
     if (goesOn !== true && !(await goesOn)) return
-    for (const cursor of cursors) {
-      if (cursor.key !== key) continue
-      cursor.advance()
-      if (cursor.key === undefined) await cursor.fill(from)
-    }
+    for (let older = cursors[1]; older?.entry.compare(lowest.entry) === 0; older = cursors[1])
+      if (older.advance() || (await older.fill())) sink(cursors, 1)
+      else cursors.splice(1, 1)
+    if (lowest.advance() || (await lowest.fill())) sink(cursors, 0)
+    else cursors.shift()
   }
+}
+
+function order(a: Cursor, b: Cursor): number {
+  return a.entry.compare(b.entry) || a.age - b.age
+}
+
+/** Puts a cursor that has advanced back in order. */
+function sink(cursors: Cursor[], from: number): void {
+  const cursor = cursors[from] as Cursor
+  let at = from
+  for (; at + 1 < cursors.length && order(cursors[at + 1] as Cursor, cursor) < 0; at++)
+    cursors[at] = cursors[at + 1] as Cursor
+  cursors[at] = cursor
 }

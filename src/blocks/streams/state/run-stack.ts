@@ -94,7 +94,7 @@ export class RunStack {
     for (const run of this.#runs) {
       if (
         isMerged.has(run) ||
-        (chosen.length > 0 && run.info.bytes > 2 * bytes && this.#runs.length < runsMax)
+        (chosen.length > 0 && run.info.bytes > 1.25 * bytes && this.#runs.length < runsMax)
       )
         break
       chosen.push(run)
@@ -120,8 +120,8 @@ export class RunStack {
     // Above older runs, a deleted or expired entry must stay: it hides theirs.
     const isBottom = runs.at(-1) === this.#runs.at(-1)
     const writer = this.writer(runs.reduce((sum, { info }) => sum + info.entries, 0))
-    await scanRuns(runs, frontier, (key, entry) => {
-      if (!isBottom || !(entry.isDeleted || isExpired(entry.expiresMs, passedMs))) writer.copy(key, entry)
+    await scanRuns(runs, frontier, (entry) => {
+      if (!isBottom || !(entry.isDeleted || isExpired(entry.expiresMs, passedMs))) writer.copy(entry)
       return !this.#isClosed && (!writer.isFull || writer.write().then(() => true))
     })
     if (!this.#isClosed) this.#replace(runs, await writer.finish())
@@ -144,8 +144,8 @@ export function isExpired(expiresMs: number, timeMs: number): boolean {
 /** Piece by piece, as a shelf in the store needs it. */
 export async function copyRun(from: Shelf, info: RunInfo, to: Shelf, name: string): Promise<RunInfo> {
   const writer = new RunWriter(to, name, info.entries)
-  await scanRuns([await Run.open(from, info)], '', (key, entry) => {
-    writer.copy(key, entry)
+  await scanRuns([await Run.open(from, info)], '', (entry) => {
+    writer.copy(entry)
     return !writer.isFull || writer.write().then(() => true)
   })
   return ((await writer.finish()) as Run).info

@@ -20,6 +20,8 @@ export class RunWriter {
   readonly #positions = [0]
   readonly #filter: Uint8Array
   #lastKey = ''
+  /** In the block. */
+  #lastAt = 0
   #entries = 0
   #block = Buffer.allocUnsafe(2 * blockBytes)
   #blockBytes = 0
@@ -53,13 +55,13 @@ export class RunWriter {
     block.writeUInt32LE(valueBytes, at + 2)
     block.writeUIntLE(Math.min(expiresMs, expiresMsMax), at + 6, 6)
     if (packed !== undefined) block.set(packed, at + entryHeadBytes + keyBytes)
-    this.#added(key, entryHeadBytes + keyBytes + valueBytes)
+    this.#added(hashOfKey(key), entryHeadBytes + keyBytes + valueBytes)
     return entryHeadBytes + keyBytes + valueBytes
   }
 
-  copy(key: string, entry: BlockReader): void {
+  copy(entry: BlockReader): void {
     entry.copyEntry(this.#reserve(entry.entryBytes), this.#blockBytes)
-    this.#added(key, entry.entryBytes)
+    this.#added(entry.hash, entry.entryBytes)
   }
 
   async write(): Promise<void> {
@@ -93,10 +95,17 @@ export class RunWriter {
     return this.#block
   }
 
-  #added(key: string, bytes: number): void {
-    if (this.#blockBytes === 0) this.#firstKeys.push(key)
-    addToFilter(this.#filter, hashOfKey(key))
-    this.#lastKey = key
+  #keyAt(at: number): string {
+    return this.#block.toString(
+      'utf8',
+      at + entryHeadBytes,
+      at + entryHeadBytes + this.#block.readUInt16LE(at),
+    )
+  }
+
+  #added(hash: number, bytes: number): void {
+    addToFilter(this.#filter, hash)
+    this.#lastAt = this.#blockBytes
     this.#entries++
     this.#blockBytes += bytes
     if (this.#blockBytes >= blockBytes) this.#endBlock()
@@ -104,6 +113,8 @@ export class RunWriter {
 
   #endBlock(): void {
     if (this.#blockBytes === 0) return
+    this.#firstKeys.push(this.#keyAt(0))
+    this.#lastKey = this.#keyAt(this.#lastAt)
     this.#gather(withChecksum(this.#block.subarray(0, this.#blockBytes)))
     this.#positions.push(this.#bytes)
     this.#blockBytes = 0

@@ -53,7 +53,7 @@ export class Run {
     const absent: Item[] = []
     const byBlock = new Map<number, Item[]>()
     for (const item of wanted) {
-      const block = item.key <= lastKey && mayBeInFilter(filter, item.hash) ? this.blockOf(item.key) : -1
+      const block = mayBeInFilter(filter, item.hash) && item.key <= lastKey ? this.blockOf(item.key) : -1
       if (block < 0) absent.push(item)
       else if (byBlock.get(block)?.push(item) === undefined) byBlock.set(block, [item])
     }
@@ -65,7 +65,7 @@ export class Run {
           const block = blockAt(number)
           for (const item of byBlock.get(number) ?? []) {
             const entry = new BlockReader(block)
-            if (entry.seek(Buffer.from(item.key))) found(item, entry)
+            if (entry.seek(item.key)) found(item, entry)
             else absent.push(item)
           }
         }
