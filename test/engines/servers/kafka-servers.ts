@@ -48,7 +48,8 @@ function javaArguments(): string[] {
 
 /** Runs a class or a source file with Kafka's jars, and resolves with its output. */
 export async function runWithKafka(main: string, ...args: readonly string[]): Promise<string> {
-  return (await promisify(execFile)('java', [...quickStart, ...javaArguments(), main, ...args])).stdout
+  const all = [...quickStart, ...javaArguments(), main, ...args]
+  return (await promisify(execFile)('java', all, { maxBuffer: 256 * 1024 ** 2 })).stdout
 }
 
 /** Apache Kafka on 127.0.0.1. */

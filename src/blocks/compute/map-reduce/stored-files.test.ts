@@ -1,3 +1,4 @@
+import { gzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { withFiles } from '../../files/files.test-support.ts'
 import { ComputeService } from '../compute-service.ts'
@@ -41,6 +42,34 @@ test('each line of a directory is read once and in order, wherever blocks and sp
         due.map((pair) => `${JSON.stringify(pair)}\n`).join(''),
       )
     }
+    await compute.close()
+  }))
+
+test('stored tables are read across blocks, packed or not, and a row that map throws at is named', () =>
+  withFiles(async (bed) => {
+    const { files } = bed
+    const compute = new ComputeService({ ...bed, files: () => files })
+    const notes: MapReduceJob<{ id: string; note: string }, string, number, string> = {
+      map({ id, note }, emit, { params }) {
+        if (id === params) throw new Error('not this one')
+        emit(note, 1)
+      },
+      combine: (a, b) => a + b,
+    }
+    await compute.work({ tasks: { notes } })
+    const rows = Array.from({ length: 200 }, (_, id) => `${id};"ä;\r\nb"\r\n`)
+    const table = Buffer.from(`id;note\r\n${rows.join('')}`, 'latin1')
+    await files.write('/in/plain', table, { parents: true })
+    await files.write('/in/packed', gzipSync(table))
+    const run = (stored: string, params?: string) =>
+      compute.mapReduce('notes', {
+        input: { stored, format: 'csv', encoding: 'latin1' },
+        params,
+        splitSize: 300,
+        attempts: 1,
+      })
+    expect(await (await run('/in')).toArray()).toEqual([['ä;\nb', 400]])
+    await expect(run('/in/packed', '150')).rejects.toThrow('/in/packed, line 302: not this one')
     await compute.close()
   }))
 
