@@ -9,7 +9,7 @@ import { s3Login, S3Server, s3Unavailable } from '../engines/servers/s3-server.t
  * MinIO keeps objects as files, so unlike S3 it refuses `//` and `..`, and hides `a/b` behind `a`. `buckets.test.ts` compares such keys with a sorted list. Those
  * below `.s3-keys/` are ordinary for MinIO and set aside here, so the listings still merge both kinds.
  */
-const directories = ['', '', 'a/', 'a/b/', 'a-b/', 'é ü/', '.s3-keys/', `${'d/'.repeat(33)}`]
+const directories = ['', '', 'a/', 'a/b/', 'a-b/', 'é ü/', '.s3-keys/', 'd/'.repeat(33)]
 const names = ['a.txt', 'a-', 'b+c', 'B', '%41', '🙂', '\uff5e', '<&>', 'z'.repeat(200)]
 const shown = new Set([
   ...'Body ETag ContentLength ContentRange ContentType CacheControl Metadata note CopyObjectResult'.split(

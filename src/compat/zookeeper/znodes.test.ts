@@ -13,7 +13,7 @@ import type { DoorStore } from '../endpoints/door-store.ts'
 import { errorNumbers, type Request, type Step } from './records.ts'
 import { admits, openAcl, storedAcl } from './znodes-acl.ts'
 import type { ReadName, WriteRequest, ZnodeCaller } from './znodes-types.ts'
-import { Znodes } from './znodes.ts'
+import { changesOf, znodeKeys, Znodes } from './znodes.ts'
 import { ZooKeeperClient } from './zookeeper-client.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
@@ -146,6 +146,24 @@ describe('nodes', () => {
       }
       expect(await many(1_000, 'a')).toEqual({ op: 'create', body: { path: '/d/a0' } })
       expect(place.read('exists', '/d').body?.stat.numChildren).toBe(1_001)
+    }))
+
+  test('the steps of a multi are told in their order, also when they fill more than one value', () =>
+    inSimulator(async (place) => {
+      const paths = Array.from({ length: 300 }, (_, index) => `/${'x'.repeat(3_900)}${300 - index}`)
+      await place.write({ op: 'multi', body: paths.map((path) => create(path)) })
+      const { model } = place.node.host
+      const events = model.eventsBetween(znodeKeys, model.revision, model.revision)[0]?.events ?? []
+      expect(changesOf(events).map(({ path }) => path.slice(3_900))).toEqual(
+        paths.map((path) => path.slice(3_900)),
+      )
+      const parts = () =>
+        model
+          .keysIn(prefixRange('/althing/tree/children/00 steps'))
+          .map(({ value }) => value.length <= 2 ** 20)
+      expect(parts()).toEqual([true, true])
+      await place.write({ op: 'multi', body: [create('/a'), create('/b')] })
+      expect(parts()).toEqual([true])
     }))
 
   test('containers and TTL nodes are cleared away once they are empty, and no sooner', () =>
