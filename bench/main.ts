@@ -38,6 +38,7 @@ import { benchStartUp } from './areas/start-up.ts'
 import { benchStore } from './areas/store.ts'
 import { benchStreamSize } from './areas/stream-size.ts'
 import { benchStreams } from './areas/streams.ts'
+import { benchStoreSize } from './areas/store-size.ts'
 import { benchTopic } from './areas/topic.ts'
 import { benchTopicSize } from './areas/topic-size.ts'
 import { benchKafka } from './areas/kafka.ts'
@@ -74,6 +75,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'discovery') return benchDiscovery(ourCluster, etcd, options, print)
   if (area === 'lock') return benchLock(ourCluster, etcd, options, print)
   if (area === 'queue') return benchQueue(options, print)
+  if (area === 'store-size') return benchStoreSize(options, print)
   if (area === 'topic') return benchTopic(options, print)
   if (area === 'topic-size') return benchTopicSize(options, print)
   if (area === 'kafka') return benchKafka(options, print)

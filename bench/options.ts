@@ -4,6 +4,7 @@ import { entryNames } from './overload/entry.ts'
 
 export const areas = [
   'store',
+  'store-size',
   'protocols',
   'front-doors',
   'failover',
@@ -122,6 +123,8 @@ export interface BenchOptions {
   readonly agora?: AgoraOptions
   /** Of areas `queue` and `queue-size`. */
   readonly queue?: QueueWork
+  /** Of area `store-size`. Its filled stores are kept in `dataFolder`. */
+  readonly storeSize?: { readonly keys: readonly number[]; readonly dataFolder: string | undefined }
   /** Of area `overload`; absent: all. */
   readonly entries?: readonly string[]
   readonly json: boolean
@@ -133,6 +136,8 @@ export const usage = `npm run bench -- <area> [options]
 
 Areas
   store               speed of a three-member cluster on this machine, 256-byte values, every write on the disks of a quorum
+  store-size          one node and one etcd with 100,000 to ten million keys: random puts, memory, restart
+                      (--keys N[,N]; --seconds, default 300; --data FOLDER keeps the filled stores for the next run)
   protocols           puts on paxos, zab and pbft, each beside raft on as many members
   front-doors         the same client against our three nodes and three real etcd or ZooKeeper servers
   failover            time from kill -9 of the leader to the first write that succeeds
@@ -219,6 +224,7 @@ const texts = {
   operation: { type: 'string' },
   engine: { type: 'string' },
   jobs: { type: 'string' },
+  keys: { type: 'string' },
   only: { type: 'string' },
 } as const
 
@@ -244,6 +250,7 @@ interface Defaults {
 
 function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'engines') return { clients: '1,16,64', seconds: '1', rounds: '7' }
+  if (area === 'store-size') return { clients: '64', seconds: '300', rounds: '3' }
   if (area === 'protocols') return { clients: '1,64', seconds: '3', rounds: '3' }
   if (area === 'front-doors') return { clients: '1,64', seconds: '2', rounds: '3' }
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
@@ -289,9 +296,13 @@ export function parseOptions(args: readonly string[]): BenchOptions {
         ? undefined
         : values.engine.split(',').map((each) => oneOf('--engine', each, engineNames)),
     ...onlyOf(area, values.only),
-    ...agoraOf(area, values),
+    ...(area === 'store-size' ? { storeSize: storeSizeOf(values) } : agoraOf(area, values)),
     json: values.json,
   }
+}
+
+function storeSizeOf({ keys = '100000,1000000,10000000', data }: Partial<Record<'keys' | 'data', string>>) {
+  return { keys: keys.split(',').map((each) => wholeNumber('--keys', each, 100_000_000)), dataFolder: data }
 }
 
 function queueOf({ operation, jobs, minutes }: Partial<Record<keyof typeof texts, string>>): QueueWork {

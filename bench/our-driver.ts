@@ -23,6 +23,11 @@ export class OurDriver implements StoreDriver {
     await this.#store.txn({ then: [{ op: 'put', key, value }] }, { timeoutMs: deadlineMs })
   }
 
+  async putMany(keys: readonly string[], valueOf: () => Uint8Array, deadlineMs: number): Promise<void> {
+    const then = keys.map((key) => ({ op: 'put', key, value: valueOf() }) as const)
+    await this.#store.txn({ then }, { timeoutMs: deadlineMs })
+  }
+
   async get(key: string, deadlineMs: number): Promise<number> {
     const { kvs } = await this.#store.range({ key }, { timeoutMs: deadlineMs })
     const found = kvs[0]

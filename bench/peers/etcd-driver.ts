@@ -83,6 +83,11 @@ export class EtcdDriver implements StoreDriver {
     await call(client, client.put, { key: Buffer.from(key), value }, deadlineMs)
   }
 
+  async putMany(keys: readonly string[], valueOf: () => Uint8Array, deadlineMs: number): Promise<void> {
+    const success = keys.map((key) => ({ request_put: { key: Buffer.from(key), value: valueOf() } }))
+    await call(this.#client, this.#client.txn, { compare: [], success }, deadlineMs)
+  }
+
   async get(key: string, deadlineMs: number): Promise<number> {
     const client = this.#client
     const { kvs } = await call(client, client.range, { key: Buffer.from(key) }, deadlineMs)

@@ -1,12 +1,14 @@
 import { constants } from 'node:fs/promises'
 import * as fs from 'node:fs/promises'
 import path from 'node:path'
+import { InOrder } from '../core/base/in-order.ts'
 import { AlthingError, invalidArgument } from '../core/contracts/errors.ts'
-import type { Disk, DiskFile } from '../core/contracts/world.ts'
+import type { Disk, DiskFile, StorageEngine } from '../core/contracts/world.ts'
 import { NodeFile } from './file.ts'
 import { renameEntry, syncFolder } from './folder-entries.ts'
 import { lockDirectory } from './folder-lock.ts'
 import { expandHome } from './home-folder.ts'
+import { LevelEngine } from './level-engine.ts'
 import { makeFolder } from './make-folder.ts'
 import { fileReason } from './system-errors.ts'
 
@@ -14,6 +16,7 @@ import { fileReason } from './system-errors.ts'
 export class NodeDisk implements Disk {
   readonly pinsOpenFiles?: boolean = process.platform === 'win32'
   readonly #root: string
+  readonly #engineWrites = new InOrder()
 
   constructor(dataFolder: string) {
     this.#root = path.resolve(expandHome(dataFolder))
@@ -71,6 +74,16 @@ export class NodeDisk implements Disk {
     await this.makeDirectory(directory)
     const full = this.#resolve(directory)
     return translated(full, () => lockDirectory(full))
+  }
+
+  async openEngine(directory: string, isNew: boolean): Promise<StorageEngine> {
+    const engine = await LevelEngine.open(this.#resolve(directory), isNew, this.#engineWrites)
+    // LevelDB renames a file at each opening, and does not sync the folder.
+    await this.syncDirectory(directory).catch(async (error: unknown) => {
+      await engine.close()
+      throw error
+    })
+    return engine
   }
 
   #resolve(name: string): string {

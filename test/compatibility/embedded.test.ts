@@ -1,4 +1,6 @@
 // Folders that `open('file:…')` of earlier releases has written.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { open } from 'althing'
 import { afterAll, describe, expect, test } from 'vitest'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
@@ -9,16 +11,21 @@ import { readStored, releases, releasesWithWork, unpackFolder } from './stored-d
 afterAll(removeScratchFolders)
 
 describe.each(releases)('a folder of %s', (release) => {
-  test.each(['log', 'snapshot'])('opens with all that was in it, and goes on: %s', async (part) => {
+  test.each([
+    ['log', undefined],
+    ['snapshot', undefined],
+    ['snapshot', 4_096],
+  ])('opens with all that was in it, and goes on: %s, cache %s', async (part, cacheBytes) => {
     const name = `${release}/embedded-${part}`
     const folder = scratchFolder('embedded')
     unpackFolder(readStored(`${name}.json.gz`), folder)
-    const options = { configKeys: [testMasterKey] }
+    const options = { configKeys: [testMasterKey], cacheBytes }
     await using first = await open(`file:${folder}`, options)
     await expectContents(first, name)
     await expectGoesOn(first)
     if (releasesWithWork.includes(release)) await expectWorkResumes(first, name)
     await first.close()
+    expect(existsSync(join(folder, 'store/groups/1/keys-1-values'))).toBe(cacheBytes !== undefined)
     await using second = await open(`file:${folder}`, options)
     expect(await second.counters.get('orders')).toBe(2n ** 62n)
   })

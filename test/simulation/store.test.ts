@@ -42,6 +42,9 @@ const busy = {
 /** Few members, and many moves: copies of groups leave members and come back. */
 const moving = { membersMsMean: 300, groupsMsMean: 600, snapshotEntries: 20, keepEntries: 0 } as const
 
+/** Three keys outgrow this cache. */
+const onDisk = { cacheBytes: 1_024, keys: 6, keepEntries: 0, backupMsMean: 3_000 } as const
+
 function problems({ failed, unknown }: ReturnType<Sweep['summary']>): string[] {
   return [
     ...failed.map(({ seed, violation }) => `seed ${seed}: ${violation?.message}\n${violation?.explanation}`),
@@ -72,6 +75,24 @@ describe('the store in the simulator', () => {
     // What did not happen has shown nothing.
     for (const name of faultClasses) expect(summary.faults[name] ?? 0, name).toBeGreaterThan(0)
     for (const [name, count] of Object.entries(summary.reached)) expect(count, name).toBeGreaterThan(0)
+  })
+
+  test('keeps it with the keys on disk', async () => {
+    const summary = (await sweep(1, effort(2, 60), faultClasses, { seconds: 8, shape: onDisk })).summary()
+    expect(problems(summary)).toEqual([])
+    for (const name of ['restarts', 'snapshotsInstalled'])
+      expect(summary.reached[name], name).toBeGreaterThan(0)
+  })
+
+  test('keeps it with the keys on disk, on every protocol and while members change', {
+    tags: 'long',
+  }, async () => {
+    const all = await sweep(1, 10, faultClasses, { seconds: 10, shape: { ...busy, ...onDisk } })
+    for (const clusterProtocol of ['paxos', 'zab'] as const)
+      await sweep(1, 8, faultClasses, { clusterProtocol, seconds: 8, shape: onDisk }, all)
+    for (const protocol of syncProtocols)
+      await sweep(1, 5, faultClasses, { protocol, seconds: 8, shape: onDisk }, all)
+    expect(problems(all.summary())).toEqual([])
   })
 
   test.each(syncProtocols)('keeps it in a group on %s', async (protocol) => {

@@ -71,7 +71,8 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
   })
   const { members } = examination
   const findings = withKnownAges(diagnose(examination), await knownFindings(world, members))
-  const quotaBytes = leaderAmong(members)?.operations?.store.quotaBytes
+  const space = leaderAmong(members)?.operations?.store
+  const quotaBytes = space?.shardQuotaBytes ?? space?.quotaBytes
   if (quotaBytes === undefined) return findings
   return await withSlowProgress(world.timers, 'Counting keys', isShown, async () => {
     const ofBlocks = await readStore(url, world, (store) =>

@@ -6,7 +6,7 @@ import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { partsOf } from '../../server/backup/declared-backups.ts'
 import { clusterNameOf, newClusterId, planRestore } from '../../server/backup/restore-backup.ts'
 import { readBackup } from '../../server/backup/backup-reader.ts'
-import { verifyBackup } from '../../server/backup/verify-backup.ts'
+import { type ScratchKeys, verifyBackup } from '../../server/backup/verify-backup.ts'
 import { bumpRevisionDefault } from '../../server/backup/restored-state.ts'
 import { tlsOf } from '../../engines/open/client-security.ts'
 import { storeDirectory } from '../../engines/open/data-folder.ts'
@@ -21,6 +21,7 @@ import { memberAt } from '../cluster/own-place.ts'
 import { print } from '../output.ts'
 import { withSlowProgress } from '../progress.ts'
 import { makeFolder } from './restored-folder.ts'
+import { withScratchKeys } from './scratch-keys.ts'
 import { bytesOfFile } from './verify-command.ts'
 
 const takes = {
@@ -50,25 +51,30 @@ export function registerRestoreCommand(program: Command): void {
 
 /** The records of topics, the keys of shards and blocks are not kept in memory, so a backup is read more than once. Standard input is saved for that. */
 async function restore(options: RestoreOptions): Promise<void> {
-  if (options.file !== '-') return await restoreFile(options, options.file)
+  if (options.file !== '-')
+    return await withScratchKeys((scratch) => restoreFile(options, options.file, scratch))
   await mkdir(options.data, { recursive: true })
   const folder = await mkdtemp(join(options.data, 'input-'))
   try {
     const file = join(folder, 'backup')
     await writeFile(file, process.stdin)
-    await restoreFile({ ...options, file }, 'standard input')
+    await withScratchKeys((scratch) => restoreFile({ ...options, file }, 'standard input', scratch))
   } finally {
     await rm(folder, { recursive: true })
   }
 }
 
-async function restoreFile({ file, ...options }: RestoreOptions, name: string): Promise<void> {
+async function restoreFile(
+  { file, ...options }: RestoreOptions,
+  name: string,
+  scratch: ScratchKeys,
+): Promise<void> {
   const { timers, random } = quietWorld('.')
   const members = parseMembers(options.members)
   const tls = tlsOf({})
   const chosen = membersToMake(members, options)
   const backup = await withSlowProgress(timers, 'Reading the backup', options.json !== true, () =>
-    verifyBackup(bytesOfFile(file), name),
+    verifyBackup(bytesOfFile(file), name, scratch),
   )
   const old = backup.manifest.clusterId
   const clusterId = options.clusterId ?? newClusterId(options.cluster ?? clusterNameOf(old), random)

@@ -1,13 +1,16 @@
 import { byteCount } from '../../core/contracts/byte-size.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { NodeServerOptions } from '../../server/node-server.ts'
+import { cacheBytesMin } from '../../cluster/state/cache-shares.ts'
 import { quotaBytesMin } from '../../cluster/store/store-admission.ts'
 import { durationMs, numberIn, wholeNumber } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
 
 /** The bounds of the stores of which a node has copies, as a command takes them. */
 export const storeForm = {
-  '--quota <size>': 'maximum size of a store, unless `althing quota` has set another (default: 2GiB)',
+  '--quota <size>':
+    'maximum size of a store, unless `althing quota` has set another (default: 8GiB; 2GiB for a shard and under pbft)',
+  '--cache <size>': 'a larger store keeps its keys on disk, and about this much in memory (default: 96MiB)',
   '--keep <duration>': 'how long to keep older revisions (default: 1h)',
   '--keep-revisions <number>': 'how many older revisions to keep (default: 25000)',
   '--snapshot-entries <number>':
@@ -20,18 +23,25 @@ export const storeForm = {
 type StoreSettings = Pick<NodeServerOptions, 'store' | 'keepRevisions' | 'snapshotEntries' | 'leaseDriftMax'>
 
 export function storeFrom(given: Typed<typeof storeForm>): StoreSettings {
-  const { quota, keep, keepRevisions, snapshotEntries, leasesMax, leaseReads } = given
+  const { quota, cache, keep, keepRevisions, snapshotEntries, leasesMax, leaseReads } = given
   const bounds = {
     quotaBytes: quota === undefined ? undefined : quotaSize('--quota', quota),
     leasesMax: wholeNumber('--leases-max', leasesMax),
   }
-  const store = { bounds, keepMs: durationMs('--keep', keep) }
+  const cacheBytes = cache === undefined ? undefined : cacheSize(cache)
+  const store = { bounds, cacheBytes, keepMs: durationMs('--keep', keep) }
   return {
     store,
     keepRevisions: wholeNumber('--keep-revisions', keepRevisions),
     snapshotEntries: wholeNumber('--snapshot-entries', snapshotEntries),
     leaseDriftMax: leaseReads === undefined ? undefined : driftFrom(leaseReads),
   }
+}
+
+function cacheSize(text: string): number {
+  const bytes = byteCount('--cache', text)
+  if (bytes < cacheBytesMin) throw invalidArgument('--cache', text, `at least ${cacheBytesMin / 1024}KiB`)
+  return bytes
 }
 
 function driftFrom(text: string): number {

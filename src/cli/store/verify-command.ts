@@ -13,6 +13,7 @@ import { quietWorld } from '../../engines/open/open-engine.ts'
 import { fileReason } from '../../world/system-errors.ts'
 import { exitCodeOf, formatGaps, formatVerified, formatParts } from './format-backup.ts'
 import { print } from '../output.ts'
+import { withScratchKeys } from './scratch-keys.ts'
 import type { ReadStore } from './trial-restore.ts'
 
 interface VerifyOptions {
@@ -45,14 +46,16 @@ async function verify(file: string, options: VerifyOptions): Promise<void> {
   process.once('SIGINT', () => process.exit(130)).once('SIGTERM', () => process.exit(143))
   const [path, name] = file === '-' ? [join(folder, 'input'), 'standard input'] : [file, file]
   if (file === '-') await writeFile(path, process.stdin)
-  const backup = await verifyBackup(bytesOfFile(path), name)
   const { trialRestore } = await import('./trial-restore.ts')
-  await report(
-    file,
-    backup,
-    await trialRestore(backup, folder, () => readBackup(bytesOfFile(path), name)),
-    options,
-  )
+  await withScratchKeys(async (scratch) => {
+    const backup = await verifyBackup(bytesOfFile(path), name, scratch)
+    await report(
+      file,
+      backup,
+      await trialRestore(backup, folder, () => readBackup(bytesOfFile(path), name)),
+      options,
+    )
+  }, dirname(folder))
 }
 
 /** `undefined`: the system has no temporary folder, as in a read-only container. */
@@ -86,10 +89,11 @@ async function report(
   process.exitCode = restored.some(({ problems }) => problems.length > 0) ? 1 : exitCodeOf(manifest)
 }
 
-/** Rejects with `not-found`, `corrupt` (with file and offset) or `incompatible-peer`. */
+/** The keys of a large store cannot be read from the result. Rejects with `not-found`, `corrupt` (with file and offset) or `incompatible-peer`. */
 export async function readBackupFile(file: string): Promise<VerifiedBackup> {
-  if (file === '-') return verifyBackup(process.stdin as AsyncIterable<Uint8Array>, 'standard input')
-  return verifyBackup(bytesOfFile(file), file)
+  const [source, name] =
+    file === '-' ? [process.stdin as AsyncIterable<Uint8Array>, 'standard input'] : [bytesOfFile(file), file]
+  return await withScratchKeys((scratch) => verifyBackup(source, name, scratch))
 }
 
 export function bytesOfFile(file: string): AsyncIterable<Uint8Array> {

@@ -3,6 +3,7 @@ import { prefixEnd, textFromBytes } from '../../core/base/bytes.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
 import { accessPrefix } from '../../core/model/system-keys.ts'
 import { type GroupDescriptor, groupKeys } from '../groups/group-descriptor.ts'
+import type { VersionMap } from '../../core/model/version-map.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 
 /**
@@ -24,19 +25,19 @@ export function withoutHistory(keys: StoreState['keys'], revision: number): Stor
   return { ...keys, revision, compactRevision: revision, records: [], recordCount: 0 }
 }
 
-export function withoutPrefix<V>(tree: BTree<string, V>, prefix: string): BTree<string, V> {
+export function withoutPrefix(tree: VersionMap, prefix: string): VersionMap {
   const kept = tree.clone()
   for (const key of keysWithPrefix(tree, prefix)) kept.delete(key)
   return kept
 }
 
-export function hasPrefix<V>(tree: BTree<string, V>, prefix: string): boolean {
+export function hasPrefix(tree: VersionMap, prefix: string): boolean {
   let isFound = false
   tree.scan(prefix, prefixEnd(prefix) ?? null, () => !(isFound = true))
   return isFound
 }
 
-export function keysWithPrefix<V>(tree: BTree<string, V>, prefix: string): string[] {
+export function keysWithPrefix(tree: VersionMap, prefix: string): string[] {
   const keys: string[] = []
   tree.scan(prefix, prefixEnd(prefix) ?? null, (_, key) => {
     keys.push(key)
@@ -51,6 +52,6 @@ export function descriptorsIn(state: StoreState): GroupDescriptor[] {
   return keysWithPrefix(current, groupKeys.prefix).map((key) => descriptorAt(current, key))
 }
 
-export function descriptorAt(tree: BTree<string, KeyValue>, key: string): GroupDescriptor {
+export function descriptorAt(tree: VersionMap, key: string): GroupDescriptor {
   return JSON.parse(textFromBytes((tree.get(key) as KeyValue).value)) as GroupDescriptor
 }

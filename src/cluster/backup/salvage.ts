@@ -4,25 +4,24 @@ import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { decodeLoggedCommand } from '../../core/model/bulk-txn.ts'
 import { decodeClientCommand } from '../../core/model/codec.ts'
-import { writeSnapshot } from '../../core/model/snapshot.ts'
-import { StoreModel } from '../../core/model/store-model.ts'
+import { UnreadableKeys } from '../../core/model/layered-versions.ts'
+import type { StoreModel } from '../../core/model/store-model.ts'
 import { runInSlices } from '../replication/in-slices.ts'
 import type { GroupCopy } from '../store/group-copy.ts'
 import type { StoreHost } from '../store/store-host.ts'
 
 export async function salvageStore(world: World, host: StoreHost): Promise<StoreModel> {
-  const state = host.model.freeze()
   const rest = commandsOf(host)
   if (rest.length === 0) return host.model
-  const model = new StoreModel()
+  const model = host.model.fork()
   function* replay(): Generator<void> {
-    yield* model.restoring(writeSnapshot(state))
     for (const data of rest) {
       try {
         model.apply(host.mayHaveLiars ? decodeClientCommand(data) : decodeLoggedCommand(data))
       } catch (error) {
         // A lying member may have ordered bytes that are no command. Replicas skip them too.
-        if (!isAlthingError(error) || error.code === 'internal') throw error
+        if (!isAlthingError(error) || error.code === 'internal' || error instanceof UnreadableKeys)
+          throw error
       }
       yield
     }

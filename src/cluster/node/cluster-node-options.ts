@@ -84,6 +84,8 @@ export interface StoreNodeOptions extends Partial<WatchHubBounds> {
   /** See `HistoryBounds`. */
   readonly keepMs?: number
   readonly bounds?: Partial<StoreBounds>
+  /** See `StoreHostOptions`. Nodes may differ in it. */
+  readonly cacheBytes?: number
 }
 
 /** A new node that founds the cluster knows the voters; one that joins waits to be told. */

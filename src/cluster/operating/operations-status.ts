@@ -12,6 +12,8 @@ export interface OperationsStatus {
     readonly bytes: number
     readonly historyBytes: number
     readonly quotaBytes: number
+    /** Of each shard. Absent from a node of an earlier release, where it is the same. */
+    readonly shardQuotaBytes?: number
     readonly state: 'ok' | 'nearly-full' | 'full'
   }
   /** Other groups here whose stores are nearly full or full; 20 at most. */

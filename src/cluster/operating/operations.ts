@@ -153,7 +153,13 @@ export class Operations {
 function storeOf(host: StoreHost | undefined): OperationsStatus['store'] {
   if (host === undefined) return { bytes: 0, historyBytes: 0, quotaBytes: 0, state: 'ok' }
   const { bytes, quotaBytes, state } = host.space
-  return { bytes, historyBytes: host.model.stats.historyBytes, quotaBytes, state }
+  return {
+    bytes,
+    historyBytes: host.model.stats.historyBytes,
+    quotaBytes,
+    shardQuotaBytes: host.memoryQuotaBytes,
+    state,
+  }
 }
 
 function crowdedOf(hosts: readonly HostedGroup[]): CrowdedStore[] {

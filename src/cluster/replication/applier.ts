@@ -1,7 +1,7 @@
 import { assert } from '../../core/base/assert.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Entry, SnapshotMeta } from '../../protocols/raft/types.ts'
-import type { GroupModel } from './group-model.ts'
+import type { GroupModel, SnapshotChunks } from './group-model.ts'
 import { runInSlices } from './in-slices.ts'
 import type { Proposals } from './proposals.ts'
 
@@ -88,12 +88,15 @@ export class Applier {
   }
 
   /** Puts the snapshot in place of the model's state, in steps; what is committed meanwhile waits. Resolves whether it was done. */
-  async restore(snapshot: SnapshotMeta, chunks: readonly Uint8Array[]): Promise<boolean> {
+  async restore(snapshot: SnapshotMeta, chunks: SnapshotChunks): Promise<boolean> {
     const { world, model, isServing, fail } = this.#options
     this.#isRestoring = true
     try {
-      const work = model.restore(chunks)
-      if (work !== undefined) await runInSlices(world, work, isServing)
+      if (Symbol.asyncIterator in chunks) await model.load?.(chunks)
+      else {
+        const work = model.restore(chunks)
+        if (work !== undefined) await runInSlices(world, work, isServing)
+      }
     } catch (cause) {
       fail(cause)
     }

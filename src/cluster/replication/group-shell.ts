@@ -375,7 +375,7 @@ export class GroupShell {
   }
 
   #appliedOne(entry: Entry): void {
-    this.#snapshots.own.applied(entry.data.byteLength)
+    this.#snapshots.applied(entry.data.byteLength)
     if (entry.kind === 'configuration') this.#configurationApplied(entry)
   }
 

@@ -90,12 +90,12 @@ export class GroupSnapshots {
   }
 
   takeWhenDue(appliedIndex: number): void {
-    const { entriesMax, bytesMax, keepEntries } = this.#options
+    const { entriesMax, bytesMax, keepEntries, model } = this.#options
     if (this.#saving !== undefined) return
     const entries = appliedIndex - (this.#newest?.index ?? 0)
-    if (entries < entriesMax && this.#bytesSince < bytesMax) return
-    const stretch = this.#stretch
-    if (entries < entriesMax * stretch && this.#bytesSince < bytesMax * stretch) return
+    const isPast = (stretch: number): boolean =>
+      entries >= entriesMax * stretch || this.#bytesSince >= bytesMax * stretch
+    if (!(isPast(1) && isPast(this.#stretch)) && model.isSnapshotDue?.() !== true) return
     this.takeSoon(Math.min(keepEntries, Math.floor((entries * keepBytesMax) / Math.max(1, this.#bytesSince))))
   }
 
@@ -203,6 +203,7 @@ export class GroupSnapshots {
     await this.#options.storage.saveSnapshot(snapshot, digest?.through(chunks) ?? chunks)
     if (snapshot.index > (this.#newest?.index ?? 0)) {
       this.#newest = snapshot
+      this.#options.model.snapshotSaved?.()
       this.#options.saved(snapshot, keepEntries, digest?.finish())
     }
     return snapshot

@@ -33,6 +33,7 @@ export interface ReplicatedGroup {
   standing(): Standing
   readonly term?: GroupShell['term']
   readonly unapplied?: GroupShell['unapplied']
+  readonly takeSnapshot?: GroupShell['takeSnapshot']
   start(): void
   propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void
   readBarrier(done: ReadCallback): void

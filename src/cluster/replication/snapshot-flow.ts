@@ -2,10 +2,13 @@ import { errorText } from '../../core/base/error-text.ts'
 import type { GroupMachine, MachineEvent } from '../../protocols/machine.ts'
 import type { NodeId, SnapshotMeta } from '../../protocols/raft/types.ts'
 import type { Applier } from './applier.ts'
+import { type SnapshotSource, StreamedSnapshot } from '../snapshots/streamed-snapshot.ts'
+import type { SnapshotChunks } from './group-model.ts'
 import { GroupSnapshots } from './group-snapshots.ts'
+import { KeptForPeers } from './kept-for-peers.ts'
 import type { Readers } from './readers.ts'
 import { SnapshotInbox } from './snapshot-inbox.ts'
-import { SnapshotOutbox } from './snapshot-outbox.ts'
+import { rewindBytes, SnapshotOutbox } from './snapshot-outbox.ts'
 import type { GroupShellOptions } from './group-shell-options.ts'
 
 interface Shell {
@@ -25,6 +28,7 @@ export class SnapshotFlow {
   readonly outbox: SnapshotOutbox
   readonly #options: Pick<GroupShellOptions, 'world' | 'storage' | 'model' | 'transport' | 'observer'>
   readonly #shell: Shell
+  readonly #kept = new KeptForPeers()
 
   constructor(options: GroupShellOptions, shell: Shell) {
     // Keeping all of the options would keep the restored log in memory.
@@ -35,6 +39,11 @@ export class SnapshotFlow {
     this.own = this.#createSnapshots(options)
     this.inbox = this.#createInbox()
     this.outbox = this.#createOutbox()
+  }
+
+  applied(bytes: number): void {
+    this.own.applied(bytes)
+    this.#kept.applied(bytes)
   }
 
   close(): void {
@@ -67,8 +76,10 @@ export class SnapshotFlow {
       keepEntries: this.keepEntries,
       describe: () => this.#describeState(),
       wanted: this.#shell.machine.vouchesFor && (() => this.#shell.step({ type: 'snapshotWanted' })),
-      saved: (snapshot, keepEntries, digest) =>
-        this.#shell.step({ type: 'compacted', snapshot, keepEntries, ...(digest && { digest }) }),
+      saved: (snapshot, usual, digest) => {
+        const keepEntries = this.#kept.keepEntries(snapshot.index, usual, () => this.#shell.machine.status())
+        this.#shell.step({ type: 'compacted', snapshot, keepEntries, ...(digest && { digest }) })
+      },
       fail: (cause) => this.#shell.fail(cause),
     })
   }
@@ -80,6 +91,7 @@ export class SnapshotFlow {
       logger: this.#options.world.logger,
       send: (message) => this.#options.transport?.send(message),
       prepare: this.#options.model.prepare?.bind(this.#options.model),
+      isStreamed: this.#options.model.load !== undefined,
       install: (from, transferId, snapshot, chunks) =>
         this.#installSnapshot(from, transferId, snapshot, chunks),
       fail: (cause) => this.#shell.fail(cause),
@@ -88,13 +100,25 @@ export class SnapshotFlow {
 
   #createOutbox(): SnapshotOutbox {
     return new SnapshotOutbox({
-      storage: this.#options.storage,
+      open: (to) => this.#openFor(to),
       machine: this.#shell.machine,
       world: this.#options.world,
       send: (message) => this.#options.transport?.send(message),
-      finished: (to, index, ok) => this.#shell.step({ type: 'snapshotSent', to, index, ok }),
+      finished: (to, index, ok) => {
+        if (!ok) this.#kept.failed(to)
+        this.#shell.step({ type: 'snapshotSent', to, index, ok })
+      },
       fail: (cause) => this.#shell.fail(cause),
     })
+  }
+
+  #openFor(peer: NodeId): Promise<SnapshotSource | undefined> {
+    const { model, storage, world } = this.#options
+    const chunks = model.wholeState?.()
+    if (chunks === undefined) return storage.openSnapshot()
+    const meta = this.#describeState()
+    if (meta !== undefined) this.#kept.sending(peer, meta.index)
+    return Promise.resolve(meta && new StreamedSnapshot(world.timers, meta, chunks, rewindBytes))
   }
 
   #describeState(): SnapshotMeta | undefined {
@@ -107,7 +131,7 @@ export class SnapshotFlow {
     from: NodeId,
     transferId: number,
     snapshot: SnapshotMeta,
-    chunks: readonly Uint8Array[],
+    chunks: SnapshotChunks,
   ): Promise<void> {
     if (!this.#shell.isServing()) return
     if (snapshot.index > this.#shell.applier.index) {

@@ -4,6 +4,7 @@ import type { Logger } from '../../core/contracts/world.ts'
 import type { GroupMachine } from '../../protocols/machine.ts'
 import type { Message, NodeId, SnapshotMeta } from '../../protocols/raft/types.ts'
 import type { RaftStorage, SnapshotReceiver } from '../storage/storage.ts'
+import type { SnapshotChunks } from './group-model.ts'
 
 type Chunk = Extract<Message, { type: 'installSnapshot' }>
 
@@ -14,13 +15,10 @@ export interface SnapshotInboxOptions {
   send(message: Message): void
   /** See `GroupModel.prepare`. */
   readonly prepare?: ((from: NodeId) => Promise<void>) | undefined
+  /** The model reads a snapshot as a stream. */
+  readonly isStreamed?: boolean
   /** The snapshot is whole and durable; `chunks` is its content. Resolves when the model stands at it: until then no other is taken. */
-  install(
-    from: NodeId,
-    transferId: number,
-    snapshot: SnapshotMeta,
-    chunks: readonly Uint8Array[],
-  ): Promise<void>
+  install(from: NodeId, transferId: number, snapshot: SnapshotMeta, chunks: SnapshotChunks): Promise<void>
   fail(cause: unknown): void
 }
 
@@ -115,10 +113,12 @@ export class SnapshotInbox {
     if (this.#options.prepare !== undefined && !(await this.#isPrepared(transfer))) return
     const { machine } = this.#options
     await transfer.receiver.finish(machine.vouchesFor?.bind(machine, transfer.snapshot))
-    const chunks = await this.#content(transfer.snapshot)
-    if (this.#transfer !== transfer) return
-    if (chunks !== undefined)
-      await this.#options.install(transfer.from, transfer.transferId, transfer.snapshot, chunks)
+    const install = async (chunks: SnapshotChunks | undefined): Promise<void> => {
+      if (chunks !== undefined && this.#transfer === transfer)
+        await this.#options.install(transfer.from, transfer.transferId, transfer.snapshot, chunks)
+    }
+    if (this.#options.isStreamed === true) await this.#reading(transfer.snapshot, install)
+    else await install(await this.#reading(transfer.snapshot, gathered))
     if (this.#transfer === transfer) this.#transfer = undefined
   }
 
@@ -137,15 +137,15 @@ export class SnapshotInbox {
     return this.#transfer === transfer
   }
 
-  async #content(snapshot: SnapshotMeta): Promise<Uint8Array[] | undefined> {
+  async #reading<T>(
+    snapshot: SnapshotMeta,
+    read: (chunks: AsyncIterable<Uint8Array>) => Promise<T>,
+  ): Promise<T | undefined> {
     const reader = await this.#options.storage.openSnapshot()
     // A newer one of our own may have taken its place meanwhile; raft then needs this one no more.
     if (reader === undefined) return undefined
     try {
-      if (reader.meta.index !== snapshot.index) return undefined
-      const chunks: Uint8Array[] = []
-      for await (const chunk of reader.chunks()) chunks.push(chunk)
-      return chunks
+      return reader.meta.index === snapshot.index ? await read(reader.chunks()) : undefined
     } finally {
       await reader.close()
     }
@@ -183,4 +183,10 @@ export class SnapshotInbox {
     this.#transfer = undefined
     if (transfer !== undefined) void transfer.tail.then(() => transfer.receiver.abort()).catch(() => {})
   }
+}
+
+async function gathered(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
+  const all: Uint8Array[] = []
+  for await (const chunk of chunks) all.push(chunk)
+  return all
 }

@@ -3,10 +3,11 @@ import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { GroupMachine } from '../../protocols/machine.ts'
 import type { Message, NodeId } from '../../protocols/raft/types.ts'
-import type { RaftStorage, SnapshotReader } from '../storage/storage.ts'
+import type { SnapshotSource } from '../snapshots/streamed-snapshot.ts'
 
 export interface SnapshotOutboxOptions {
-  readonly storage: RaftStorage
+  /** `undefined`: there is nothing to send now. */
+  open(to: NodeId): Promise<SnapshotSource | undefined>
   readonly machine: GroupMachine
   readonly world: World
   send(message: Message): void
@@ -18,7 +19,7 @@ export interface SnapshotOutboxOptions {
 interface Stream {
   readonly to: NodeId
   readonly transferId: number
-  reader: SnapshotReader | undefined
+  reader: SnapshotSource | undefined
   /** Next byte to send. */
   offset: number
   /** The follower has everything before this. */
@@ -33,6 +34,8 @@ interface Stream {
 
 const chunkBytes = 512 * 1024
 const windowBytes = 4 * chunkBytes
+/** How far back a transfer goes after a lost chunk. */
+export const rewindBytes = 2 * windowBytes
 const resendMs = 1_000
 const silentRoundsMax = 10
 
@@ -91,7 +94,7 @@ export class SnapshotOutbox {
   }
 
   async #open(stream: Stream): Promise<void> {
-    const reader = await this.#options.storage.openSnapshot()
+    const reader = await this.#options.open(stream.to)
     if (stream.ended || reader === undefined) {
       await reader?.close()
       if (!stream.ended) this.#end(stream, false)

@@ -79,7 +79,7 @@ async function withTransfer(body: (bench: Bench) => Promise<void>): Promise<void
       install: async (_from, transferId, snapshot, chunks) => {
         installed.push({
           index: snapshot.index,
-          bytes: Buffer.concat(chunks).equals(content) ? content.length : -1,
+          bytes: Buffer.concat(chunks as Uint8Array[]).equals(content) ? content.length : -1,
         })
         const reply = { ...follower.snapshotReply(1, transferId, snapshot.index, 0), installed: true }
         carry(reply, () => outbox.progress(reply))
@@ -87,7 +87,7 @@ async function withTransfer(body: (bench: Bench) => Promise<void>): Promise<void
       fail: (cause) => failures.push(cause),
     })
     const outbox = new SnapshotOutbox({
-      storage: source,
+      open: () => source.openSnapshot(),
       machine: leader,
       world,
       send: (message) =>

@@ -3,6 +3,7 @@ import type { SnapshotMeta } from '../../protocols/raft/types.ts'
 import { GroupFiles } from './group-files.ts'
 import { type GroupId, isGroupId } from '../replication/group-id.ts'
 import { SnapshotStore } from '../snapshots/snapshot-store.ts'
+import { isEngineFolder, removeEngineFolder } from '../state/engine-folders.ts'
 import type { FailureLatch } from '../wal/failure-latch.ts'
 import type { NodeImage } from '../wal/node-image.ts'
 import { removeTemporaries } from '../wal/segment-files.ts'
@@ -51,7 +52,10 @@ export class GroupFolders {
   /** Durable when resolved. */
   async remove(id: GroupId): Promise<void> {
     const path = this.#path(id)
-    for (const name of await this.#disk.list(path)) await this.#disk.remove(`${path}/${name}`)
+    for (const name of await this.#disk.list(path)) {
+      if (isEngineFolder(name)) await removeEngineFolder(this.#disk, `${path}/${name}`)
+      else await this.#disk.remove(`${path}/${name}`)
+    }
     // Before the folder goes: in one that is made again under its name they must not come back.
     await this.#disk.syncDirectory(path)
     await this.#disk.remove(path)

@@ -12,7 +12,7 @@ import { type ReserveShare, withoutBlocks } from '../../core/contracts/store-res
 
 /** Bounds that the leader keeps by refusing commands before they enter the log. They decide no reply of the model, so nodes may differ in them for a while. */
 export interface StoreBounds {
-  /** Used while no quota has been set through the log. See `store-size.ts` for what counts. Default 2 GiB. */
+  /** Used while no quota has been set through the log. See `store-size.ts` for what counts. Default 8 GiB, and 2 GiB for a store that can only be in memory. */
   readonly quotaBytes: number
   /** Default 200,000; at most 1,000,000. */
   readonly leasesMax: number
@@ -30,6 +30,8 @@ export const storeBounds: StoreBounds = {
   keysPerLeaseMax: 10_000,
   request: {},
 }
+
+const diskQuotaBytes = 8 * 1024 ** 3
 
 /** A smaller quota would not hold what one client can have under way. */
 export const quotaBytesMin = 16 * 1024 * 1024
@@ -71,18 +73,25 @@ export class StoreAdmission {
   readonly #bounds: StoreBounds
   readonly #limits: RequestLimits | undefined
   readonly #reserve: Reserve
+  /** Whether the default for a store that can go to disk applies. */
+  readonly #hasDiskQuota: () => boolean
   /** Of commands that are on their way through the log: what they add does not show in the model yet. */
   #bytesUnderWay = 0
   #refusedFor: string | undefined
 
-  constructor(model: StoreModel, bounds: Partial<StoreBounds> = {}) {
+  constructor(model: StoreModel, bounds: Partial<StoreBounds> = {}, canUseDisk = (): boolean => false) {
     this.#model = model
     this.#reserve = new Reserve((key) => model.get(key), bounds.reserveShare ?? withoutBlocks)
+    this.#hasDiskQuota = () => bounds.quotaBytes === undefined && canUseDisk()
     this.#bounds = checkStoreBounds(bounds)
     this.#limits = requestLimits(this.#bounds.request)
   }
 
   get quotaBytes(): number {
+    return this.#model.quotaBytes === 0 && this.#hasDiskQuota() ? diskQuotaBytes : this.memoryQuotaBytes
+  }
+
+  get memoryQuotaBytes(): number {
     return this.#model.quotaBytes === 0 ? this.#bounds.quotaBytes : this.#model.quotaBytes
   }
 
@@ -103,7 +112,8 @@ export class StoreAdmission {
       const problem = checkRequest(command, this.#limits)
       if (problem !== undefined) return problem
     }
-    const problem = this.#leaseProblem(command) ?? this.#spaceProblem(command, dataBytes)
+    const problem =
+      this.#leaseProblem(command) ?? this.#spaceProblem(command, dataBytes) ?? this.#deleteProblem(command)
     // A repeat is answered with the reply of the first copy, and adds nothing.
     return problem === undefined || this.#model.isRepeat(command) ? undefined : problem
   }
@@ -142,6 +152,29 @@ export class StoreAdmission {
       `the store has ${bytes} bytes, and its quota is ${quotaBytes}: delete data or raise the quota. 'althing doctor' shows what fills it`,
       { bytes, quotaBytes },
     )
+  }
+
+  /**
+   * A delete is one revision, whose events are in memory. One that exhausts the heap would do so again at every replay.
+   * The bound is the quota that a store in memory would have, so it refuses nothing that such a store allows.
+   */
+  #deleteProblem(command: GrowingCommand): AlthingError | undefined {
+    const { versionBytes, versions } = this.#model
+    const bytesMax = this.memoryQuotaBytes
+    if (command.type !== 'txn' || versionBytes <= bytesMax || this.quotaBytes <= bytesMax) return undefined
+    const limit = Math.floor((versions.size * bytesMax) / versionBytes)
+    for (const branch of [command.then, command.else]) {
+      let keys = 0
+      for (const each of branch)
+        if (each.op === 'delete' && each.end !== undefined) keys += versions.count(each.key, each.end)
+      if (keys > limit)
+        return refusal(
+          'too-large',
+          `the transaction would delete ${keys} keys, and at most ${limit} can go at once: delete smaller ranges`,
+          { limit },
+        )
+    }
+    return undefined
   }
 
   #leaseProblem(command: GrowingCommand): AlthingError | undefined {

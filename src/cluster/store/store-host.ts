@@ -18,10 +18,13 @@ import { SnapshotReader } from '../../core/model/snapshot-reader.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
 import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
 import type { StateHash, StoreCommand, StoreReply } from '../../core/model/types.ts'
-import type { CommittedCommand } from '../replication/group-model.ts'
+import type { CommittedCommand, GroupModel } from '../replication/group-model.ts'
 import { runInSlices } from '../replication/in-slices.ts'
 import type { CopyStart, ReplicatedGroup } from '../replication/replicated-group.ts'
+import { cacheBytesDefault, cacheShares, checkCacheBytes } from '../state/cache-shares.ts'
+import { DiskState } from '../state/disk-state.ts'
 import type { Callback, GroupCopy } from './group-copy.ts'
+import { HeldWrites } from './held-writes.ts'
 import { HistoryKeeper } from './history-keeper.ts'
 import type { HistoryBounds } from './history-policy.ts'
 import { LeaseClock } from './lease-clock.ts'
@@ -40,6 +43,8 @@ export interface StoreHostOptions extends Partial<HistoryBounds>, Partial<WatchH
   readonly world: World
   /** Bounds that this member keeps while it leads. */
   readonly bounds?: Partial<StoreBounds>
+  /** A larger store keeps its keys on disk (default 96 MiB; in the simulator, none). */
+  readonly cacheBytes?: number
 }
 
 /** The hash of a copy of the store with the place in the log that it belongs to: copies are to agree on it at the same index. */
@@ -66,6 +71,9 @@ export class StoreHost implements GroupCopy {
   readonly reserveShare: ReserveShare
   readonly #world: World
   readonly #replayedIndex: number
+  /** Absent where the store can only be in memory. */
+  readonly #disk: DiskState | undefined
+  readonly #held = new HeldWrites()
   readonly #admission: StoreAdmission
   readonly #leases: LeaseClock
   readonly #history: HistoryKeeper
@@ -78,44 +86,45 @@ export class StoreHost implements GroupCopy {
   /** Reads the snapshot into a model, in steps that leave the loop free, and sets the group up; its `start` lets it run. */
   static async open(start: CopyStart, options: StoreHostOptions): Promise<StoreHost> {
     const model = new StoreModel()
-    if (start.snapshot !== undefined) await restore(options.world, model, start.snapshot)
-    return new StoreHost(start, options, model)
+    const disk = diskStateOf(start, options, model)
+    if (start.snapshot !== undefined)
+      await (disk?.load(start.snapshot) ?? restore(options.world, model, start.snapshot))
+    return new StoreHost(start, options, model, disk)
   }
 
-  private constructor(start: CopyStart, options: StoreHostOptions, model: StoreModel) {
+  private constructor(
+    start: CopyStart,
+    options: StoreHostOptions,
+    model: StoreModel,
+    disk: DiskState | undefined,
+  ) {
     const { world } = options
     this.#world = world
     this.#replayedIndex = start.replayedIndex
     this.mayHaveLiars = mayHaveLiars(start.protocol)
     this.model = model
+    this.#disk = disk
     this.watches = new WatchHub(world, model, options)
-    this.#admission = new StoreAdmission(model, options.bounds)
     this.reserveShare = options.bounds?.reserveShare ?? withoutBlocks
+    this.#admission = new StoreAdmission(model, options.bounds, () => disk?.hasEngine === true)
     this.requestLimits = requestLimits(options.bounds?.request ?? {})
     this.#spaceWarning = new SpaceWarning(world.logger)
-    this.group = start.replicate(
-      {
-        apply: (entry, hint) => this.#apply(entry, hint as StoreCommand | undefined),
-        snapshot: () => this.model.snapshot(),
-        stateBytes: () => this.model.bytes,
-        restore: (chunks) => this.model.restoring(chunks),
+    this.group = start.replicate(this.#groupModel(), {
+      leaderReady: () => {
+        this.#leases.start()
+        this.#history.start()
       },
-      {
-        leaderReady: () => {
-          this.#leases.start()
-          this.#history.start()
-        },
-        notLeading: () => this.#stopLeading(),
-        applied: () => {
-          this.#history.look()
-          this.#spaceWarning.look(this.space)
-        },
-        replaced: () => {
-          this.watches.replaced()
-          this.#tellSystemListeners(undefined)
-        },
+      notLeading: () => this.#stopLeading(),
+      applied: () => {
+        disk?.look()
+        this.#history.look()
+        this.#spaceWarning.look(this.space)
       },
-    )
+      replaced: () => {
+        this.watches.replaced()
+        this.#tellSystemListeners(undefined)
+      },
+    })
     const isLeading = (): boolean => this.group.isLeaderReady
     this.#leases = new LeaseClock({
       world,
@@ -131,6 +140,15 @@ export class StoreHost implements GroupCopy {
       quotaBytes: () => this.#admission.quotaBytes,
       compact: (revision, done) =>
         this.#run({ session: 0, sequence: 0, acknowledged: 0, type: 'compact', revision }, done),
+    })
+    disk?.start({ failed: (cause) => this.group.fail(cause), caughtUp: () => this.#held.release() })
+  }
+
+  /** Resolves when a store whose keys were moved at this start need not be moved again at the next. */
+  async finishMoving(): Promise<void> {
+    if (this.#disk?.hasMoved !== true) return
+    await this.group.takeSnapshot?.().catch((error: unknown) => {
+      if (!isAlthingError(error, 'no-space')) throw error
     })
   }
 
@@ -165,9 +183,18 @@ export class StoreHost implements GroupCopy {
     return found?.hash === expected.hash && found.sessionsHash === expected.sessionsHash
   }
 
+  get isOnDisk(): boolean {
+    return this.#disk?.isOnDisk === true
+  }
+
   /** How full the store is, by the bounds of this member. */
   get space(): StoreSpace {
     return this.#admission.space
+  }
+
+  /** The quota of what can only be in memory, such as a shard. */
+  get memoryQuotaBytes(): number {
+    return this.#admission.memoryQuotaBytes
   }
 
   get activity(): StoreActivity {
@@ -201,6 +228,15 @@ export class StoreHost implements GroupCopy {
       this.#readInstead(command, done)
       return
     }
+    if (this.#held.isEmpty && !(this.#disk?.isBehind === true && this.group.isLeaderReady))
+      this.#propose(data, command, done)
+    else {
+      const refusal = this.#held.hold(data.byteLength, () => this.#propose(data, command, done))
+      if (refusal !== undefined) done(refusal, undefined)
+    }
+  }
+
+  #propose(data: Uint8Array, command: StoreCommand, done: MutationCallback): void {
     const refusal = this.group.isLeaderReady ? this.#admission.refusal(command, data.byteLength) : undefined
     if (refusal !== undefined) {
       done(refusal, undefined)
@@ -287,14 +323,31 @@ export class StoreHost implements GroupCopy {
   }
 
   close(): void {
-    this.#stopLeading()
     this.watches.close()
     this.group.close()
+    this.#stopLeading()
+  }
+
+  #groupModel(): GroupModel {
+    const { model } = this
+    const disk = this.#disk
+    return {
+      apply: (entry, hint) => this.#apply(entry, hint as StoreCommand | undefined),
+      snapshot: () => (disk ?? model).snapshot(),
+      snapshotSaved: () => disk?.saved(),
+      isSnapshotDue: () => disk?.isSnapshotDue === true,
+      wholeState: () => (disk?.hasCheckpoint === true ? model.snapshot() : undefined),
+      // A checkpoint holds only the recent changes.
+      stateBytes: () => (disk?.isOnDisk === true ? 0 : model.bytes),
+      restore: (chunks) => model.restoring(chunks),
+      load: disk && ((chunks) => disk.load(chunks)),
+    }
   }
 
   #stopLeading(): void {
     this.#leases.stop()
     this.#history.stop()
+    this.#held.release()
   }
 
   /** A command of the member's own. */
@@ -364,6 +417,8 @@ export class StoreHost implements GroupCopy {
       if (this.group.isLeaderReady) this.#leases.follow(change)
       if (command.type === 'txn' && (command.isBulk ?? command.then.length > storeLimits.txnOperationsMax))
         this.#history.noteBulk(change.revision, change.events.length)
+      if (this.#disk?.isOnDisk === true)
+        this.#history.noteOnDisk(change, cacheShares.history * this.#disk.cacheBytes)
       this.watches.publish(change)
       if (touchesSystemKeys(change.events)) this.#tellSystemListeners(change.events)
     }
@@ -376,6 +431,19 @@ export class StoreHost implements GroupCopy {
 export function storeOf(copy: GroupCopy): StoreHost {
   if (copy instanceof StoreHost) return copy
   throw refusal('invalid-argument', 'the group holds no store')
+}
+
+/** Members that may lie must agree on the bytes of their snapshots, so theirs stay whole. */
+function diskStateOf(
+  { files, protocol }: CopyStart,
+  { world, cacheBytes }: StoreHostOptions,
+  model: StoreModel,
+): DiskState | undefined {
+  const bytes = checkCacheBytes(cacheBytes ?? cacheBytesDefault)
+  if (files?.disk.openEngine === undefined || mayHaveLiars(protocol)) return undefined
+  return world.isSimulated === true && cacheBytes === undefined
+    ? undefined
+    : new DiskState(world, files, model, bytes)
 }
 
 async function restore(world: World, model: StoreModel, snapshot: AsyncIterable<Uint8Array>): Promise<void> {

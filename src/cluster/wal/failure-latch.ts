@@ -73,10 +73,10 @@ export function closedError(): AlthingError {
 }
 
 /** `corrupt` in its one form: file, offset, reason, and the way out. */
-export function corruptFile(path: string, offset: number, reason: string): AlthingError {
+export function corruptFile(path: string, offset: number | undefined, reason: string): AlthingError {
   return new AlthingError(
     'corrupt',
-    `${path} is damaged at offset ${offset}: ${reason}. Nothing was changed. Rebuild this node: keep its folder aside, ` +
+    `${path} is damaged${offset === undefined ? '' : ` at offset ${offset}`}: ${reason}. Nothing was changed. Rebuild this node: keep its folder aside, ` +
       'and let a new member with an empty folder take its place (althing member replace ID). If it is the only member, or the cluster runs pbft, restore a backup',
     { details: { file: path, offset } },
   )

@@ -1,11 +1,3 @@
-/** Lets a tree keep values that are objects as strings. Each read of such a value gives a new object. */
-export interface Packing<K, V> {
-  /** `size`: how many entries the tree has. */
-  pack(value: V, size: number): V | string
-  /** `isLeaving`: it was replaced or deleted, and the caller may keep it for long. */
-  unpack(packed: string, key: K, isLeaving: boolean): V
-}
-
 /**
  * An ordered map: a B+tree whose nodes are copied on write (after the epochs of ownership of Clojure's transients). {@link BTree.clone} takes
  * constant time: both trees give up the ownership of the nodes they share, and each copies a shared node before it changes it first. So a clone serves
@@ -14,12 +6,10 @@ export interface Packing<K, V> {
  * Each inner node knows the number of entries below it, so counting a range takes logarithmic time.
  */
 export class BTree<K extends string | number, V> {
-  readonly #packing: Packing<K, V> | undefined
-  #root: Node<K, V | string>
+  #root: Node<K, V>
   #owner: object
 
-  constructor(packing?: Packing<K, V>) {
-    this.#packing = packing
+  constructor() {
     this.#owner = {}
     this.#root = { owner: this.#owner, keys: [], values: [], children: undefined, size: 0 }
   }
@@ -32,7 +22,7 @@ export class BTree<K extends string | number, V> {
     let node = this.#root
     while (node.children !== undefined) node = node.children[childIndex(node, key)] as Node<K, V>
     const at = lowerBound(node.keys, key)
-    return node.keys[at] === key ? this.#unpacked((node.values as V[])[at], key) : undefined
+    return node.keys[at] === key ? (node.values as V[])[at] : undefined
   }
 
   has(key: K): boolean {
@@ -45,9 +35,9 @@ export class BTree<K extends string | number, V> {
   set(key: K, value: V): V | undefined {
     const root = owned(this.#root, this.#owner)
     this.#root = root
-    const previous = insert(root, key, this.#packing?.pack(value, root.size) ?? value, this.#owner)
+    const previous = insert(root, key, value, this.#owner)
     if (root.keys.length > entriesMax) this.#growRoot(root)
-    return this.#unpacked(previous, key, true)
+    return previous
   }
 
   /** Returns the value that was there. */
@@ -56,12 +46,12 @@ export class BTree<K extends string | number, V> {
     const root = owned(this.#root, this.#owner)
     const removed = remove(root, key, this.#owner)
     this.#root = root.children?.length === 1 ? (root.children[0] as Node<K, V>) : root
-    return this.#unpacked(removed, key, true)
+    return removed
   }
 
   /** A tree with the same entries, in constant time. Later changes of one are not seen in the other. */
   clone(): BTree<K, V> {
-    const copy = new BTree(this.#packing)
+    const copy = new BTree<K, V>()
     copy.#root = this.#root
     this.#owner = {}
     return copy
@@ -79,6 +69,20 @@ export class BTree<K extends string | number, V> {
     return below + lowerBound(node.keys, key)
   }
 
+  /** The key with this rank, which must be below the size. */
+  keyAt(rank: number): K {
+    let node = this.#root
+    let rest = rank
+    while (node.children !== undefined) {
+      const { children } = node
+      let index = 0
+      for (; rest >= (children[index] as Node<K, V>).size; index++)
+        rest -= (children[index] as Node<K, V>).size
+      node = children[index] as Node<K, V>
+    }
+    return node.keys[rest] as K
+  }
+
   /** Number of entries with `from <= key < end`; `end: null` means to the last. */
   count(from: K, end: K | null): number {
     return Math.max(0, (end === null ? this.size : this.rank(end)) - this.rank(from))
@@ -87,37 +91,27 @@ export class BTree<K extends string | number, V> {
   /** Visits the entries with `from <= key < end` in rising order until `visit` returns false. `visit` must not change the tree. */
   scan(from: K, end: K | null, visit: (value: V, key: K) => boolean): void {
     if (end !== null && end <= from) return
-    scanUp(this.#root, from, end, this.#unpacking(visit))
+    scanUp(this.#root, from, end, visit)
   }
 
   /** As {@link scan}, in falling order. */
   scanBackwards(from: K, end: K | null, visit: (value: V, key: K) => boolean): void {
     if (end !== null && end <= from) return
-    scanDown(this.#root, from, end, this.#unpacking(visit))
+    scanDown(this.#root, from, end, visit)
   }
 
   /** All values in the order of their keys. The tree must not change meanwhile: iterate over a clone. */
   *values(): Generator<V, void, undefined> {
-    for (const { keys, values = [] } of leavesOf(this.#root))
-      for (let i = 0; i < keys.length; i++) yield this.#unpacked(values[i], keys[i] as K) as V
+    for (const { values = [] } of leavesOf(this.#root)) for (const value of values) yield value
   }
 
   /** All entries in the order of their keys. The tree must not change meanwhile: iterate over a clone. */
   *entries(): Generator<readonly [K, V], void, undefined> {
     for (const { keys, values = [] } of leavesOf(this.#root))
-      for (const [i, key] of keys.entries()) yield [key, this.#unpacked(values[i], key) as V]
+      for (const [i, key] of keys.entries()) yield [key, values[i] as V]
   }
 
-  #unpacked(stored: V | string | undefined, key: K, isLeaving = false): V | undefined {
-    if (typeof stored !== 'string' || this.#packing === undefined) return stored as V
-    return this.#packing.unpack(stored, key, isLeaving)
-  }
-
-  #unpacking(visit: (value: V, key: K) => boolean): (stored: V | string, key: K) => boolean {
-    return (stored, key) => visit(this.#unpacked(stored, key) as V, key)
-  }
-
-  #growRoot(root: Node<K, V | string>): void {
+  #growRoot(root: Node<K, V>): void {
     const [separator, right] = split(root, this.#owner)
     this.#root = {
       owner: this.#owner,

@@ -230,6 +230,29 @@ export interface Disk {
    * live process has it. The operating system (or the simulator) frees it when the process dies.
    */
   lock(directory: string): Promise<{ release(): Promise<void> }>
+  /**
+   * Opens the embedded engine in an existing folder, which must be empty if `isNew`. Rejects with `missing-guarantee` where the engine is not installed,
+   * and with `corrupt` or `disk-failed`. On a disk without this member, stores stay in memory.
+   */
+  openEngine?: ((directory: string, isNew: boolean) => Promise<StorageEngine>) | undefined
+}
+
+/** An embedded key-value engine. A key has one byte in each character, and begins with a letter. The engine need not detect damage: its user keeps checksums. */
+export interface StorageEngine {
+  /** The records as they are now, whatever is written later. Readable until the engine closes. */
+  view(): EngineView
+  /** All or nothing. A crash may lose it until {@link settle}. A record without a value is deleted. One write at a time. */
+  write(records: readonly EngineRecord[]): Promise<void>
+  /** Makes all writes durable, and moves them out of the engine's own log, whose damage it might take for a torn tail. */
+  settle(): Promise<void>
+  close(): Promise<void>
+}
+
+export type EngineRecord = readonly [key: string, value: Uint8Array | undefined]
+
+export interface EngineView {
+  /** Waits for the disk if it has to. Throws `corrupt` or `disk-failed`. */
+  get(key: string): Uint8Array | undefined
 }
 
 export interface DiskFile {

@@ -1,13 +1,13 @@
 import { assert } from '../base/assert.ts'
-import type { BTree } from '../base/btree.ts'
+import { BTree } from '../base/btree.ts'
 import type { ByteString } from '../base/bytes.ts'
 import { AlthingError, refusal } from '../contracts/errors.ts'
 import type { KeyRange, KeyValue, LeaseId, RangeReply, RangeRequest, WatchEvent } from '../contracts/store.ts'
 import { storeLimits } from '../contracts/store.ts'
-import { newVersionTree } from './packed-versions.ts'
 import { StateDigest } from './state-digest.ts'
 import { eventBytes, versionBytes } from './store-size.ts'
 import type { StoreChange } from './types.ts'
+import type { VersionMap } from './version-map.ts'
 
 /** All events of one revision, ordered by key, at most one to a key. Immutable. */
 export interface RevisionRecord {
@@ -21,7 +21,7 @@ export interface RevisionRecord {
 export interface FrozenKeySpace {
   readonly revision: number
   readonly compactRevision: number
-  readonly current: BTree<ByteString, KeyValue>
+  readonly current: VersionMap
   /** The revisions kept, oldest first: `records[0]` to `records[recordCount - 1]`. Only the entries below `recordCount` belong to the view. */
   readonly records: readonly RevisionRecord[]
   readonly recordCount: number
@@ -48,7 +48,7 @@ export interface ReplyBudget {
 export class KeySpace {
   #revision: number
   #compactRevision: number
-  #current: BTree<ByteString, KeyValue>
+  #current: VersionMap
   /** `#records[i]` has revision `#firstRevision + i`. Only ever appended to; compaction puts another array in its place. */
   #records: RevisionRecord[]
   #pending: WatchEvent[] = []
@@ -61,9 +61,23 @@ export class KeySpace {
   constructor(state?: FrozenKeySpace, sums: KeySums = new KeySums()) {
     this.#revision = state?.revision ?? 1
     this.#compactRevision = state?.compactRevision ?? 0
-    this.#current = state?.current.clone() ?? newVersionTree()
+    this.#current = state?.current.clone() ?? new BTree<ByteString, KeyValue>()
     this.#records = state?.records.slice(0, state.recordCount) ?? []
     this.#sums = sums
+  }
+
+  get versions(): VersionMap {
+    return this.#current
+  }
+
+  /** Takes a map with the same content. */
+  set versions(versions: VersionMap) {
+    this.#current = versions
+  }
+
+  /** Of the current versions. */
+  get sums(): KeySums {
+    return this.#sums
   }
 
   /** Of the keys and the history, by the formula of `store-size.ts`. */
@@ -219,7 +233,7 @@ export class KeySpace {
   }
 
   /** Right for the keys of `range` only. */
-  #treeAt(range: KeyRange, revision: number): BTree<ByteString, KeyValue> {
+  #treeAt(range: KeyRange, revision: number): VersionMap {
     this.assertReadable(revision)
     const changedSince = this.#undo(range, revision)
     const tree = changedSince.size === 0 ? this.#current : this.#current.clone()
@@ -252,8 +266,17 @@ export class KeySpace {
 
 /** What is known of a set of current versions without looking at each. */
 export class KeySums {
-  bytes = 0
-  readonly digest = new StateDigest()
+  bytes: number
+  readonly digest: StateDigest
+
+  constructor(bytes = 0, lanes?: StateDigest['lanes']) {
+    this.bytes = bytes
+    this.digest = new StateDigest(lanes)
+  }
+
+  clone(): KeySums {
+    return new KeySums(this.bytes, this.digest.lanes)
+  }
 
   add(kv: KeyValue): void {
     this.bytes += versionBytes(kv)
@@ -268,7 +291,7 @@ export class KeySums {
 
 /** Answers a range from a tree of keys. With `isVisible` the others are passed over, and counting takes a walk. */
 export function rangeOfTree(
-  tree: BTree<ByteString, KeyValue>,
+  tree: VersionMap,
   request: RangeRequest,
   budget: ReplyBudget,
   isVisible?: (key: ByteString) => boolean,

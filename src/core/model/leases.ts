@@ -8,6 +8,12 @@ export interface FrozenLeases {
   readonly ttls: BTree<LeaseId, number>
 }
 
+/** `keys[i]` is attached to `leases[i]`. */
+export interface AttachedKeys {
+  readonly leases: LeaseId[]
+  readonly keys: ByteString[]
+}
+
 /** The leases and the keys that hang on each. Time is no matter of the model: it is told when a lease has ended. */
 export class LeaseTable {
   #nextLease: LeaseId
@@ -91,6 +97,24 @@ export class LeaseTable {
       return true
     })
     return statuses
+  }
+
+  /** A copy, which takes time in proportion to the keys on leases. */
+  attachedKeys(): AttachedKeys {
+    const attached: AttachedKeys = { leases: [], keys: [] }
+    for (const [lease, keys] of this.#keys) {
+      for (const key of keys) {
+        attached.leases.push(lease)
+        attached.keys.push(key)
+      }
+    }
+    return attached
+  }
+
+  clone(): LeaseTable {
+    const copy = new LeaseTable(this.freeze(), new StateDigest(this.#digest.lanes))
+    for (const [lease, keys] of this.#keys) copy.#keys.set(lease, new Set(keys))
+    return copy
   }
 
   freeze(): FrozenLeases {

@@ -17,9 +17,9 @@ import {
   snapshotMagic,
   type StoreState,
 } from './snapshot.ts'
-import { newVersionTree } from './packed-versions.ts'
 import { StateDigest } from './state-digest.ts'
 import { eventBytes } from './store-size.ts'
+import type { VersionHolder, VersionMap } from './version-map.ts'
 
 /** More than the largest record, a reply of 8 MiB, can take. */
 const recordBytesMax = 64 * 1024 * 1024
@@ -37,11 +37,23 @@ const recordsPerStep = 256
  * Reads a snapshot and checks all of it, in small steps, so that a large one never stops the loop: whoever runs the generators decides when each goes on.
  * Throws `corrupt`.
  */
-export class SnapshotReader {
+export class SnapshotReader implements VersionHolder {
   readonly #builder = new StateBuilder()
   #checksum = 0
   #rest: Buffer = Buffer.alloc(0)
   #records = 0
+
+  get versions(): VersionMap {
+    return this.#builder.current
+  }
+
+  set versions(versions: VersionMap) {
+    this.#builder.current = versions
+  }
+
+  get versionBytes(): number {
+    return this.#builder.keySums.bytes
+  }
 
   #checkSum(before: Buffer): void {
     if (this.#builder.checksum !== crc32(before, this.#checksum))
@@ -106,13 +118,13 @@ interface RecordBuilder {
 class StateBuilder {
   /** Of everything before the last record, once that has been read. */
   checksum: number | undefined
+  current: VersionMap = new BTree<ByteString, KeyValue>()
+  readonly keySums = new KeySums()
   #header: Header | undefined
   #kind = 0
   readonly #ttls = new BTree<LeaseId, number>()
-  readonly #current = newVersionTree()
   /** Of the current keys, those that have a lease. */
   readonly #leased = new Map<ByteString, LeaseId>()
-  readonly #keySums = new KeySums()
   readonly #leaseDigest = new StateDigest()
   readonly #records: RecordBuilder[] = []
   readonly #sessions = new BTree<number, Session>()
@@ -138,8 +150,8 @@ class StateBuilder {
     const leases = { nextLease, ttls: this.#ttls }
     const records = this.#records
     return {
-      keys: { revision, compactRevision, current: this.#current, records, recordCount: records.length },
-      keySums: this.#keySums,
+      keys: { revision, compactRevision, current: this.current, records, recordCount: records.length },
+      keySums: this.keySums,
       leases,
       leaseTable: yield* this.#leaseTable(leases),
       sessions: { nextSession, uses, sessions: this.#sessions },
@@ -202,9 +214,9 @@ class StateBuilder {
     if (this.#lastKey !== undefined && kv.key <= this.#lastKey) throw reader.corrupt('has keys out of order')
     this.#lastKey = kv.key
     checkVersion(kv, baseRevision(header.compactRevision), reader)
-    this.#current.set(kv.key, kv)
+    this.current.set(kv.key, kv)
     if (kv.lease !== 0) this.#leased.set(kv.key, kv.lease)
-    this.#keySums.add(kv)
+    this.keySums.add(kv)
   }
 
   #addEvent(reader: BinaryReader, header: Header): void {
@@ -218,18 +230,18 @@ class StateBuilder {
     if (value === undefined && previous === undefined) throw reader.corrupt('deletes a key that is not there')
     const event =
       value === undefined ? deletion(key, revision, previous) : put(key, value, lease, revision, previous)
-    const replaced = event.type === 'put' ? this.#current.set(key, event.kv) : this.#current.delete(key)
+    const replaced = event.type === 'put' ? this.current.set(key, event.kv) : this.current.delete(key)
     if (lease === 0) this.#leased.delete(key)
     else this.#leased.set(key, lease)
-    if (replaced !== undefined) this.#keySums.remove(replaced)
-    if (event.type === 'put') this.#keySums.add(event.kv)
+    if (replaced !== undefined) this.keySums.remove(replaced)
+    if (event.type === 'put') this.keySums.add(event.kv)
     const record = this.#recordOf(revision, key, header, reader)
     record.events.push(event)
     record.heldBytesTotal += eventBytes(previous)
   }
 
   #previousOf(key: ByteString, flags: number, header: Header, reader: BinaryReader): KeyValue | undefined {
-    const current = this.#current.get(key)
+    const current = this.current.get(key)
     if ((flags & eventFlags.previousInBase) === 0) return current
     const previous = readKeyValue(reader)
     if (current !== undefined || previous.key !== key)

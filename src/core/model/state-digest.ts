@@ -7,8 +7,13 @@ import type { KeyValue, LeaseId } from '../contracts/store.ts'
  * depends on the state alone. It finds accidents (a bug, a flipped bit), not forgeries: the hash is not cryptographic.
  */
 export class StateDigest {
-  #high = 0
-  #low = 0
+  #high: number
+  #low: number
+
+  constructor([high, low]: StateDigest['lanes'] = [0, 0]) {
+    this.#high = high | 0
+    this.#low = low | 0
+  }
 
   addVersion(kv: KeyValue): void {
     hashVersion(kv)

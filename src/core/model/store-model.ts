@@ -10,12 +10,13 @@ import type {
   TxnReply,
 } from '../contracts/store.ts'
 import type { Model } from './model.ts'
-import { KeySpace, type RevisionRecord } from './key-space.ts'
-import { LeaseTable } from './leases.ts'
+import { KeySpace, type KeySums, type RevisionRecord } from './key-space.ts'
+import { UnreadableKeys } from './layered-versions.ts'
+import { type AttachedKeys, LeaseTable } from './leases.ts'
 import { type StoreModelLimits, storeModelLimits } from './limits.ts'
 import { SessionTable } from './sessions.ts'
 import { hashChunks, type StoreState, writeSnapshot } from './snapshot.ts'
-import { SnapshotReader } from './snapshot-reader.ts'
+import { type SnapshotContent, SnapshotReader } from './snapshot-reader.ts'
 import { StateDigest } from './state-digest.ts'
 import { leaseBytes } from './store-size.ts'
 import {
@@ -38,6 +39,7 @@ import type {
 } from './types.ts'
 import { validateMutation, validateRange, validateWrittenOnce } from './validate.ts'
 import { withNumbers } from './wide-txn.ts'
+import type { VersionHolder, VersionMap } from './version-map.ts'
 
 const ownerKeyLengthMax = 256
 const hashedPerStep = 4_096
@@ -54,7 +56,7 @@ export interface Applied {
  * A command that is refused is a reply like any other and changes nothing but its session. What `range`, `eventsBetween` and the changes
  * hand out is shared with the model and must not be changed.
  */
-export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader {
+export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader, VersionHolder {
   readonly #limits: StoreModelLimits
   #keys = new KeySpace()
   #leases = new LeaseTable()
@@ -90,6 +92,18 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
   /** What counts against the quota; see `store-size.ts`. */
   get bytes(): number {
     return this.#keys.bytes + this.#leases.size * leaseBytes
+  }
+
+  get versions(): VersionMap {
+    return this.#keys.versions
+  }
+
+  set versions(versions: VersionMap) {
+    this.#keys.versions = versions
+  }
+
+  get versionBytes(): number {
+    return this.#keys.sums.bytes
   }
 
   get leaseCount(): number {
@@ -202,6 +216,18 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
     }
   }
 
+  /** What a {@link SnapshotReader} would work out from reading every key. No later change reaches it. */
+  summary(): KeySummary {
+    return { sums: this.#keys.sums.clone(), attached: this.#leases.attachedKeys() }
+  }
+
+  /** A model that goes on from this state by itself. It shares the versions. */
+  fork(): StoreModel {
+    const copy = new StoreModel(this.#limits)
+    copy.adopt({ ...this.freeze(), keySums: this.#keys.sums.clone(), leaseTable: this.#leases.clone() })
+    return copy
+  }
+
   restore(chunks: Iterable<Uint8Array>): void {
     runToEnd(this.restoring(chunks))
   }
@@ -215,7 +241,10 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
 
   /** Takes the state of a snapshot that was read elsewhere, chunk by chunk. In steps, as {@link restoring}. */
   *adopting(reader: SnapshotReader): Generator<void, void, undefined> {
-    const content = yield* reader.finish()
+    this.adopt(yield* reader.finish())
+  }
+
+  adopt(content: SnapshotContent): void {
     const keys = new KeySpace(content.keys, content.keySums)
     this.#sessions = new SessionTable(this.#limits, content.sessions)
     this.#keys = keys
@@ -232,7 +261,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
    * The same computed anew from every key and lease, as they were when the first step was made; whatever differs from {@link stateHash} of that moment shows
    * that memory or program is broken. In steps of some milliseconds, while changes go on.
    */
-  *recomputeStateHash(): Generator<void, StateHash, undefined> {
+  *recomputeStateHash(keysPerStep = hashedPerStep): Generator<void, StateHash, undefined> {
     const { revision, current } = this.#keys.freeze()
     const leases = this.#leases.freeze()
     const sessionsHash = this.#sessions.hash()
@@ -241,7 +270,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
     let done = 0
     for (const kv of current.values()) {
       keyDigest.addVersion(kv)
-      if (++done % hashedPerStep === 0) yield
+      if (++done % keysPerStep === 0) yield
     }
     for (const [lease, ttlMs] of leases.ttls.entries()) {
       leaseDigest.countLease(lease, ttlMs, 1)
@@ -282,7 +311,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
       if (mutation.type !== 'txn' || mutation.isBulk !== true) validateMutation(mutation)
       return this.#mutateValid(mutation)
     } catch (error) {
-      if (!isAlthingError(error)) throw error
+      if (!isAlthingError(error) || error instanceof UnreadableKeys) throw error
       return { reply: { ok: false, error: error.toJSON() }, change: undefined }
     }
   }
@@ -372,6 +401,11 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
   #change(record: RevisionRecord | undefined): StoreChange {
     return { revision: this.revision, events: record?.events ?? [], leasesGranted: [], leasesEnded: [] }
   }
+}
+
+export interface KeySummary {
+  readonly sums: KeySums
+  readonly attached: AttachedKeys
 }
 
 export interface StoreStats {

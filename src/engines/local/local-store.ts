@@ -56,6 +56,8 @@ export interface LocalStoreOptions {
   readonly keepRevisions?: number
   readonly keepMs?: number
   readonly bounds?: Partial<StoreBounds>
+  /** See `StoreHostOptions`. */
+  readonly cacheBytes?: number
   readonly snapshotBytes?: number
   readonly snapshotAgeMs?: number
   /** Sizes of the files on disk; see `DiskStorageOptions`. */
@@ -71,14 +73,10 @@ export async function startLocalStore(
   { localLog, localBlobs, localJobs, reserveShare }: EngineAdapters,
 ): Promise<LocalStore> {
   const options = withReserve(given, { reserveShare })
-  const { world, directory } = options
+  const { world, directory, cacheBytes } = options
+  const files = { ...options.files, identity: { clusterId: 'local', nodeId: 1 } }
   const node =
-    directory === undefined
-      ? createMemoryNodeStorage()
-      : await openNodeStorage(world, directory, {
-          ...options.files,
-          identity: { clusterId: 'local', nodeId: 1 },
-        })
+    directory === undefined ? createMemoryNodeStorage() : await openNodeStorage(world, directory, files)
   let store: LocalStore | undefined
   try {
     const opened = node.groups.get(1) ?? (await node.createGroup(1, { voters: [1] }))
@@ -104,7 +102,7 @@ export async function startLocalStore(
         snapshotBytes,
         snapshotAgeMs,
       },
-      (start) => StoreHost.open(start, { world, keepRevisions, keepMs, bounds }),
+      (start) => StoreHost.open(start, { world, keepRevisions, keepMs, bounds, cacheBytes }),
     )
     host.group.start()
     await ready.promise
@@ -118,6 +116,7 @@ export async function startLocalStore(
       localBlobs && (() => localBlobs(options)),
       localJobs,
     )
+    await host.finishMoving()
     // Partitions that do not run would neither keep their retention nor let the write-ahead log be cut.
     if (node.groups.size > 1) await store.openLog()
     return store

@@ -18,6 +18,7 @@ import { endpointsIn, parseClusterUrl } from './cluster-url.ts'
 import { etcdSecurityOf } from './etcd-security.ts'
 import { natsSecurityOf } from './nats-security.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
+import { checkCacheBytes } from '../../cluster/state/cache-shares.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
 
 export interface EngineOptions extends ClientSecurity {
@@ -31,6 +32,8 @@ export interface EngineOptions extends ClientSecurity {
   readonly awaitStore?: boolean
   /** `?shards=` only. True: a sharded store that does not exist is not created, and `open` fails with `not-found`. Default false. */
   readonly mustExist?: boolean
+  /** `file:` only. A larger store keeps its keys on disk, and about this much in memory (default 96 MiB). */
+  readonly cacheBytes?: number
   /** How long a call on a cluster waits when it does not say itself (default '5s'). */
   readonly timeout?: Duration
 }
@@ -170,8 +173,9 @@ export function localPlaceOf(
 
 async function openLocal(url: string, options: EngineOptions, adapters: EngineAdapters): Promise<Engine> {
   const place = localPlaceOf(url, options)
+  const cacheBytes = options.cacheBytes === undefined ? undefined : checkCacheBytes(options.cacheBytes)
   const { startLocalStore } = await lateModule(() => import('../local/local-store.ts'))
-  return { store: await startLocalStore(place, adapters), world: place.world }
+  return { store: await startLocalStore({ ...place, cacheBytes }, adapters), world: place.world }
 }
 
 export async function openCluster(

@@ -72,6 +72,8 @@ export interface BlockCheck {
 export interface SectionCheck {
   readonly name: string
   add(data: Uint8Array, kind: 'data' | 'frames'): void
+  /** Awaited after each {@link add}. */
+  makeRoom?(): Promise<unknown>
   finish?(bytes: number): void
 }
 

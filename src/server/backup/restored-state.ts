@@ -1,7 +1,7 @@
 import { BTree } from '../../core/base/btree.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
-import type { KeyValue } from '../../core/contracts/store.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
+import type { VersionMap } from '../../core/model/version-map.ts'
 import type { NodeId, Configuration } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../../cluster/replication/group-id.ts'
 import { type GroupDescriptor, groupKeys } from '../../cluster/groups/group-descriptor.ts'
@@ -103,7 +103,7 @@ function placed(group: GroupDescriptor, copies: readonly NodeId[]): GroupDescrip
 }
 
 /** A key that is not there stays away. */
-export function replaceJson<T>(tree: BTree<string, KeyValue>, key: string, change: (value: T) => T): void {
+export function replaceJson<T>(tree: VersionMap, key: string, change: (value: T) => T): void {
   const kv = tree.get(key)
   if (kv === undefined) return
   const value = change(JSON.parse(textFromBytes(kv.value)) as T)

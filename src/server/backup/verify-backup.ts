@@ -3,6 +3,9 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
 import { SnapshotReader } from '../../core/model/snapshot-reader.ts'
 import type { BackupEnd, BackupGap, BackupGroup, BackupManifest } from '../../cluster/backup/backup-format.ts'
+import { cacheBytesDefault } from '../../cluster/state/cache-shares.ts'
+import type { KeyFiles } from '../../cluster/state/key-files.ts'
+import { KeySpill } from '../../cluster/state/key-spill.ts'
 import { gapsOf, withGaps } from './backup-gaps.ts'
 import { groupsIn, partsElsewhere } from '../../cluster/backup/backup-source.ts'
 import { readBackup } from './backup-reader.ts'
@@ -23,11 +26,18 @@ export interface VerifiedBackup {
   readonly end: BackupEnd
 }
 
+/** Makes empty files for a store of about so many bytes; `undefined` when it must stay in memory. */
+export type ScratchKeys = (bytes: number) => Promise<KeyFiles | undefined>
+
 /**
- * Reads all of a backup, checks it, and builds each group's state from it: what this accepts can be restored. Holds the stores in memory. Rejects with `corrupt`, naming
+ * Reads all of a backup, checks it, and builds each group's state from it: what this accepts can be restored. Holds the stores in memory, or large ones in `scratch`. Rejects with `corrupt`, naming
  * `name` and the offset, or `incompatible-peer`.
  */
-export async function verifyBackup(source: AsyncIterable<Uint8Array>, name: string): Promise<VerifiedBackup> {
+export async function verifyBackup(
+  source: AsyncIterable<Uint8Array>,
+  name: string,
+  scratch?: ScratchKeys,
+): Promise<VerifiedBackup> {
   let manifest: BackupManifest | undefined
   let end: BackupEnd | undefined
   let open: SectionCheck | undefined
@@ -36,12 +46,14 @@ export async function verifyBackup(source: AsyncIterable<Uint8Array>, name: stri
   for await (const part of readBackup(source, name)) {
     if (part.type === 'manifest') manifest = part.manifest
     else if (part.type === 'end') end = part.end
-    else if ('data' in part) readOf(name, open?.name ?? '', () => open?.add(part.data, part.type))
-    else if (part.type === 'groupEnd') readOf(name, open?.name ?? '', () => open?.finish?.(part.end.bytes))
+    else if ('data' in part) {
+      readOf(name, open?.name ?? '', () => open?.add(part.data, part.type))
+      await open?.makeRoom?.()
+    } else if (part.type === 'groupEnd') readOf(name, open?.name ?? '', () => open?.finish?.(part.end.bytes))
     else {
       open =
         part.type === 'group'
-          ? checkStore(part.group, groups)
+          ? checkStore(part.group, groups, scratch)
           : checks.flatMap((each) => each.open(part) ?? [])[0]
       if (open === undefined)
         throw new AlthingError(
@@ -76,11 +88,19 @@ function gapsIn(backup: VerifiedBackup, own: StoreState | undefined): readonly B
   return gapsOf({ ...partsOf((each) => each.savedIn(backup)), manifest, groups }, expected)
 }
 
-function checkStore(head: BackupGroup, found: VerifiedGroup[]): SectionCheck {
+function checkStore(
+  head: BackupGroup,
+  found: VerifiedGroup[],
+  scratch: ScratchKeys | undefined,
+): SectionCheck {
   const reader = new SnapshotReader()
+  const spill = new KeySpill(reader, cacheBytesDefault, async () =>
+    scratch?.((head.keys * reader.versionBytes) / reader.versions.size),
+  )
   return {
     name: `group ${head.group}`,
     add: (data) => runToEnd(reader.add(data)),
+    makeRoom: () => spill.look(),
     finish(bytes) {
       const state = runToEnd(reader.finish())
       const { revision, current } = state.keys

@@ -26,6 +26,7 @@ export function measureDisk(world: World, meter: DiskMeter): Disk {
     freeBytes: (directory) => disk.freeBytes(directory),
     syncDirectory: (path) => disk.syncDirectory(path),
     lock: (directory) => disk.lock(directory),
+    openEngine: disk.openEngine?.bind(disk),
   }
 }
 

@@ -69,7 +69,7 @@ export class BackupClient {
       const problem =
         revision > log.model.revision
           ? `is of revision ${revision}, which the log has not reached`
-          : differenceOf(truth, new Map(state.keys.current.entries()))
+          : differenceOf(truth, new Map(entriesOf(state)))
       if (problem !== undefined) observations.violated(invariant, `the backup of group ${group} ${problem}`)
     }
   }
@@ -159,8 +159,12 @@ async function allOf(store: ReturnType<typeof openClusterStore>): Promise<readon
   }
 }
 
-function lastingOf({ keys }: StoreState): Map<string, KeyValue> {
-  return lasting(keys.current.entries())
+function lastingOf(state: StoreState): Map<string, KeyValue> {
+  return lasting(entriesOf(state))
+}
+
+function entriesOf({ keys }: StoreState): [string, KeyValue][] {
+  return [...keys.current.values()].map((kv) => [kv.key, kv])
 }
 
 /** Keys of clients that hang on no lease. */

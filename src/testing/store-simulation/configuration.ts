@@ -74,6 +74,8 @@ export interface StoreConfiguration {
   readonly leaseDriftMax: number
   /** Revisions of history that the cluster keeps by itself. */
   readonly keepRevisions: number
+  /** A larger store keeps its keys on disk. Absent: none does. */
+  readonly cacheBytes?: number
   /** How often nodes compare their copies; 0 for never. */
   readonly replicaCheckMs: number
   /** Mean time between two changes of the members, or of the groups; 0 for none. */

@@ -46,9 +46,9 @@ export async function judgeDamage(
   }
 }
 
-/** The records of topics and the blocks of blobs are too many to be checked at a start: damage to them shows when they are read, or never. */
+/** The records of topics, the blocks of blobs and the keys on disk are too many to be checked at a start: damage to them shows when they are read, or never. */
 export function isReadOnDemand({ path }: Damage): boolean {
-  return path.endsWith('.segment') || path.endsWith('.block')
+  return path.endsWith('.segment') || path.endsWith('.block') || path.endsWith('.engine')
 }
 
 async function readSnapshots(node: NodeStorage): Promise<void> {
@@ -70,7 +70,8 @@ export function judgeRefusal(error: unknown, { path, byteOffset }: Damage): 'ref
   }
   const file = error.details?.['file']
   const offset = error.details?.['offset']
-  if (typeof file === 'string' && typeof offset === 'number') return 'refused'
+  // An engine does not tell where a record is.
+  if (typeof file === 'string' && (typeof offset === 'number' || path.endsWith('.engine'))) return 'refused'
   return new InvariantViolation(name, `the refusal of ${path} names no file and offset: ${error.message}`)
 }
 

@@ -257,7 +257,10 @@ export class StoreCluster {
       replicaCheckMs: configuration.replicaCheckMs,
       // So that a run is long enough for groups to be handed over.
       ...(configuration.sync && { leaderStableMs: 300 }),
-      ...(configuration.hasQuota ? { store: { bounds: { quotaBytes: quotaBytesMin } } } : {}),
+      store: {
+        cacheBytes: configuration.cacheBytes,
+        ...(configuration.hasQuota && { bounds: { quotaBytes: quotaBytesMin } }),
+      },
       ...this.#observersOf(place),
     })
     this.#nodes.set(id, node)

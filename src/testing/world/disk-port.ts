@@ -1,10 +1,11 @@
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
-import type { Disk, DiskFile } from '../../core/contracts/world.ts'
+import type { Disk, DiskFile, StorageEngine } from '../../core/contracts/world.ts'
 import { diskError } from './disk-error.ts'
 import { FileContent } from './file-content.ts'
 import { folderOf, normalizePath } from './file-names.ts'
 import { OpenFile } from './open-file.ts'
 import type { DiskOperation, SimulatedDisk } from './simulated-disk.ts'
+import { SimulatedEngine } from './simulated-engine.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
 /** The disk as one loop of a process sees it. */
@@ -87,6 +88,10 @@ export class DiskPort implements Disk {
       }
       return this.#createLock(normal)
     })
+  }
+
+  openEngine(directory: string): Promise<StorageEngine> {
+    return SimulatedEngine.open(this, directory)
   }
 
   #createLock(folder: string): { release(): Promise<void> } {

@@ -1,9 +1,8 @@
-import type { BTree } from '../../../core/base/btree.ts'
 import { endingWith } from '../../../core/base/ending-with.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { blobsPrefix } from '../../../core/contracts/file-marks.ts'
-import type { KeyValue } from '../../../core/contracts/store.ts'
 import type { StoreState } from '../../../core/model/snapshot.ts'
+import type { VersionMap } from '../../../core/model/version-map.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
 import { chunkBytes, ChunkFramer } from '../adapters/checked-chunks.ts'
 import { jsonOf, settingsFrom } from './block-catalog.ts'
@@ -48,7 +47,7 @@ function placeBlocks(
   return { state: { ...state, keys: { ...state.keys, current } }, holders }
 }
 
-function listCopies(tree: BTree<string, KeyValue>, id: string, nodes: readonly NodeId[]): void {
+function listCopies(tree: VersionMap, id: string, nodes: readonly NodeId[]): void {
   const pieces = nodes.map((node) => ({ node, ...copy }))
   replaceJson(tree, blobKeys.block(id), (record: BlockRecord) => ({ ...record, pieces }))
 }

@@ -38,7 +38,7 @@ export class ShardQuota {
     for (const each of [...txn.then, ...txn.else]) if (each.op === 'put') added += versionBytes(each)
     if (added === 0) return 0
     const bytes = countedBytes(this.#shard.size())
-    const quotaBytes = this.#shard.home().space.quotaBytes
+    const quotaBytes = this.#shard.home().memoryQuotaBytes
     const reason = this.#refusedFor
     if (reason !== undefined && !this.#reserve.admitsOnLowDisk(txn, added)) throw refusal('no-space', reason)
     const inFlight = this.#bytesInFlight + added

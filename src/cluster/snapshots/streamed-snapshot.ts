@@ -1,0 +1,79 @@
+import { refusal } from '../../core/contracts/errors.ts'
+import type { Timers } from '../../core/contracts/world.ts'
+import type { SnapshotMeta } from '../../protocols/raft/types.ts'
+import {
+  blockBytesDefault,
+  decodeSnapshotHeader,
+  encodeBlockHeader,
+  encodeSnapshotHeader,
+  type SnapshotLayout,
+} from './format.ts'
+import type { SnapshotReader } from './reader.ts'
+
+export type SnapshotSource = Pick<SnapshotReader, 'meta' | 'size' | 'read' | 'close'>
+
+/** The bytes of a snapshot file, made from a frozen state as they are read. No file is written. */
+export class StreamedSnapshot implements SnapshotSource {
+  readonly meta: SnapshotMeta
+  /** Unknown until the end has been read. */
+  size = Number.POSITIVE_INFINITY
+  readonly #timers: Timers
+  readonly #rewindBytes: number
+  readonly #parts: Iterator<Uint8Array, void>
+  /** The bytes from `#start` to `#end`. */
+  readonly #kept: Uint8Array[] = []
+  #start = 0
+  #end = 0
+
+  /** A read may begin up to `rewindBytes` before an earlier one. */
+  constructor(timers: Timers, meta: SnapshotMeta, chunks: Iterable<Uint8Array>, rewindBytes: number) {
+    this.#timers = timers
+    this.meta = meta
+    this.#rewindBytes = rewindBytes
+    this.#parts = fileParts(meta, chunks)
+  }
+
+  /** One at a time. Rejects with `unavailable` for bytes that are gone. */
+  async read(offset: number, length: number): Promise<Uint8Array> {
+    if (offset < this.#start) throw refusal('unavailable', 'the start of a streamed snapshot is not kept')
+    while (this.#end <= offset + length && this.#end < this.size) {
+      await new Promise<void>((resolve) => this.#timers.immediate(resolve))
+      const next = this.#parts.next()
+      if (next.done === true) this.size = this.#end
+      else {
+        this.#kept.push(next.value)
+        this.#end += next.value.byteLength
+      }
+    }
+    while (this.#start + (this.#kept[0]?.byteLength ?? Infinity) < offset - this.#rewindBytes)
+      this.#start += this.#kept.shift()?.byteLength ?? 0
+    let at = this.#start
+    const wanted = this.#kept.map((part) => {
+      const from = offset - at
+      at += part.byteLength
+      return part.subarray(Math.max(0, from), Math.max(0, from + length))
+    })
+    return Buffer.concat(wanted)
+  }
+
+  async close(): Promise<void> {
+    this.#parts.return?.()
+  }
+}
+
+function* fileParts(meta: SnapshotMeta, chunks: Iterable<Uint8Array>): Generator<Uint8Array, void> {
+  const header = encodeSnapshotHeader(meta, blockBytesDefault)
+  const layout = decodeSnapshotHeader(header) as SnapshotLayout
+  let number = 0
+  const block = (data: Uint8Array, isLast: boolean): Uint8Array =>
+    Buffer.concat([encodeBlockHeader(layout, number++, data, isLast), data])
+  yield header
+  let rest = Buffer.alloc(0)
+  for (const chunk of chunks) {
+    rest = Buffer.concat([rest, chunk])
+    // Only when more follows is it known that a full block is not the last.
+    for (; rest.length > blockBytesDefault; rest = rest.subarray(blockBytesDefault))
+      yield block(rest.subarray(0, blockBytesDefault), false)
+  }
+  yield block(rest, true)
+}

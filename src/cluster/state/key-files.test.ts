@@ -1,0 +1,219 @@
+// One differential test for the ordered map: the tree in memory against layers over each engine.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
+import { BTree } from '../../core/base/btree.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
+import type { Disk, StorageEngine } from '../../core/contracts/world.ts'
+import { LayeredVersions } from '../../core/model/layered-versions.ts'
+import type { VersionMap } from '../../core/model/version-map.ts'
+import { SeededRandom } from '../../testing/world/seeded-random.ts'
+import { SimulatedEngine } from '../../testing/world/simulated-engine.ts'
+import { NodeDisk } from '../../world/disk.ts'
+import { MemoryFiles } from '../snapshots/memory-files.ts'
+import { KeyFiles } from './key-files.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'althing-keys-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+
+class MemoryEngines extends MemoryFiles {
+  readonly engines: StorageEngine[] = []
+  reads = 0
+
+  async openEngine(directory: string): Promise<StorageEngine> {
+    const engine = await SimulatedEngine.open(this, directory)
+    const view = engine.view.bind(engine)
+    engine.view = () => {
+      const records = view()
+      return { get: (key) => (this.reads++, records.get(key)) }
+    }
+    this.engines.push(engine)
+    return engine
+  }
+}
+
+const openFiles = (disk: Disk, isNew: boolean, damaged = (): void => {}): Promise<KeyFiles> =>
+  KeyFiles.open({ disk, directory: 'group', number: 1, cacheBytes: 16 * 1024, damaged }, isNew)
+
+const versionOf = (key: string, value: Uint8Array, modRevision = 1): KeyValue => ({
+  key,
+  value,
+  createRevision: 1,
+  modRevision,
+  version: modRevision,
+  lease: modRevision % 3,
+})
+
+const text = (kv: KeyValue | undefined): string | undefined =>
+  kv &&
+  JSON.stringify([
+    kv.key,
+    Buffer.from(kv.value).toString('hex'),
+    kv.createRevision,
+    kv.modRevision,
+    kv.version,
+    kv.lease,
+  ])
+
+function listed(
+  map: VersionMap,
+  from: string,
+  end: string | null,
+  limit: number,
+  isDescending: boolean,
+): string {
+  const found: unknown[] = []
+  map[isDescending ? 'scanBackwards' : 'scan'](from, end, (kv) => found.push(text(kv)) < limit)
+  return found.join()
+}
+
+/** Keys that are prefixes of each other, hold every kind of byte, and reach the longest length. */
+const tails = ['', '', '', '\u0000', '\u00ff', '\u00e9'.repeat(70), '\u00ff'.repeat(4_090)]
+
+class Twins {
+  readonly tree: VersionMap = new BTree<string, KeyValue>()
+  layered: LayeredVersions
+  readonly #random: SeededRandom
+  #revision = 1
+
+  constructor(random: SeededRandom, files: KeyFiles) {
+    this.#random = random
+    this.layered = new LayeredVersions({ versions: files.stored })
+  }
+
+  change(): void {
+    const random = this.#random
+    const first = random.integer(0, 2_000)
+    const count = random.pick([1, 1, 5, 300])
+    if (random.chance(0.35)) {
+      const keys: string[] = []
+      this.tree.scan(this.#key(first), null, (_, key) => keys.push(key) < count)
+      for (const key of [...keys, this.#key()])
+        expect(text(this.layered.delete(key))).toBe(text(this.tree.delete(key)))
+      return
+    }
+    for (let i = 0; i < count; i++) {
+      const kv = versionOf(this.#key(first + i), random.bytes(random.pick([0, 3, 40])), ++this.#revision)
+      expect(text(this.layered.set(kv.key, kv))).toBe(text(this.tree.set(kv.key, kv)))
+    }
+  }
+
+  compare(found: VersionMap = this.layered, expected = this.tree): void {
+    const random = this.#random
+    const [from, end] = [
+      random.pick(['', this.#key(), this.#key()]),
+      random.pick([null, this.#key(), this.#key()]),
+    ]
+    const range = [from, end, random.pick([1, 9, 200]), random.chance(0.5)] as const
+    expect([found.size, found.count(from, end), text(found.get(from)), listed(found, ...range)]).toEqual([
+      expected.size,
+      expected.count(from, end),
+      text(expected.get(from)),
+      listed(expected, ...range),
+    ])
+  }
+
+  work(steps: number): void {
+    for (let step = 0; step < steps; step++) {
+      this.change()
+      this.compare()
+    }
+  }
+
+  #key(number = this.#random.integer(0, 2_300)): string {
+    return (
+      String(number).padStart(4, '0') +
+      this.#random.pick(this.#random.chance(0.1) ? tails : tails.slice(0, 5))
+    )
+  }
+}
+
+describe.each([
+  ['the simulated engine', (): Disk => new MemoryEngines()],
+  ['LevelDB', (): Disk => new NodeDisk(mkdtempSync(join(folder, 'disk-')))],
+])('layers over %s', (_, newDisk) => {
+  test.each(Array.from({ length: effort(2, 40) }, (_, i) => i + 1))(
+    'equal a tree in memory, seed %i',
+    async (seed) => {
+      const random = new SeededRandom(seed)
+      const disk = newDisk()
+      let files = await openFiles(disk, true)
+      const twins = new Twins(random, files)
+      for (let round = 0; round < 8; round++) {
+        twins.work(random.pick([1, 12, 25]))
+        const frozen = [twins.layered.clone(), twins.tree.clone()] as const
+        let sealed = twins.layered.seal()
+        if (random.chance(0.3)) {
+          twins.work(4)
+          twins.layered.unseal(sealed)
+          sealed = twins.layered.seal()
+        }
+        const flushing = files.flush(sealed)
+        twins.work(6)
+        await flushing
+        twins.work(2)
+        await files.flush(twins.layered.seal())
+        for (let i = 0; i < 5; i++) twins.compare(...frozen)
+        if (random.chance(0.7)) continue
+        await files.close()
+        files = await openFiles(disk, false)
+        twins.layered = new LayeredVersions({ versions: files.stored })
+      }
+      expect([...twins.layered.values()].map(text).join()).toBe([...twins.tree.values()].map(text).join())
+      await files.close()
+    },
+  )
+})
+
+describe('keys on disk', () => {
+  const keyOf = (i: number): string => `key-${String(i).padStart(5, '0')}`
+
+  async function filled(count: number, damaged?: () => void) {
+    const disk = new MemoryEngines()
+    const files = await openFiles(disk, true, damaged)
+    const layered = new LayeredVersions({ versions: files.stored })
+    for (let i = 0; i < count; i++) layered.set(keyOf(i), versionOf(keyOf(i), Buffer.from('first')))
+    await files.flush(layered.seal())
+    return { disk, files, layered }
+  }
+
+  test('the head of a range is found without a walk through the keys deleted before it', async () => {
+    const { disk, layered } = await filled(20_000)
+    for (let i = 0; i < 19_000; i++) layered.delete(keyOf(i))
+    disk.reads = 0
+    expect(layered.keys('', null, 1, false)).toEqual([keyOf(19_000)])
+    expect(layered.count('', keyOf(19_500))).toBe(500)
+    expect(disk.reads).toBeLessThan(30)
+  })
+
+  test('pages that were emptied or replaced are deleted', async () => {
+    const { disk, files, layered } = await filled(1_000)
+    for (let i = 0; i < 1_000; i++) layered.delete(keyOf(i))
+    for (let i = 0; i < 2; i++) await files.flush(layered.seal())
+    for (let id = 1; id < 20; id++)
+      expect(disk.engines[1]?.view().get(`p${id.toString(16).padStart(12, '0')}`)).toBeUndefined()
+  })
+
+  test.each(['missing', 'older', 'changed'] as const)(
+    'a value that is %s is reported, and not served',
+    async (kind) => {
+      let reports = 0
+      const { disk, files, layered } = await filled(10, () => void reports++)
+      const [values] = disk.engines as [StorageEngine]
+      const record = `v${keyOf(3)}`
+      const older = values.view().get(record)
+      layered.set(keyOf(3), versionOf(keyOf(3), Buffer.from('second'), 2))
+      await files.flush(layered.seal())
+      const changed = values
+        .view()
+        .get(record)
+        ?.map((byte, i) => (i === 6 ? byte ^ 1 : byte))
+      await values.write([[record, { missing: undefined, older, changed }[kind]]])
+      await files.flush(layered.seal())
+      expect(() => layered.get(keyOf(3))).toThrow(/keys-1-\* is damaged: a value fails its checksum/)
+      expect(reports).toBe(1)
+    },
+  )
+})

@@ -1,0 +1,132 @@
+import { assert } from '../../core/base/assert.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { LayeredVersions, noChanges, type SealedLayer } from '../../core/model/layered-versions.ts'
+import { type SnapshotContent, SnapshotReader } from '../../core/model/snapshot-reader.ts'
+import { runInSlices } from '../replication/in-slices.ts'
+import { closedError } from '../wal/failure-latch.ts'
+import { cacheShares } from './cache-shares.ts'
+import { CheckpointReader, isCheckpoint, signatureBytes } from './checkpoint.ts'
+import type { KeyFiles } from './key-files.ts'
+import { copyToMemory, type CreateFiles, KeySpill } from './key-spill.ts'
+
+export interface LoadOptions {
+  readonly world: World
+  readonly cacheBytes: number
+  readonly createFiles: CreateFiles
+  openFiles(number: number): Promise<KeyFiles>
+  isWanted(): boolean
+}
+
+export interface LoadedState {
+  readonly content: SnapshotContent
+  /** Absent: all keys are in memory. */
+  readonly files?: KeyFiles | undefined
+  /** A flush that was cut short, and must be repeated. */
+  readonly unflushed?: SealedLayer | undefined
+  /** The files were filled from a whole snapshot. No checkpoint names them yet. */
+  readonly isImported?: boolean
+  /** All keys were read from the files, which the snapshot file still needs. */
+  readonly isLeaving?: boolean
+}
+
+const progressEveryMs = 5_000
+
+/** Reads a snapshot file, which holds a checkpoint or a whole store, in steps that leave the loop free. Rejects with `corrupt`, or as the files do. */
+export async function loadState(
+  chunks: AsyncIterable<Uint8Array>,
+  options: LoadOptions,
+): Promise<LoadedState> {
+  let loader: CheckpointLoader | SnapshotLoader | undefined
+  let start: Uint8Array = new Uint8Array(0)
+  try {
+    for await (const chunk of chunks) {
+      start = start.length === 0 ? chunk : Buffer.concat([start, chunk])
+      if (loader === undefined && start.length < signatureBytes) continue
+      loader ??= isCheckpoint(start) ? new CheckpointLoader(options) : new SnapshotLoader(options)
+      await loader.add(start)
+      start = new Uint8Array(0)
+    }
+    return await (loader ?? new SnapshotLoader(options)).finish()
+  } catch (error) {
+    await loader?.files?.close()
+    throw error
+  }
+}
+
+/** The snapshot stays the truth until a checkpoint replaces it, so an interrupted move simply begins again. */
+class SnapshotLoader {
+  readonly #options: LoadOptions
+  readonly #reader = new SnapshotReader()
+  readonly #spill: KeySpill
+  #toldAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(options: LoadOptions) {
+    this.#options = options
+    this.#spill = new KeySpill(this.#reader, options.cacheBytes, options.createFiles)
+  }
+
+  get files(): KeyFiles | undefined {
+    return this.#spill.files
+  }
+
+  async add(chunk: Uint8Array): Promise<void> {
+    await run(this.#options, this.#reader.add(chunk))
+    if (!(await this.#spill.look())) return
+    const { clock, logger, onProgress } = this.#options.world
+    onProgress?.()
+    if (clock.monotonicMs() - this.#toldAtMs < progressEveryMs) return
+    this.#toldAtMs = clock.monotonicMs()
+    logger.log('info', 'moving the keys of a snapshot to disk', { keys: this.#reader.versions.size })
+  }
+
+  async finish(): Promise<LoadedState> {
+    const { files } = this
+    return {
+      content: await run(this.#options, this.#reader.finish()),
+      files,
+      isImported: files !== undefined,
+    }
+  }
+}
+
+class CheckpointLoader {
+  files: KeyFiles | undefined
+  readonly #options: LoadOptions
+  readonly #reader = new CheckpointReader()
+
+  constructor(options: LoadOptions) {
+    this.#options = options
+  }
+
+  async add(chunk: Uint8Array): Promise<void> {
+    await run(this.#options, this.#reader.add(chunk))
+    const { header } = this.#reader
+    if (header === undefined || this.files !== undefined) return
+    this.files = await this.#options.openFiles(header.number)
+    this.#reader.needsChanges = this.files.lacksLayer(header.flushes)
+  }
+
+  async finish(): Promise<LoadedState> {
+    const content = await run(this.#options, this.#reader.finish())
+    const { files } = this
+    assert(files !== undefined, 'a checkpoint begins with its header')
+    const { needsChanges, changes } = this.#reader
+    const current = new LayeredVersions({ versions: files.stored }, needsChanges ? changes : noChanges())
+    if (content.keySums.bytes < cacheShares.smallAtStart * this.#options.cacheBytes) {
+      const inMemory = await run(this.#options, copyToMemory(current))
+      return { content: { ...content, keys: { ...content.keys, current: inMemory } }, files, isLeaving: true }
+    }
+    const unflushed = needsChanges ? current.seal() : undefined
+    return { content: { ...content, keys: { ...content.keys, current } }, files, unflushed }
+  }
+}
+
+async function run<T>({ world, isWanted }: LoadOptions, work: Generator<void, T, undefined>): Promise<T> {
+  let result: { readonly value: T } | undefined
+  const steps = (function* () {
+    result = { value: yield* work }
+  })()
+  await runInSlices(world, steps, isWanted)
+  if (result === undefined) throw closedError()
+  return result.value
+}

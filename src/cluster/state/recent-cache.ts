@@ -1,0 +1,31 @@
+/** Keeps what was used recently, within a number of bytes. It drops the older half at once, so a hit needs no bookkeeping. */
+export class RecentCache<Key, Value> {
+  readonly #halfBytes: number
+  readonly #bytesOf: (value: Value) => number
+  #newer = new Map<Key, Value>()
+  #older = new Map<Key, Value>()
+  #bytes = 0
+
+  constructor(bytesMax: number, bytesOf: (value: Value) => number) {
+    this.#halfBytes = bytesMax / 2
+    this.#bytesOf = bytesOf
+  }
+
+  get(key: Key): Value | undefined {
+    const newer = this.#newer.get(key)
+    if (newer !== undefined) return newer
+    const older = this.#older.get(key)
+    if (older !== undefined) this.add(key, older)
+    return older
+  }
+
+  add(key: Key, value: Value): void {
+    if (this.#bytes >= this.#halfBytes) {
+      this.#older = this.#newer
+      this.#newer = new Map()
+      this.#bytes = 0
+    }
+    this.#newer.set(key, value)
+    this.#bytes += this.#bytesOf(value)
+  }
+}

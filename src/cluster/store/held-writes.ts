@@ -1,0 +1,30 @@
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+
+const heldMax = 50_000
+const heldBytesMax = 64 * 1024 * 1024
+
+/** Commands that wait, in order, for a flush that has fallen behind. */
+export class HeldWrites {
+  #held: (() => void)[] = []
+  #bytes = 0
+
+  get isEmpty(): boolean {
+    return this.#held.length === 0
+  }
+
+  /** Returns what the command is to be refused with, if too many wait. */
+  hold(bytes: number, go: () => void): AlthingError | undefined {
+    if (this.#held.length >= heldMax || this.#bytes >= heldBytesMax)
+      return refusal('overloaded', 'writes come faster than the disk takes them')
+    this.#held.push(go)
+    this.#bytes += bytes
+    return undefined
+  }
+
+  release(): void {
+    const held = this.#held
+    this.#held = []
+    this.#bytes = 0
+    for (const go of held) go()
+  }
+}

@@ -1,0 +1,26 @@
+import type { ByteString } from '../base/bytes.ts'
+import type { KeyValue } from '../contracts/store.ts'
+
+/** The newest version of each key, in key order. `BTree` is the one in memory and describes the members. `LayeredVersions` reads from disk. */
+export interface VersionMap {
+  readonly size: number
+  get(key: ByteString): KeyValue | undefined
+  set(key: ByteString, kv: KeyValue): KeyValue | undefined
+  delete(key: ByteString): KeyValue | undefined
+  clone(): VersionMap
+  count(from: ByteString, end: ByteString | null): number
+  scan(from: ByteString, end: ByteString | null, visit: VersionVisitor): void
+  scanBackwards(from: ByteString, end: ByteString | null, visit: VersionVisitor): void
+  values(): Iterable<KeyValue>
+}
+
+/** Returns whether the scan goes on. */
+export type VersionVisitor = (kv: KeyValue, key: ByteString) => boolean
+
+/** A model, or a snapshot that is being read, whose versions can move between memory and disk. */
+export interface VersionHolder {
+  /** May be replaced by a map with the same content. */
+  versions: VersionMap
+  /** Of the versions, by the formula of `store-size.ts`. */
+  readonly versionBytes: number
+}
