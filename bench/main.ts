@@ -89,7 +89,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'map-reduce') return benchMapReduce(print)
   if (area === 'transactions') return benchTransactions(options, print)
   if (area === 'workflows') return benchWorkflows(options, print)
-  if (area === 'workflows-asleep') return benchSleepingWorkflows(print)
+  if (area === 'workflows-asleep') return benchSleepingWorkflows(options, print)
   if (area === 'actors') return benchActors(options, print)
   if (area === 'shards') return benchShards(options, print)
   if (area === 'files') return benchFiles(options, print)

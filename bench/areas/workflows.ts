@@ -14,8 +14,7 @@ import { inTurn } from '../workflows/in-turn.ts'
 type Print = (text: string) => void
 
 const stepNames = ['reserve', 'charge', 'ship']
-const sleepers = 1_000_000
-const idleSeconds = 20
+const idleSeconds = 10
 
 async function onPostgres<T>(use: (url: string) => Promise<T>): Promise<T> {
   const missing = postgresUnavailable()
@@ -114,7 +113,7 @@ export async function benchWorkflows(options: BenchOptions, print: Print): Promi
 }
 
 /** Starts one saga, and copies its record and its timer. Starting each would take a quarter of an hour. */
-async function fillWithSleepers({ transactions, raw, queues }: Althing): Promise<void> {
+async function fillWithSleepers({ transactions, raw, queues }: Althing, sleepers: number): Promise<void> {
   const trial = transactions.saga('trial', (saga) => saga.sleep('trial', '30d'))
   await trial.start(null, { id: 'first' })
   while ((await trial.status('first')).steps.length === 0) await sleep(50)
@@ -123,7 +122,7 @@ async function fillWithSleepers({ transactions, raw, queues }: Althing): Promise
   const value = (await raw.range({ key: `${prefix}trial/first` })).kvs[0]?.value as Uint8Array
   const timers = queues.open<string>('transactions/trial')
   for (let from = 0; from < sleepers; from += 2_000) {
-    const paths = Array.from({ length: 2_000 }, (_, i) => `trial/${from + i}`)
+    const paths = Array.from({ length: Math.min(2_000, sleepers - from) }, (_, i) => `trial/${from + i}`)
     await Promise.all([
       timers.addMany(paths.map((path) => ({ data: path, key: path, delay: '30d' }))),
       ...paths.map((path) => raw.txn({ then: [{ op: 'put', key: prefix + path, value }] })),
@@ -131,7 +130,8 @@ async function fillWithSleepers({ transactions, raw, queues }: Althing): Promise
   }
 }
 
-export async function benchSleepingWorkflows(print: Print): Promise<AreaResult> {
+export async function benchSleepingWorkflows({ queue }: BenchOptions, print: Print): Promise<AreaResult> {
+  const sleepers = queue?.jobs ?? 1_000_000
   const script = fileURLToPath(new URL('../workflows/idle-worker.js', import.meta.url))
   const [none, many] = await onPostgres(async (url) => {
     const idle = async (): Promise<Record<string, number>> => {
@@ -141,12 +141,12 @@ export async function benchSleepingWorkflows(print: Print): Promise<AreaResult> 
     const before = await idle()
     {
       await using althing = await open(url, { timeout: '1m' })
-      await fillWithSleepers(althing)
+      await fillWithSleepers(althing, sleepers)
     }
     return [before, await idle()]
   })
   const figure = (name: string, unit: string, field: string): Figure => ({
-    ...{ name: `${name}, a million asleep / none`, unit, better: 'less' },
+    ...{ name: `${name}, ${sleepers} asleep / none`, unit, better: 'less' },
     ...{ ours: [many[field] as number], peer: [none[field] as number] },
   })
   const figures = [
@@ -154,6 +154,6 @@ export async function benchSleepingWorkflows(print: Print): Promise<AreaResult> 
     figure("a worker's CPU", 'ms/s', 'cpuMsPerSecond'),
   ]
   print(tableOfFigures(figures))
-  const setup = { ours: 'a million sleeping sagas', peer: 'none', figures: figures.map(reportOf) }
+  const setup = { ours: `${sleepers} sleeping sagas`, peer: 'none', figures: figures.map(reportOf) }
   return { area: 'workflows-asleep', ...headlineOf(figures[0]), setup }
 }

@@ -34,10 +34,10 @@ test.skipIf(postgresUnavailable() !== undefined)(
     await unguarded.kill()
 
     deploy('patched')
-    expect(await payroll.result('june')).toBe(100_000)
     await eventually('a reminder', async () => (await count('mails/')) >= 2)
-    await eventually('a month on the new code', () => store.get('audits/ada'))
     await leave.signal('7', 'decision', true)
+    expect(await payroll.result('june')).toBe(100_000)
+    await eventually('a month on the new code', () => store.get('audits/ada'))
     await subscription.signal('ada', 'cancel')
     expect(await leave.result('7')).toBe(true)
     expect(await subscription.result('ada')).toBe(await count('charges/'))

@@ -1,6 +1,7 @@
 // Public bug reports of similar products. Those that need a database are in `sql/sql-cases.test-support.ts`.
 import { expect, test } from 'vitest'
 import { aborted, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { testSaga } from '../../testing/sagas/test-saga.ts'
 import { digestOf } from './digest.ts'
 import { retryAfter, type Saga, TransactionService } from './index.ts'
 
@@ -67,6 +68,26 @@ test('parallel branches get their own results when a replay reaches them in anot
       return results
     })
     expect(await trip.run(null)).toEqual([300, 200, 100])
+  }))
+
+// dbos-transact-ts#451 and #903
+test('timeouts do not begin again with a replay, and that of a parent ends its child', () =>
+  testSaga(async ({ althing: { transactions }, sleep }) => {
+    const child = transactions.saga('child', (saga) => saga.waitFor('never'))
+    const parent = transactions.saga('parent', async (saga) => {
+      saga.setState(await saga.waitFor('go', { timeout: '2d' }).catch(() => 'late'))
+      await saga.child('wait', child, null, { id: 'c' })
+    })
+    await parent.start(null, { id: 'p', timeout: '3d' })
+    for (const state of [undefined, 'late', 'late']) {
+      await parent.signal('p', 'other')
+      await sleep('1d')
+      expect(await parent.state('p')).toBe(state)
+    }
+    expect([await parent.status('p'), await child.status('c')]).toMatchObject([
+      { state: 'aborted' },
+      { state: 'aborted' },
+    ])
   }))
 
 // dbos-transact-py#667

@@ -10,7 +10,7 @@ import { Panel } from '../../parts/panel.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
 import { attempt } from '../../parts/toasts.tsx'
 import { addressOfSearch } from '../../route.ts'
-import { formatDuration, formatMoment } from '../../text/format.ts'
+import { formatDuration, formatLatency, formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { ActionButtons, ActionDialog, type Asked, type Choice } from './action-dialog.tsx'
 import { t } from './text.ts'
@@ -126,6 +126,7 @@ function Timeline({ steps, count, offset, onOffset }: TimelineProps) {
   const to = count - offset
   const from = to - steps.length + 1
   const moment = (ms: number | undefined) => ms && formatMoment(ms, locale.value)
+  const took = (ms: number) => (ms < 60_000 ? formatLatency : formatDuration)(ms, locale.value)
   const pager = (text: string, by: number) => (
     <button class="button" type="button" onClick={() => onOffset(Math.max(0, offset + by))}>
       {text}
@@ -143,7 +144,7 @@ function Timeline({ steps, count, offset, onOffset }: TimelineProps) {
           [t('step'), ({ name, child }) => (child ? <SagaLink {...child} text={name} /> : name), 'break'],
           [t('state'), ({ state }) => t(state)],
           [t('since'), ({ atMs }) => moment(atMs)],
-          [t('took'), ({ atMs, endMs }) => endMs && formatDuration(Math.max(0, endMs - atMs), locale.value)],
+          [t('took'), ({ atMs, endMs }) => endMs && took(Math.max(0, endMs - atMs))],
           [t('attempts'), ({ attempts }) => attempts || '', 'number'],
           [t('due'), ({ dueMs }) => moment(dueMs)],
           [t('outcome'), (step) => <Outcome {...step} />, 'break'],

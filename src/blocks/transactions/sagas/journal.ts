@@ -64,7 +64,12 @@ export class Journal {
 
   /** This process has just started the saga, and has neither read nor written it since. */
   get isFresh(): boolean {
-    return this.#isUnchanged.target === 'value' && this.isUntouched
+    return !this.hasWritten && this.isUntouched
+  }
+
+  /** False only in the first pass of the process that started the saga. */
+  get hasWritten(): boolean {
+    return this.#isUnchanged.target !== 'value'
   }
 
   /** Begins a pass. */

@@ -138,6 +138,7 @@ export class SagaDriver {
       journal.attach(job, fresh)
       await this.#pass(new SagaRun(journal, definition))
     } finally {
+      job.mustCount = !journal.hasWritten
       this.#endFresh(job.id, job.data, fresh, journal.ended)
     }
   }

@@ -31,6 +31,8 @@ export interface SagaJob {
   readonly attempt: number
   readonly fence: Fence
   readonly signal: AbortSignal
+  /** Set by a pass that has failed and left no trace. The next delivery must then have a higher `attempt`. */
+  mustCount?: boolean
 }
 
 export interface Wake {
@@ -142,9 +144,9 @@ export class QueuedSagaJobs implements SagaJobs {
     const { logger } = this.#options.world
     const handler = (job: SagaJob): Promise<void> =>
       handle(job).catch((error: unknown) => {
-        // The job must come again however long this lasts. Only the first failure counts, to show that there was one.
+        // The job must come again however long this lasts.
         logger.log('debug', 'a saga is interrupted', { saga: job.data, error: errorText(error) })
-        throw retryAfter(againMs, errorText(error), { counts: job.attempt === 1 })
+        throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
       })
     this.#workers.push(this.queue(queue).process(handler, { concurrency }))
   }

@@ -25,6 +25,8 @@ export interface Signal {
 }
 
 const waitingMax = 1_000
+/** Writes of the mailbox before its signals are counted. One write may bring dozens. */
+const countedFrom = 16
 const oldBytesMax = 256 * 1024
 
 /** `dropped`: it is a repeat, or the saga takes no more signals. */
@@ -59,7 +61,7 @@ export async function sendSignal(
       if (await jobs.write(oldForm, wake, options)) return 'sent'
       continue
     }
-    if ((mailbox?.version ?? 0) >= waitingMax) await assertRoom(parts, path, options)
+    if ((mailbox?.version ?? 0) >= countedFrom) await assertRoom(parts, path, options)
     const mail = `signal-${id}`
     const { compare, then } = open === undefined ? replacing(path, record) : stillOpen(open)
     const write = {

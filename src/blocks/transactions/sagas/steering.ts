@@ -199,7 +199,8 @@ async function change(
     const decision = !hasEnded(record) && decide(history)
     if (decision === false) return false
     if (decision === 'stop' || conflicts >= conflictsBeforeStop) await stopPass(parts, record)
-    record.parked = undefined
+    // Its timer may have fired while it was parked.
+    record.parked = record.timerMs = undefined
     const put = putJson(kv.key, history.head())
     if (await write(parts, kv, record, [put, ...history.unwritten], options)) return true
   }
