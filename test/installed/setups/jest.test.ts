@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { removeScratchFolders } from '../../processes/support/scratch-folder.ts'
 import { entryPoints, firstUses, tool } from '../programs.ts'
-import { DevNode, startListener } from '../servers.ts'
+import { DevNode } from '../servers.ts'
 import { run } from '../user-folder.ts'
 import { exampleFiles, expectExamplesPrinted } from './examples.ts'
 import { documentedFiles, projectWith, writeFiles } from './projects.ts'
@@ -41,20 +41,20 @@ test('every entry point loads', async () => {
   )
 })
 
-test.each(Object.entries(firstUses))('%s loads, and reaches its server', async (_, use) => {
-  const { address, reached } = await startListener()
-  let hasReached = false
-  void reached.then(() => (hasReached = true))
-  const code = `const { open, openBlobs } = require('althing')
+test('the client of each engine loads, and reaches its server', async () => {
+  const uses = Object.entries(firstUses).map(([name, use]) => `['${name}', (address) => ${use}]`)
+  const code = `const { once } = require('node:events')
+const { createServer } = require('node:net')
+const { open, openBlobs } = require('althing')
 const { rabbit } = require('althing/messaging')
-const address = '${address}'
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test', AWS_EC2_METADATA_DISABLED: 'true' })
-test('the server hangs up', () => ${use}.then(
-  () => new Promise((resolve) => setTimeout(resolve, 5_000)),
-  (error) => expect(error.code).toMatch(/^(unavailable|timeout)$/),
-))`
-  await jest('client', code, '--forceExit')
-  expect(hasReached).toBe(true)
+test.each([${uses.join(', ')}])('%s', async (_, use) => {
+  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const reached = once(server, 'connection').then(() => 'reached')
+  expect(await Promise.race([reached, use('127.0.0.1:' + server.address().port)])).toBe('reached')
+})`
+  await jest('clients', code, '--forceExit')
 })
 
 test('the examples of the manual print what they say', async () => {
