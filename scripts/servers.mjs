@@ -53,7 +53,7 @@ export const programs = [
   { command: 'chromium', debianPackage: 'chromium', for: 'the console in a browser' },
 ]
 
-/** Only the long tests want these. They run unchanged on the etcd, ZooKeeper and S3 endpoints. */
+/** Only the long tests want these. All but Wine run unchanged on the etcd, ZooKeeper and S3 endpoints. */
 export const longPrograms = [
   { command: 'patroni', debianPackage: 'patroni', for: 'failing PostgreSQL over' },
   ...['etcd', 'kazoo'].map((name) => ({
@@ -65,6 +65,7 @@ export const longPrograms = [
   { command: 'kube-apiserver', condaPackage: 'kubernetes-server', for: 'Kubernetes on the etcd API' },
   { command: 'rclone', debianPackage: 'rclone', for: 'syncing a folder to the S3 API' },
   { command: 'restic', debianPackage: 'restic', for: 'backups to the S3 API' },
+  { command: 'wine', debianPackage: 'wine', for: 'Node.js for Windows' },
 ]
 
 /** Only benchmarks want these. */
