@@ -1,7 +1,7 @@
 // Jest with no configuration: it has no import(), requires no ES module, and runs code in a realm of its own.
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, test } from 'vitest'
 import { removeScratchFolders } from '../../processes/support/scratch-folder.ts'
 import { entryPoints, firstUses, tool } from '../programs.ts'
 import { DevNode } from '../servers.ts'
