@@ -20,9 +20,6 @@ const enumNumbers = { min: -(2n ** 31n), max: 2n ** 31n - 1n }
 
 /** Translates one message between JSON and the wire format of protocol buffers. */
 export class JsonMessage {
-  static readonly #named = new Map(
-    Object.entries(messages).map(([name, text]) => [name, new JsonMessage(text)]),
-  )
   readonly fields: readonly Field[]
 
   /** `text` is in the form of `json-schema.ts`. */
@@ -63,7 +60,7 @@ export class JsonMessage {
     if (type === 'int64' || type === 'uint64') return String(reader[type]())
     if (type === 'uint32' || type === 'bool' || type === 'string') return reader[type]()
     if (type === 'bytes') return asBuffer(reader.bytes()).toString('base64')
-    const inner = JsonMessage.#named.get(type)
+    const inner = named.get(type)
     if (inner !== undefined) return inner.decode(reader.bytes())
     const number = reader.int32()
     return enums[type]?.[number] ?? number
@@ -83,7 +80,7 @@ export class JsonMessage {
   }
 
   static #writeOne(writer: BinaryWriter, { name, number, type }: Field, value: unknown): void {
-    const inner = JsonMessage.#named.get(type)
+    const inner = named.get(type)
     if (inner !== undefined) {
       inner.#write(writer.tag(number, WireType.LengthDelimited).fork(), value, name)
       writer.join()
@@ -95,6 +92,8 @@ export class JsonMessage {
     } else writer.tag(number, WireType.Varint).uint64(BigInt.asUintN(64, varintOf(name, type, value)))
   }
 }
+
+const named = new Map(Object.entries(messages).map(([name, text]) => [name, new JsonMessage(text)]))
 
 function varintOf(name: string, type: string, value: unknown): bigint {
   if (type === 'bool') {
