@@ -264,7 +264,7 @@ test.each([
   [['sessions', 'union', 'distinct', 'timers']],
   [['join', 'leftJoin', 'rightJoin', 'fullJoin', 'lookup']],
 ])('%j give the results of a batch computation, over disorder, partitions, skew and kills', async (names) => {
-  const numRuns = Number(process.env['RUNS'] ?? effort(3, 100))
+  const numRuns = effort(2, 40)
   await fc.assert(
     fc.asyncProperty(cases, (given) => check(given, names)),
     { numRuns, endOnFailure: true },

@@ -207,3 +207,33 @@ test('a day that slides by the second keeps a total for each second with events'
     const panes = await althing.streams.state<WindowResult<number>[]>('job', 'w', 'a')
     expect(panes?.map(({ startMs, value }) => `${startMs} ${value}`)).toEqual(['0 2', '2000 1', '4000 1'])
   }))
+
+test(
+  'a partition that is far ahead waits, so that its events do not pile up in the state',
+  { tags: 'long' },
+  () =>
+    simulated(async (althing) => {
+      const { topics, streams, world } = althing
+      const times = topics.topic<number>('times', { partitions: 2 })
+      await times.publishMany(Array.from({ length: 200 }, (_, data) => ({ data, partition: 0 })))
+      await times.publishMany(Array.from({ length: 400 }, (_, i) => ({ data: 1_000 + i, partition: 1 })))
+      const job = await streams.run(
+        'job',
+        (flow) =>
+          flow
+            .from(times, { time: (timeMs) => timeMs })
+            .mapAsync((timeMs) => pause(world, timeMs < 1_000 ? 200 : 20).then(() => timeMs), {
+              concurrency: 1,
+            })
+            .flatMap((timeMs) => Array<number>(timeMs < 1_000 ? 1 : 500).fill(timeMs))
+            .keyBy(() => 'all')
+            .aggregate('count', count),
+        { partitions: 1, until: 'end' },
+      )
+      await pause(world, 30_000)
+      const [source] = (await streams.describe('job')).stages
+      expect(source?.instances[1]?.lag).toBeGreaterThan(100)
+      await job.done
+      expect(await streams.state('job', 'count', 'all')).toBe(200_200)
+    }),
+)
