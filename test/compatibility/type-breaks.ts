@@ -178,7 +178,9 @@ export class TypeComparison {
     // A list of fixed length may grow. Items that it lost are missed by their index.
     const isList = this.#checker.isTupleType(type)
     const members = this.#checker.getPropertiesOfType(type).filter(({ name }) => !isList || name !== 'length')
-    return new Map(members.map((member) => [member.name.replace(/^__@(\w+)@\d+$/, '[$1]'), member]))
+    return new Map(
+      members.filter(isInReach).map((member) => [member.name.replace(/^__@(\w+)@\d+$/, '[$1]'), member]),
+    )
   }
 
   #signatures(
@@ -255,4 +257,11 @@ function membersOf(type: ts.Type): readonly ts.Type[] {
 
 function mayBeMissing({ flags }: ts.Symbol): boolean {
   return (flags & ts.SymbolFlags.Optional) !== 0
+}
+
+/** `Stream` is exported only as a type. No program can extend it, and so none can use its protected members. */
+function isInReach({ valueDeclaration: member }: ts.Symbol): boolean {
+  if (member === undefined || !ts.isClassDeclaration(member.parent) || member.parent.name?.text !== 'Stream')
+    return true
+  return (ts.getCombinedModifierFlags(member) & ts.ModifierFlags.Protected) === 0
 }
