@@ -5,7 +5,13 @@ import { DevNode } from '../servers.ts'
 import { run } from '../user-folder.ts'
 import { exampleFiles, exampleNames, expectExamplesPrinted } from './examples.ts'
 import { jobProgram } from './job-program.ts'
-import { binaryOf } from './runtimes.ts'
+import { binaryOf, type Runtime } from './runtimes.ts'
+
+/** docs/start/setups.md names these too. */
+const unsupported: Partial<Record<Runtime, readonly string[]>> = {
+  Bun: ['gateway', 'gateway-tls', 'load-balancing', 'shutdown', 'simulated-world'],
+  Deno: ['gateway-tls'],
+}
 
 let node: DevNode
 beforeAll(async () => {
@@ -32,8 +38,7 @@ describe.each([
   })
 
   test('the examples of the manual print what they say', async () => {
-    // Bun takes many minutes over this simulation.
-    const names = exampleNames.filter((name) => runtime !== 'Bun' || name !== 'simulated-world')
+    const names = exampleNames.filter((name) => unsupported[runtime]?.includes(name) !== true)
     const folder = folderWith(exampleFiles('mjs', names))
     addPackages(folder, ['zod'])
     await start(folder, 'examples.mjs')
