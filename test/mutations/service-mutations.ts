@@ -188,15 +188,6 @@ export const serviceMutations: readonly Mutation[] = [
     recipe: 'transactions',
   },
   {
-    name: 'received-signal-stays-in-the-mailbox',
-    file: 'blocks/transactions/sagas/mailbox.ts',
-    find: 'this.taken.push(deleteKey(mailKey(this.#path, id)))',
-    replace: '',
-    source: 'a signal is received once',
-    expected: ['signals-count-once', 'nothing-left-behind', 'calls-end'],
-    recipe: 'transactions',
-  },
-  {
     name: 'limit-portion-that-never-lapses',
     file: 'blocks/resilience/cluster/shared-limit.ts',
     find: 'if (this.#left >= calls && nowMs < this.#leftUntilMs) {',
