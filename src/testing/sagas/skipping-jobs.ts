@@ -1,3 +1,5 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { QueueOverview } from '../../blocks/queues/queue-overview.ts'
 import type { SagaJob, SagaJobs, Wake, Write } from '../../blocks/transactions/sagas/saga-jobs.ts'
 import { keys, placeOf, type SagaRecord } from '../../blocks/transactions/sagas/saga-record.ts'
 import { statusOf } from '../../blocks/transactions/sagas/saga-status.ts'
@@ -18,6 +20,8 @@ interface Job extends Wake {
 
 interface Caller {
   readonly path: string
+  /** Otherwise it is background work, such as the handler of a job. */
+  readonly isTest: boolean
   reject(error: Error): void
 }
 
@@ -30,6 +34,10 @@ export interface Crash {
 const fencePrefix = '/althing/transactions/test-jobs/'
 const againMs = 500
 const skipsMax = 10_000
+const queuePollMs = 5
+
+/** Set while the test's own code runs. */
+export const inTest = new AsyncLocalStorage<true>()
 
 /** Takes the place of the queues. When the test waits and no saga can move, it sets the clock to the next timer. */
 export class SkippingJobs implements SagaJobs {
@@ -41,6 +49,7 @@ export class SkippingJobs implements SagaJobs {
   /** Where it has crashed. */
   crashedAt: string | undefined
   readonly #raw: Store
+  readonly #real: World
   readonly #crash: Crash | undefined
   readonly #ids: Uuids
   readonly #jobs = new Set<Job>()
@@ -81,6 +90,7 @@ export class SkippingJobs implements SagaJobs {
       },
     })
     this.#raw = raw
+    this.#real = world
     this.#crash = crash
     this.#ids = new Uuids(world)
   }
@@ -114,7 +124,7 @@ export class SkippingJobs implements SagaJobs {
 
   awaiting<End>(path: string, end: Promise<End>): Promise<End> {
     const stuck = createDeferred<never>()
-    const caller = { path, reject: stuck.reject }
+    const caller = { path, isTest: inTest.getStore() === true, reject: stuck.reject }
     this.#callers.add(caller)
     this.#skips = 0
     this.#look()
@@ -210,7 +220,22 @@ export class SkippingJobs implements SagaJobs {
     job.lost = undefined
   }
 
+  /** The user's own jobs may be about to signal a saga. A handler that waits for one needs the time to pass. */
+  async #areQueuesBusy(): Promise<boolean> {
+    const waits = [...this.#callers].filter(({ isTest }) => !isTest).length
+    let jobs = 0
+    for (const { active, waiting, workers, isPaused } of await new QueueOverview(
+      this.#raw,
+      this.#real,
+    ).list())
+      jobs += active + (waits === 0 && workers > 0 && !isPaused ? waiting : 0)
+    return jobs > waits
+  }
+
   async #skip(isIdle: () => boolean): Promise<void> {
+    if (!isIdle()) return
+    if (this.#callers.size + this.#sleepers.size > 0 && (await this.#areQueuesBusy()))
+      return void this.#real.timers.after(queuePollMs, () => this.#look())
     if (!isIdle()) return
     const next = earliest([...this.#jobs].filter(({ queue }) => this.#handlers.has(queue)))
     const sleeper = earliest([...this.#sleepers])

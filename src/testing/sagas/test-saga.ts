@@ -9,7 +9,7 @@ import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { keepingAlive } from '../../core/contracts/waiting.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
-import { type Crash, SkippingJobs } from './skipping-jobs.ts'
+import { type Crash, inTest, SkippingJobs } from './skipping-jobs.ts'
 
 export interface SagaTest {
   /** On an empty store in memory. Only its sagas skip time. */
@@ -53,7 +53,7 @@ async function runOnce(test: (context: SagaTest) => unknown, crash: Crash | unde
   const sleep = async (duration: Duration): Promise<void> =>
     await keepingAlive(real, jobs.sleep(durationArgument('duration', duration)))
   try {
-    await test({ althing, sleep, now: () => world.clock.wallMs() })
+    await inTest.run(true, () => test({ althing, sleep, now: () => world.clock.wallMs() }))
     return jobs.commits
   } catch (cause) {
     if (crash === undefined || jobs.crashedAt === undefined) throw cause

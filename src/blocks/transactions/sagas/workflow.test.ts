@@ -408,3 +408,18 @@ test('a test names the crash that breaks its invariant, and a saga that cannot e
     ),
   ).rejects.toThrow('a 1 never ends, since it stays at "go"')
 })
+
+test("time stands still for the user's jobs, unless they wait for a saga", () =>
+  testSaga(async ({ althing }) => {
+    const queue = althing.queues.open<string>('checks')
+    const slow = althing.transactions.saga('slow', (saga) => saga.sleep('think', '10m').then(() => 'ok'))
+    const order = althing.transactions.saga('order', async (saga) => {
+      await saga.transaction('ask', async (data) => void data.add(await queue.writes(saga.id)))
+      return await saga.waitFor('checked', { timeout: '1h' })
+    })
+    queue.process(async ({ data }) => {
+      await new Promise((resolve) => setTimeout(resolve, 300))
+      await order.signal(data, 'checked', await slow.run(null))
+    })
+    expect(await order.run(null)).toBe('ok')
+  }))
