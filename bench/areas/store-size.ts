@@ -72,7 +72,10 @@ export async function benchStoreSize(
     peer,
     ratio,
     unit: 'op/s',
-    setup: { clients, valueBytes, seconds: options.seconds, ...columns },
+    setup: {
+      ...{ ours: 'one node', peer: peer === null ? 'not measured' : 'one etcd' },
+      ...{ clients, valueBytes, seconds: options.seconds, ...columns },
+    },
   }
 }
 
