@@ -414,7 +414,9 @@ test("time stands still for the user's jobs, unless they wait for a saga", () =>
     const queue = althing.queues.open<string>('checks')
     const slow = althing.transactions.saga('slow', (saga) => saga.sleep('think', '10m').then(() => 'ok'))
     const order = althing.transactions.saga('order', async (saga) => {
-      await saga.transaction('ask', async (data) => void data.add(await queue.writes(saga.id)))
+      await saga.transaction('ask', async (data) => {
+        data.add(await queue.writes(saga.id))
+      })
       return await saga.waitFor('checked', { timeout: '1h' })
     })
     queue.process(async ({ data }) => {
