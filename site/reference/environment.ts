@@ -49,10 +49,9 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     ALTHING_EXECUTOR: 'Internal: the settings of a process that runs compute tasks.',
   },
   System: {
-    MSGPACKR_NATIVE_ACCELERATION_DISABLED:
-      '`true` turns off the native add-on that decodes MessagePack strings.',
     NODE_OPTIONS: 'Althing respects a heap limit that is set here.',
     PATH: 'Where to find commands. Script health checks inherit only this variable.',
+    SystemRoot: 'On Windows, where to find `taskkill`, which ends child processes.',
   },
 }
 

@@ -125,7 +125,7 @@ describe.skipIf(unavailable !== undefined)(
         members: 1,
         tls,
         config: { forceSync: 'no' },
-        javaFlags: ['-XX:TieredStopAtLevel=1', '-Djute.maxbuffer=4000000'],
+        javaFlags: ['-XX:TieredStopAtLevel=1', '-Djute.maxbuffer=8000000'],
       })
       bed = await DoorBed.open({ doors: ['zookeeper'] })
       old = await ZooKeeperSession.open({ world, address: servers.addresses[0] as string, digest })
@@ -249,7 +249,7 @@ describe.skipIf(unavailable !== undefined)(
         [{ perms: 1, scheme: 'world', id: 'anyone' }, ...onlyAda],
         'permission-denied',
       ],
-      ['has too much data', 'x', 'd'.repeat(1_100_000), openAcl, 'too-large'],
+      ['has too much data', 'x', 'd'.repeat(4_300_000), openAcl, 'too-large'],
       ['has too long a path', 'x'.repeat(4_100), '', openAcl, 'too-large'],
     ])('a node that %s stops it with its path', async (_, name, data, acl, code) => {
       await old.create(`${top}/before`)
