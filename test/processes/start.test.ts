@@ -45,7 +45,7 @@ describe('a start loads few files, and no package', () => {
     await filesLoadedBy(command, 'put', '--url', url, 'greeting', 'hello')
     const files = await filesLoadedBy(command, 'get', '--url', url, 'greeting')
     expect(ofPackages(files)).toEqual([])
-    expect(files.filter((file) => file.includes('-command-'))).toHaveLength(1)
+    expect(files.filter((file) => file.includes('command'))).toEqual(['dist/chunks/key-commands.cjs'])
     expect(files.length, files.join('\n')).toBeLessThanOrEqual(16)
   })
 
