@@ -24,6 +24,8 @@ export interface MiddlewareOptions<Native> extends DeadlineRules {
   readonly trustedProxies?: readonly string[]
   /** Answers 503 when requests keep arriving faster than they are served. Default true. */
   readonly shedLoad?: boolean
+  /** Work that outlives a request keeps its scope. Default true. Before Node.js 24, false makes promises cheaper between requests. */
+  readonly keepScope?: boolean
 }
 
 export const middlewareOptionNames = [
@@ -34,6 +36,7 @@ export const middlewareOptionNames = [
   'deadline',
   'retries',
   'shedLoad',
+  'keepScope',
 ]
 
 /** How long an app that is closed waits for its requests or jobs. */
@@ -57,9 +60,10 @@ export class RequestGuard<Native> {
   /** Throws `invalid-argument`. */
   constructor(options: MiddlewareOptions<Native>) {
     assertKnownOptions(options, middlewareOptionNames)
-    const { althing, limit, health, trustedProxies = [], shedLoad = true } = options
+    const { althing, limit, health, trustedProxies = [], shedLoad = true, keepScope = true } = options
     if (althing?.world === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
     if (typeof shedLoad !== 'boolean') throw invalidArgument('shedLoad', shedLoad, 'true or false')
+    if (typeof keepScope !== 'boolean') throw invalidArgument('keepScope', keepScope, 'true or false')
     const isDraining = (): boolean => this.#isDraining || althing.isLeaving === true
     const proxies = new IpNetworks(trustedProxies)
     this.#options = options
@@ -84,7 +88,7 @@ export class RequestGuard<Native> {
     this.#visits.add(visit)
     const waiting = this.#admission?.enter(visit, client)
     const refusal = waiting && (await waiting)
-    if (refusal === undefined) visit.begin()
+    if (refusal === undefined) visit.begin(this.#options.keepScope !== false)
     else visit.end(false)
     return refusal ?? visit
   }

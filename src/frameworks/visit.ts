@@ -5,7 +5,7 @@ import type { HttpHeaders } from '../core/contracts/http.ts'
 import { beginServed, endHttp } from '../core/contracts/http-tracing.ts'
 import { currentOperation, type Operation } from '../core/contracts/tracing.ts'
 import type { Timer, World } from '../core/contracts/world.ts'
-import { type CallScope, withinScope } from '../core/block/call-scope.ts'
+import { BoundedScope, type CallScope, currentScope, withinScope } from '../core/block/call-scope.ts'
 import { type TraceContext, traceContextIn } from '../core/contracts/trace-context.ts'
 
 /** A request as every framework has it. */
@@ -53,6 +53,7 @@ export class Visit<Native> implements CallScope {
   readonly #onEnd: (isAbandoned: boolean) => void
   #timer: Timer | undefined
   #operation: Operation | undefined
+  #bounded: BoundedScope | undefined
   #hasEnded = false
 
   constructor(
@@ -76,8 +77,10 @@ export class Visit<Native> implements CallScope {
   }
 
   /** Its handler is next. One middleware in another does not trace it twice. */
-  begin(): void {
-    if (currentOperation()?.kind !== 'server') this.#operation = beginServed(this.request)
+  begin(keepsScope: boolean): void {
+    if (!keepsScope) this.#bounded = new BoundedScope(this)
+    if (currentOperation()?.kind !== 'server' && !(currentScope() instanceof Visit))
+      this.#operation = beginServed(this.request)
   }
 
   /** Runs the handler. `answer` is called when the time is up before {@link end}, with what the client gets. */
@@ -96,7 +99,8 @@ export class Visit<Native> implements CallScope {
   /** For frameworks that lose the scope on the way to the handler. */
   within<T>(work: () => T): T {
     const operation = this.#operation
-    return withinScope(this, operation === undefined ? work : () => operation.run(work))
+    const traced = operation === undefined ? work : () => operation.run(work)
+    return this.#bounded === undefined ? withinScope(this, traced) : this.#bounded.run(traced)
   }
 
   /** The response is complete, or the client has left. Idempotent. */
@@ -108,6 +112,7 @@ export class Visit<Native> implements CallScope {
     this.#timer?.cancel()
     this.#onEnd(hasLeft && hasBegun !== true)
     if (hasLeft) this.#over.abort(refusal('aborted', 'the client has left'))
+    this.#bounded?.release()
   }
 
   refuse(status: number, error: AlthingError): WebReply {

@@ -30,6 +30,7 @@ const isolated = new Set([
   'src/cli/typed-input.test.ts',
   'src/blocks/telemetry/server/kept-memory.test.ts',
   'src/blocks/telemetry/peer-reports.test.ts',
+  'src/blocks/telemetry/tracing/head-sampler.test.ts',
   'src/blocks/telemetry/tracing/open-telemetry.test.ts',
   'src/blocks/resilience/policy.test.ts',
   'test/fuzz.test.ts',

@@ -23,8 +23,8 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --awake-max N               agents that this worker keeps awake; default 100000
   --agent-limit N             requests of one agent a second, 0 for no limit; default ${limits.agentRequestsPerSecond}
   --wall URL                  the wall, for the page's link to it
-  --traces SHARE|off          share of HTTP requests whose trace is kept; default 0.1
-  --link-traces SHARE         share of requests on links whose trace is kept, at most that of --traces; default 0.001
+  --traces SHARE|off          share of HTTP requests that are traced, unless a gateway decides; default 0.01
+  --link-traces SHARE         share of requests on links that are traced, at most that of --traces; default 0.001
 `
 
 /** Time for the gateways to hear that this worker is draining, before it closes anything. */
@@ -49,7 +49,7 @@ const values = flags.read(() =>
       'awake-max': { type: 'string', default: '100000' },
       'agent-limit': { type: 'string', default: `${limits.agentRequestsPerSecond}` },
       wall: { type: 'string' },
-      traces: { type: 'string', default: '0.1' },
+      traces: { type: 'string', default: '0.01' },
       'link-traces': { type: 'string', default: '0.001' },
       help: { type: 'boolean', default: false },
     },
@@ -87,10 +87,10 @@ const id = values.id ?? `agora-${process.pid}`
 const althing = await open(values.store, {
   ...(values.log === '' ? {} : { log: values.log }),
   ...(values.blobs === '' ? {} : { blobs: values.blobs }),
-  traces: share !== undefined && { service: values.service, instance: id, share },
+  traces: share !== undefined && { service: values.service, instance: id, share, sampling: 'head' },
 })
 const workers = althing.discovery.watch(values.service)
-const guard = createMiddleware({ althing }) as MiddlewareHandler
+const guard = createMiddleware({ althing, keepScope: false }) as MiddlewareHandler
 const profilesUrl = values.profiles
 let profiles: Althing | undefined
 const worker = await WorkerServer.start({
@@ -100,11 +100,13 @@ const worker = await WorkerServer.start({
   id,
   host,
   port: Number(port),
-  // Before Node.js 24, every promise of the process costs more once a request has passed the middleware.
-  middleware: (context, next) =>
-    share === undefined && context.req.header('althing-deadline-ms') === undefined
-      ? next()
-      : guard(context, next),
+  // Before Node.js 24, every promise of the process costs more while a request is in the middleware.
+  middleware: (context, next) => {
+    const has = (name: string): boolean => context.req.header(name) !== undefined
+    // A gateway has sampled already, and marks its choice with `traceparent`.
+    const mayBeTraced = share !== undefined && (has('traceparent') || !has('x-forwarded-for'))
+    return mayBeTraced || has('althing-deadline-ms') ? guard(context, next) : next()
+  },
   online: () => onlineOnAll(workers.current.instances),
   logError: (error) => process.stderr.write(`${JSON.stringify({ event: 'error', error: String(error) })}\n`),
 })

@@ -1,40 +1,78 @@
-// A program with a gateway and a client of the store, whose tracing is switched on and off while it runs.
+// A gateway or a client of the store, with one kind of tracing. Promise hooks leave a cost behind, so each kind has its own process.
+import * as api from '@opentelemetry/api'
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
+import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto'
+import {
+  BasicTracerProvider,
+  BatchSpanProcessor,
+  ParentBasedSampler,
+  TraceIdRatioBasedSampler,
+} from '@opentelemetry/sdk-trace-base'
 import { open } from '../../../src/blocks/althing.ts'
-import { traceOperation } from '../../../src/core/contracts/tracing.ts'
-import { startTracing } from '../../../src/blocks/telemetry/adapters/program-tracer.ts'
-import { createNodeWorld } from '../../../src/world/node-world.ts'
+import { trace } from '../../../src/blocks/telemetry/tracing/trace.ts'
 import { nodeProxies } from '../../gateway/node-proxies.ts'
 import { answerParent } from '../../scale/bench-process.ts'
 
-export interface TracedProgramCalls {
-  /** Resolves to the address of the gateway. */
-  open(options: { readonly url: string; readonly upstreams: readonly string[] }): Promise<string>
-  trace(isOn: boolean): Promise<void>
-  /** Writes one after the other, with 16 under way, for so long; resolves to their number. */
-  put(ms: number): Promise<number>
+export type Tracing = 'off' | 'head' | 'tail' | 'sdk'
+
+export interface TracedSetup {
+  readonly tracing: Tracing
+  readonly share: number
+  readonly url: string
+  /** Where the SDK sends its spans. */
+  readonly collector: string
 }
 
-let althing: Awaited<ReturnType<typeof open>>
-let tracer: ReturnType<typeof startTracing> | undefined
+let order: (key: string, value: number) => Promise<unknown>
 
-answerParent<TracedProgramCalls>({
-  open: async ({ url, upstreams }) => {
-    althing = await open(url)
-    return await nodeProxies.althing(upstreams)
+function startSdk({ share, collector }: TracedSetup): api.Tracer {
+  const sampler = new ParentBasedSampler({ root: new TraceIdRatioBasedSampler(share) })
+  const spanProcessors = [new BatchSpanProcessor(new OTLPTraceExporter({ url: collector }))]
+  api.context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
+  api.trace.setGlobalTracerProvider(new BasicTracerProvider({ sampler, spanProcessors }))
+  return api.trace.getTracer('bench')
+}
+
+function openTraced({ url, tracing, share }: TracedSetup) {
+  return open(url, { traces: (tracing === 'head' || tracing === 'tail') && { sampling: tracing, share } })
+}
+
+const calls = {
+  /** Resolves with its address. The SDK cannot instrument the gateway's own HTTP parser, so it gets the spans through `traces.api`. */
+  async gateway(setup: TracedSetup & { readonly upstreams: readonly string[] }) {
+    if (setup.tracing === 'sdk') startSdk(setup)
+    await (setup.tracing === 'sdk' ? open(setup.url, { traces: { api } }) : openTraced(setup))
+    return await nodeProxies.althing(setup.upstreams)
   },
-  trace: async (isOn) => {
-    await tracer?.close()
-    const parts = { store: althing.raw, world: createNodeWorld({ dataFolder: '.' }), system: 'althing' }
-    tracer = isOn ? startTracing({ ...parts, program: 'bench' }, {}) : undefined
+  /** The SDK makes the same two spans by itself, with our tracing off. */
+  async client(setup: TracedSetup) {
+    const { store } = await openTraced(setup)
+    order = (key, value) => trace('order', () => store.put(key, value))
+    if (setup.tracing !== 'sdk') return
+    const tracer = startSdk(setup)
+    const spanned = (name: string, work: () => Promise<unknown>): Promise<unknown> =>
+      tracer.startActiveSpan(name, (span) => {
+        const [result, end] = [work(), () => span.end()]
+        result.then(end, end)
+        return result
+      })
+    order = (key, value) => spanned('order', () => spanned('put', () => store.put(key, value)))
   },
-  put: async (ms) => {
+  /** Resolves with the number of writes, of which 16 are in flight. */
+  async put(ms: number) {
     const endMs = performance.now() + ms
     let puts = 0
     const writer = async (_: unknown, key: number): Promise<void> => {
-      for (; performance.now() < endMs; puts++)
-        await traceOperation({ name: 'order', kind: 'server' }, () => althing.store.put(`bench/${key}`, puts))
+      for (; performance.now() < endMs; puts++) await order(`bench/${key}`, puts)
     }
     await Promise.all(Array.from({ length: 16 }, writer))
     return puts
   },
-})
+  async usedMicros() {
+    const { user, system } = process.cpuUsage()
+    return user + system
+  },
+}
+
+export type TracedProgramCalls = typeof calls
+answerParent(calls)

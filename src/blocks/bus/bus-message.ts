@@ -1,5 +1,5 @@
 import type { ErrorJson } from '../../core/contracts/errors.ts'
-import type { CallScope } from '../../core/block/call-scope.ts'
+import { type CallScope, needsScope } from '../../core/block/call-scope.ts'
 import { parseTraceparent } from '../../core/contracts/trace-context.ts'
 import type { MessageHeader } from '../../core/messages/message.ts'
 import { bodyOf, headerOf, jsonIn } from '../queues/job-record.ts'
@@ -59,7 +59,7 @@ export function scopeOf(header: BusHeader, atMs: number): CallScope | undefined 
   const deadlineMs = atMs + worthMs(header)
   const { retriesLeft = Number.POSITIVE_INFINITY } = header
   const trace = parseTraceparent(header.traceparent)
-  if (deadlineMs === Number.POSITIVE_INFINITY && retriesLeft === deadlineMs && trace === undefined)
+  if (deadlineMs === Number.POSITIVE_INFINITY && retriesLeft === deadlineMs && !needsScope(trace))
     return undefined
   return { deadlineMs, retriesLeft, trace }
 }

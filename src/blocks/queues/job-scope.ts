@@ -1,11 +1,11 @@
-import type { CallScope } from '../../core/block/call-scope.ts'
+import { type CallScope, needsScope } from '../../core/block/call-scope.ts'
 import { parseTraceparent } from '../../core/contracts/trace-context.ts'
 import type { ActiveDelivery } from './delivery.ts'
 
 /** Of the calls that the handler of a job makes: they keep to the time that the job has left. `ttlEndMs`: on the monotonic clock. */
 export function jobScope(delivery: ActiveDelivery<unknown>, ttlEndMs: number): CallScope | undefined {
   const trace = parseTraceparent(delivery.header.traceparent)
-  if (Math.min(delivery.endMs, ttlEndMs) === Infinity && trace === undefined) return undefined
+  if (Math.min(delivery.endMs, ttlEndMs) === Infinity && !needsScope(trace)) return undefined
   return {
     /** `extend` may have moved it. */
     get deadlineMs() {

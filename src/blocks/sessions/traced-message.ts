@@ -1,5 +1,5 @@
 import { type TraceContext, traceContextIn } from '../../core/contracts/trace-context.ts'
-import { currentTrace, isTraced, traceOperation } from '../../core/contracts/tracing.ts'
+import { currentTrace, isTraced, samples, traceOperation } from '../../core/contracts/tracing.ts'
 import type { AcceptOptions } from './session-types.ts'
 
 /** Where the request that opens a connection stands in its trace: as its headers say, else as this process knows. */
@@ -17,13 +17,15 @@ export interface SessionMessage {
 
 /** A connection may last for days: each message begins a trace of its own, with a link to the request that opened the connection. */
 export function receiveTraced(message: SessionMessage, receive: () => unknown): unknown {
-  if (!isTraced()) return receive()
+  const isSampled = samples()
+  if (!isSampled && !isTraced()) return receive()
   const { name, session, number, opener } = message
   return traceOperation(
     {
       name: `receive ${name}`,
       subject: name,
       kind: 'consumer',
+      isSampled,
       links: opener === undefined ? [] : [opener],
       attributes: {
         'network.protocol.name': 'websocket',

@@ -4,7 +4,7 @@ import { formatDurationMs } from '../../core/base/duration.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
-import { beginOperation, isTraced, type Operation } from '../../core/contracts/tracing.ts'
+import { beginOperation, isTraced, samples, type Operation } from '../../core/contracts/tracing.ts'
 import { pause, settledWithin } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
@@ -170,10 +170,12 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     this.#handed = last.offset + 1
     this.#isAtWork = true
     this.#handling = undefined
-    if (!isTraced()) return
     const { topic, partition, offset, headers } = first
-    const handled = { id: `${partition}/${offset}`, header: headers, destination: topic }
-    this.#handling = beginOperation(handlingOf({ ...handled, isOneOfMany: first !== last }))
+    const isOneOfMany = first !== last
+    const isSampled = samples(isOneOfMany ? undefined : headers['traceparent'])
+    if (!isSampled && !isTraced()) return
+    const handled = { id: `${partition}/${offset}`, header: headers, destination: topic, isOneOfMany }
+    this.#handling = beginOperation(handlingOf(handled, isSampled))
   }
 
   #finishUpTo(last: number): void {

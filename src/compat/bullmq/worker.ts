@@ -2,7 +2,7 @@ import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
-import { withinScope } from '../../core/block/call-scope.ts'
+import { withinTrace } from '../../core/block/call-scope.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
 import { parseTraceparent } from '../../core/contracts/trace-context.ts'
@@ -271,7 +271,7 @@ export class Worker<
     const dueMs = header.notBeforeMs ?? header.atMs
     const waitedMs = job.attemptsStarted === 1 ? Math.max(0, hold.claim.job.atMs - dueMs) : 0
     return handleTraced({ id: job.id, header, destination: this.name, waitedMs }, () =>
-      withinScope(trace && { deadlineMs: Infinity, retriesLeft: Infinity, trace }, call),
+      withinTrace(trace, call),
     )
   }
 

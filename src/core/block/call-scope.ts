@@ -1,5 +1,6 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
+import { Ambient } from '../base/ambient.ts'
 import type { TraceContext } from '../contracts/trace-context.ts'
+import { isHeadSampling } from '../contracts/tracing.ts'
 
 /** What a request brought along for all calls that are made on its behalf. */
 export interface CallScope {
@@ -12,21 +13,66 @@ export interface CallScope {
   readonly trace?: TraceContext | undefined
 }
 
-const scopes = new AsyncLocalStorage<CallScope>()
+const scopes = new Ambient<CallScope | BoundedScope | undefined>()
+
+/** A scope that ends, also for work that is still running. Unlike {@link withinScope}, it lets the promise hooks go off again. */
+export class BoundedScope {
+  /** `undefined` once it has ended. */
+  scope: CallScope | undefined
+  #holds = 1
+
+  constructor(scope: CallScope) {
+    this.scope = scope
+    scopes.hold()
+  }
+
+  /** If `work` returns a promise, the scope lasts until that settles. */
+  run<T>(work: () => T): T {
+    this.#holds += 1
+    let result: T | undefined
+    try {
+      result = scopes.runHeld(this, work)
+      return result instanceof Promise ? (result.finally(() => this.release()) as T) : result
+    } finally {
+      if (!(result instanceof Promise)) this.release()
+    }
+  }
+
+  /** Its creator calls this once. */
+  release(): void {
+    if (--this.#holds > 0 || this.scope === undefined) return
+    this.scope = undefined
+    scopes.release()
+  }
+}
 
 /** The scope of the request, job or message that is being handled. */
 export function currentScope(): CallScope | undefined {
-  return scopes.getStore()
+  const { value } = scopes
+  return value instanceof BoundedScope ? value.scope : value
 }
 
 /** `undefined`: the work has no scope, though the code that starts it may have one. */
 export function withinScope<T>(scope: CallScope | undefined, work: () => T): T {
   // Before Node.js 24 every promise of the process costs more once a scope was entered.
-  return scope === scopes.getStore() ? work() : scopes.run(scope as CallScope, work)
+  if (scope === scopes.value) return work()
+  return scope === undefined ? scopes.runHeld(scope, work) : scopes.run(scope, work)
+}
+
+/** Whether a trace alone is worth a scope. With head sampling, the operation carries a sampled trace, and others must cost nothing. */
+export function needsScope(trace: TraceContext | undefined): boolean {
+  return trace !== undefined && !isHeadSampling()
+}
+
+/** Runs work without a deadline, and passes this trace on to its calls. */
+export function withinTrace<T>(trace: TraceContext | undefined, work: () => T): T {
+  return withinScope(
+    needsScope(trace) ? { deadlineMs: Infinity, retriesLeft: Infinity, trace } : undefined,
+    work,
+  )
 }
 
 /** For a caller's own function whose result others wait for. Like Go's `context.WithoutCancel`, it keeps values and the trace. */
 export function withoutDeadline<T>(work: () => T): T {
-  const trace = scopes.getStore()?.trace
-  return withinScope(trace && { deadlineMs: Infinity, retriesLeft: Infinity, trace }, work)
+  return withinTrace(currentScope()?.trace, work)
 }

@@ -6,6 +6,7 @@ import {
   isTraced,
   type Operation,
   type OperationDetails,
+  samples,
 } from './tracing.ts'
 
 export interface TracedRequest {
@@ -17,11 +18,13 @@ export interface TracedRequest {
 /** A request that has come in. `undefined` while nobody listens. */
 export function beginServed(
   request: TracedRequest & { readonly headers: HttpHeaders },
-  name = request.method,
+  service?: string,
 ): Operation | undefined {
-  if (!isTraced()) return undefined
+  const isSampled = samples(request.headers['traceparent'])
+  if (!isSampled && !isTraced()) return undefined
   return beginOperation({
-    name,
+    name: service === undefined ? request.method : `${request.method} ${service}`,
+    isSampled,
     kind: 'server',
     remote: traceContextIn(request.headers),
     attributes: requestAttributes(request),
@@ -34,7 +37,7 @@ export function beginSent(
   address: string,
   details?: Pick<OperationDetails, 'cause' | 'attributes'>,
 ): Operation | undefined {
-  if (!isTraced()) return undefined
+  if (details?.cause === undefined && !isTraced()) return undefined
   const attributes = Object.assign(
     requestAttributes(request),
     { 'server.address': address },

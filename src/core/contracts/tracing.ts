@@ -1,6 +1,7 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { channel } from 'node:diagnostics_channel'
+import { Ambient } from '../base/ambient.ts'
 import type { TraceContext } from './trace-context.ts'
+import type { Timer } from './world.ts'
 
 /** Name of the diagnostics channel on which every block publishes its operations: each {@link TracedOperation} when it starts, and again when it has ended. */
 export const operationsChannel = 'althing.operations'
@@ -30,6 +31,8 @@ export interface OperationDetails {
   readonly attributes?: Readonly<Record<string, AttributeValue>>
   /** It began so many milliseconds ago, as a job that waited. */
   readonly earlierMs?: number
+  /** Head sampling has chosen this request. Default: as `remote` says. */
+  readonly isSampled?: boolean
 }
 
 /** One call of a method of a block, or something else that takes time. The same object is published at its start and at its end. */
@@ -48,13 +51,46 @@ export interface TracedOperation extends OperationDetails {
   around?: (work: () => unknown) => unknown
 }
 
+/** Head sampling. It does not listen on the channel, so unsampled requests create no operations. */
+export interface Sampler {
+  /** Asked once for each request. */
+  samples(traceparent: unknown): boolean
+  /** Gets each operation of a sampled request at its start and at its end. */
+  readonly hear: (operation: TracedOperation) => void
+  /** Calls `end` when a request has been followed for too long. */
+  limit(end: () => void): Timer
+}
+
 type Method = (this: unknown, ...args: unknown[]) => unknown
 
 const published = channel(operationsChannel)
-const current = new AsyncLocalStorage<Operation>()
+const current = new Ambient<Operation>()
+/** Of the process, like the channel. The first one decides. */
+const samplers: Sampler[] = []
 const mark = Symbol('traced')
 const noAttributes: Readonly<Record<string, AttributeValue>> = {}
 const noLinks: readonly TraceContext[] = []
+
+/** A sampled request. Its context follows promises until its last operation has ended. */
+class Sample {
+  readonly sampler: Sampler
+  inFlight = 0
+  isOver = false
+  readonly #limit: Timer
+
+  constructor(sampler: Sampler) {
+    this.sampler = sampler
+    this.#limit = sampler.limit(() => this.end())
+    current.hold()
+  }
+
+  end(): void {
+    if (this.isOver) return
+    this.isOver = true
+    this.#limit.cancel()
+    current.release()
+  }
+}
 
 /** An operation under way. */
 class Operation implements TracedOperation {
@@ -71,8 +107,9 @@ class Operation implements TracedOperation {
   attributes: Readonly<Record<string, AttributeValue>>
   context?: TraceContext
   around?: TracedOperation['around'] & object
+  readonly sample: Sample | undefined
 
-  constructor(details: OperationDetails) {
+  constructor(details: OperationDetails, cause: TracedOperation | undefined, sample: Sample | undefined) {
     const { name, subject, kind = 'internal', remote, links = noLinks, attributes = noAttributes } = details
     this.name = name
     this.subject = subject
@@ -81,14 +118,16 @@ class Operation implements TracedOperation {
     this.links = links
     this.earlierMs = details.earlierMs ?? 0
     this.attributes = attributes
-    // Those that were asked from outside have their cause there.
-    const isAsked = kind === 'server' || kind === 'consumer'
-    this.cause = details.cause ?? (isAsked ? undefined : current.getStore())
+    this.cause = cause
+    this.sample = sample
+    if (sample !== undefined) sample.inFlight += 1
+    sample?.sampler.hear(this)
     published.publish(this)
   }
 
   /** What begins in the course of `work` has this one as its cause. */
   run<T>(work: () => T): T {
+    if (!published.hasSubscribers) return current.runHeld(this, work)
     const { around } = this
     return current.run(this, around === undefined ? work : () => around(work) as T)
   }
@@ -108,26 +147,68 @@ class Operation implements TracedOperation {
     if (this.outcome !== undefined) return
     this.outcome = outcome
     this.error = error
+    const { sample } = this
+    sample?.sampler.hear(this)
     published.publish(this)
+    if (sample !== undefined && --sample.inFlight === 0) sample.end()
   }
 }
 
 export type { Operation }
 
-/** Whether somebody listens. */
+/** Returns the function that removes it. */
+export function addSampler(sampler: Sampler): () => void {
+  samplers.push(sampler)
+  return () => {
+    if (samplers.includes(sampler)) samplers.splice(samplers.indexOf(sampler), 1)
+  }
+}
+
+export function isHeadSampling(): boolean {
+  return samplers.length > 0
+}
+
+/** Whether head sampling takes the request that begins now. Pass the answer on as {@link OperationDetails.isSampled}. */
+export function samples(traceparent?: unknown): boolean {
+  return samplers.length > 0 && (samplers[0] as Sampler).samples(traceparent)
+}
+
+/** Whether somebody listens, or the caller runs in a sampled request. */
 export function isTraced(): boolean {
-  return published.hasSubscribers
+  return published.hasSubscribers || current.value?.sample?.isOver === false
+}
+
+/** For shared work: whether any of its callers may be traced. */
+export function isAnyTraced(): boolean {
+  return published.hasSubscribers || current.isOn
 }
 
 /** For what is no single call: the caller ends it. `undefined` while nobody listens. */
 export function beginOperation(details: OperationDetails): Operation | undefined {
-  return published.hasSubscribers ? new Operation(details) : undefined
+  if (!published.hasSubscribers && samplers.length === 0) return undefined
+  // Those that were asked from outside have their cause there.
+  const isAsked = details.kind === 'server' || details.kind === 'consumer'
+  const cause = details.cause ?? (isAsked ? undefined : currentOperation())
+  const sample = sampleOf(details, cause)
+  return published.hasSubscribers || sample !== undefined ? new Operation(details, cause, sample) : undefined
+}
+
+function sampleOf(
+  { isSampled, remote }: OperationDetails,
+  cause: TracedOperation | undefined,
+): Sample | undefined {
+  if (samplers.length === 0) return undefined
+  if (cause instanceof Operation && cause.sample?.isOver === false) return cause.sample
+  return (isSampled ?? ((remote?.flags ?? 0) & 1) === 1) ? new Sample(samplers[0] as Sampler) : undefined
 }
 
 /** Does the work as an operation of its own. The caller gets what the work returned, not a promise made of it: the order of things is the same whether somebody listens or not. */
 export function traceOperation<T>(details: OperationDetails, work: () => T): T {
   const operation = beginOperation(details)
-  if (operation === undefined) return work()
+  return operation === undefined ? work() : runToEnd(operation, work)
+}
+
+function runToEnd<T>(operation: Operation, work: () => T): T {
   try {
     const result = operation.run(work)
     if (result instanceof Promise) {
@@ -145,16 +226,17 @@ export function traceOperation<T>(details: OperationDetails, work: () => T): T {
 
 /** Says more about the operation that is under way. Costs next to nothing while nobody listens. */
 export function annotate(attributes: Readonly<Record<string, AttributeValue>>): void {
-  current.getStore()?.set(attributes)
+  currentOperation()?.set(attributes)
 }
 
 export function currentOperation(): Operation | undefined {
-  return current.getStore()
+  const operation = current.value
+  return operation?.sample?.isOver === true ? undefined : operation
 }
 
 /** The place in its trace of what is under way, to be sent along with what it asks of others. */
 export function currentTrace(): TraceContext | undefined {
-  return current.getStore()?.context
+  return currentOperation()?.context
 }
 
 /**
@@ -186,9 +268,9 @@ const producers: ReadonlySet<string> = new Set([
 function traced(name: string, call: Method): Method {
   const kind = producers.has(name) ? 'producer' : 'internal'
   return function (...args) {
-    if (!published.hasSubscribers) return call.apply(this, args)
+    if (!isTraced()) return call.apply(this, args)
     const subject = subjectOf(this) ?? subjectOf(args[0])
-    return traceOperation({ name, subject, kind }, () => call.apply(this, args))
+    return traceOperation({ name, subject, kind }, call.bind(this, ...args))
   }
 }
 

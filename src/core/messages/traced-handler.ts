@@ -1,5 +1,5 @@
 import { parseTraceparent } from '../contracts/trace-context.ts'
-import { isTraced, type OperationDetails, traceOperation } from '../contracts/tracing.ts'
+import { isTraced, type OperationDetails, samples, traceOperation } from '../contracts/tracing.ts'
 import type { MessageHeader } from './message.ts'
 
 export interface HandledMessage {
@@ -15,16 +15,18 @@ export interface HandledMessage {
 
 /** Has a message or job handled as a part of the trace in which it was sent. */
 export function handleTraced<T>(message: HandledMessage, handle: () => T): T {
-  return isTraced() ? traceOperation(handlingOf(message), handle) : handle()
+  const isSampled = samples(message.isOneOfMany === true ? undefined : message.header.traceparent)
+  return isSampled || isTraced() ? traceOperation(handlingOf(message, isSampled), handle) : handle()
 }
 
-export function handlingOf(message: HandledMessage): OperationDetails {
+export function handlingOf(message: HandledMessage, isSampled: boolean): OperationDetails {
   const { id, header, destination, waitedMs = 0, isOneOfMany = false } = message
   const sender = header.traceparent === undefined ? undefined : parseTraceparent(header.traceparent)
   return {
     name: `process ${destination}`,
     subject: destination,
     kind: 'consumer',
+    isSampled,
     remote: isOneOfMany ? undefined : sender,
     links: isOneOfMany && sender !== undefined ? [sender] : [],
     earlierMs: waitedMs,

@@ -1,9 +1,9 @@
-import { isTraced, type Operation } from '../../../core/contracts/tracing.ts'
+import { isAnyTraced, type Operation } from '../../../core/contracts/tracing.ts'
 import type { Request } from '../actor-parts.ts'
 
 /** A batch serves many calls, but a span has one parent. So the store's work shows in one of their traces, a sampled one if there is any. */
 export function inTraceOf<T>(requests: () => readonly Pick<Request, 'operation'>[], work: () => T): T {
-  if (!isTraced()) return work()
+  if (!isAnyTraced()) return work()
   let chosen: Operation | undefined
   for (const { operation } of requests()) {
     if (operation?.context === undefined || operation.outcome !== undefined) continue

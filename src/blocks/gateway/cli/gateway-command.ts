@@ -29,6 +29,7 @@ const takes = {
   '--admin <address>': ['address on this machine for /metrics', '127.0.0.1:0'],
   '--data <folder>': 'keep the last rules and instances there, to start while the store (althing://) is away',
   '--traces': 'trace requests, for the console',
+  '--head-sampling <share>': 'trace only this share of requests (0..1), which costs far less than --traces',
   '--trusted-proxies <networks...>':
     'proxies before the gateway whose X-Forwarded-For and X-Request-Id count',
   '--balancer <name>': [`how to choose an instance: ${balancerNames.join(', ')}`, 'consistent-hash'],
@@ -107,12 +108,19 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
     data,
     balancer: balancer satisfies BalancerName,
     trustedProxies,
-    traces: options.traces === true,
+    traces: tracesOf(options),
     ...(routes === undefined ? {} : { routes: await rulesIn(routes) }),
     ...(certificates === undefined ? {} : { tls: { certificates } }),
     ...(cookieSecrets === undefined ? {} : { cookie: { secrets: linesOf(cookieSecrets) } }),
     ...(tokenKeys === undefined ? {} : { token: { keys: readPlainFile(tokenKeys) } }),
   }
+}
+
+function tracesOf({ traces, headSampling }: Options): NonNullable<GatewayServerOptions['traces']> {
+  if (headSampling === undefined) return traces === true
+  const share = headSampling.trim() === '' ? Number.NaN : Number(headSampling)
+  if (!(share >= 0 && share <= 1)) throw invalidArgument('--head-sampling', headSampling, 'a number in 0..1')
+  return { service: 'gateway', sampling: 'head', share }
 }
 
 function certificatesOf({ cert = [], key = [] }: Options): readonly ServerCertificate[] | undefined {

@@ -91,7 +91,7 @@ export class GatewayExchange implements ProxyExchange {
     this.#request = request
     this.#requestId = requestId
     this.#match = match
-    this.#served = beginServed(request, `${request.method} ${context.service}`)
+    this.#served = beginServed(request, context.service)
     this.#served?.set({ 'althing.request.id': requestId })
     this.#identity = context.policy.identify(request, context.clock.wallMs())
     this.ready = this.#whenReady()

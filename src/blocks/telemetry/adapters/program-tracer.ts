@@ -17,8 +17,10 @@ export interface TraceOptions {
   readonly service?: string
   /** Name of this process among those of the program. Default: machine and process id. */
   readonly instance?: string
-  /** Share of the traces that are kept whatever comes of them: 0..1. Default 0.1. Failed and slow ones are kept anyway. */
+  /** Share of the traces that are kept whatever comes of them: 0..1. Default 0.1. */
   readonly share?: number
+  /** `'tail'`, the default, records every request, and also keeps failed and slow ones. `'head'` records only the share, and costs far less. */
+  readonly sampling?: 'head' | 'tail'
   /** URL of a back end that takes OpenTelemetry's protocol (OTLP over HTTP). Default: `$ALTHING_OTLP` or `$OTEL_EXPORTER_OTLP_ENDPOINT`, else none. */
   readonly to?: string
   /** The package `@opentelemetry/api`, where the program has an SDK of OpenTelemetry: spans go to that alone, and its settings count. */
@@ -42,10 +44,12 @@ const nameCharsMax = 256
 export function traceRules(options: TraceOptions, program: string) {
   if (typeof options !== 'object' || options === null)
     throw invalidArgument('traces', options, 'true, false or an object of options')
-  const { service, instance, share = sampledShare, to, api, ...rest } = options
+  const { service, instance, share = sampledShare, sampling = 'tail', to, api, ...rest } = options
   const [unknown] = Object.keys(rest)
   if (unknown !== undefined)
-    throw invalidArgument('an option of traces', unknown, 'service, instance, share, to or api')
+    throw invalidArgument('an option of traces', unknown, 'service, instance, share, sampling, to or api')
+  if (sampling !== 'head' && sampling !== 'tail')
+    throw invalidArgument('traces.sampling', sampling, "'head' or 'tail'")
   if (api !== undefined && typeof api?.trace?.getTracer !== 'function')
     throw invalidArgument('traces.api', api, 'the package @opentelemetry/api')
   if (typeof share !== 'number' || !(share >= 0 && share <= 1))
@@ -55,6 +59,7 @@ export function traceRules(options: TraceOptions, program: string) {
     service: shortText('traces.service', service, nameCharsMax) ?? serviceName(),
     instance: shortText('traces.instance', instance, nameCharsMax) ?? program,
     share,
+    sampling,
     to,
   }
 }
@@ -92,7 +97,8 @@ class ProgramTracer {
   /** Throws `invalid-argument`. */
   constructor({ program, ...parts }: ProgramTracerParts, options: TraceOptions) {
     const { to, ...rules } = traceRules(options, program)
-    const sink = new SpanSink({ ...parts, to, onChosen: (traceId) => this.#tracer.choose(traceId) })
+    const onChosen = rules.sampling === 'head' ? undefined : (traceId: string) => this.#tracer.choose(traceId)
+    const sink = new SpanSink({ ...parts, to, onChosen })
     this.#sink = sink
     this.#tracer = new Tracer({
       ...rules,

@@ -9,7 +9,7 @@ import { Outgoing, type OutgoingOptions } from './outgoing.ts'
 
 export interface SpanSinkOptions extends OutgoingOptions {
   /** Another process keeps this trace for what came of it. */
-  onChosen?(traceId: string): void
+  readonly onChosen?: ((traceId: string) => void) | undefined
 }
 
 /** From one exchange of chosen traces to the next. */
@@ -57,6 +57,7 @@ export class SpanSink {
 
   async #exchange(nodes: Receiver): Promise<void> {
     const ids = this.#chosen
+    if (ids.length === 0 && this.#options.onChosen === undefined) return
     this.#chosen = []
     const body = Buffer.from(JSON.stringify({ ids, mark: this.#mark }))
     const answer = JSON.parse(await nodes.post('/api/v1/traces/chosen', body, 'application/json')) as {

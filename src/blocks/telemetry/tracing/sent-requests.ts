@@ -1,7 +1,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { currentScope } from '../../../core/block/call-scope.ts'
 import { beginSent, endHttp } from '../../../core/contracts/http-tracing.ts'
-import { traceHeaders } from '../../../core/contracts/trace-context.ts'
-import { currentOperation, type Operation } from '../../../core/contracts/tracing.ts'
+import { type TraceContext, traceHeaders } from '../../../core/contracts/trace-context.ts'
+import { currentOperation, isHeadSampling, type Operation } from '../../../core/contracts/tracing.ts'
 
 /** A request of undici, by which `fetch` of Node.js sends too. */
 interface UndiciRequest {
@@ -45,15 +46,23 @@ export class SentRequests {
   }
 
   #begin(request: UndiciRequest): void {
+    if (currentOperation() === undefined && isHeadSampling()) {
+      // The next service gets the caller's decision and baggage, as it does with tracing off.
+      const context = currentScope()?.trace
+      if (context !== undefined && !isTracedAlready(request)) addHeaders(request, context)
+    }
     // What belongs to no operation is the program's own upkeep: the sending of spans, too.
     if (currentOperation() === undefined || isTracedAlready(request)) return
     const { method, path, origin = '' } = request
     const operation = beginSent({ method, target: path }, new URL(origin).host)
     if (operation === undefined) return
     this.#underWay.set(request, { operation, status: 0 })
-    for (const [name, value] of Object.entries(traceHeaders(operation.context)))
-      request.addHeader(name, value)
+    addHeaders(request, operation.context)
   }
+}
+
+function addHeaders(request: UndiciRequest, context: TraceContext | undefined): void {
+  for (const [name, value] of Object.entries(traceHeaders(context))) request.addHeader(name, value)
 }
 
 /** By another tracer. */

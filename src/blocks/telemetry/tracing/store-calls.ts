@@ -1,6 +1,6 @@
 import { type ByteString, textFromByteString } from '../../../core/base/bytes.ts'
 import type { Operation as StoreOperation, Store } from '../../../core/contracts/store.ts'
-import { currentOperation, traceOperation } from '../../../core/contracts/tracing.ts'
+import { currentOperation, isTraced, traceOperation } from '../../../core/contracts/tracing.ts'
 
 /**
  * Has the reads and transactions of a store traced, where an operation asks for them: what the store's clients do by themselves, such as the renewal of leases, is left out. Returns the way to
@@ -21,9 +21,14 @@ export function traceStore(store: Store, system: string): () => void {
     }
     return traceOperation({ name: `${operation} ${system}`, kind: 'client', attributes }, work)
   }
-  const own = {
-    range: (...given: Parameters<Store['range']>) => call('range', given[0].key, () => range(...given)),
-    txn: (...given: Parameters<Store['txn']>) => call('txn', firstKey(given[0].then), () => txn(...given)),
+  // A closure over the arguments would cost untraced calls an allocation too.
+  const own: Pick<Store, 'range' | 'txn'> = {
+    range: (request, options) =>
+      isTraced() ? call('range', request.key, range.bind(store, request, options)) : range(request, options),
+    txn: (request, options) =>
+      isTraced()
+        ? call('txn', firstKey(request.then), txn.bind(store, request, options))
+        : txn(request, options),
   }
   Object.assign(store, own)
   return () => void Object.assign(store, { range, txn })

@@ -2,6 +2,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { detached } from '../../../core/base/async-context.ts'
 import type { TraceContext } from '../../../core/contracts/trace-context.ts'
 import {
+  addSampler,
   type AttributeValue,
   operationsChannel,
   type TracedOperation,
@@ -10,6 +11,7 @@ import type { World } from '../../../core/contracts/world.ts'
 import { textOf } from '../../../core/metrics/plain-fields.ts'
 import { waitAttributes } from '../analysis/bottleneck.ts'
 import { FewPerSecond } from './few-per-second.ts'
+import { HeadSampler } from './head-sampler.ts'
 import { KnownTraces } from './known-traces.ts'
 import { LocalTrace, Place, type TraceHome } from './local-trace.ts'
 import { LoopBlocks } from './loop-blocks.ts'
@@ -33,6 +35,8 @@ export interface TracerOptions {
   readonly instance: string
   /** Share of the traces that are kept whatever comes of them, the same ones in every process: 0..1. */
   readonly share: number
+  /** Default `'tail'`. */
+  readonly sampling?: 'head' | 'tail'
   /** Takes what is kept. */
   keep(spans: readonly Span[]): void
   /** This process keeps a trace for what came of it. The others that have a part in it should, too. */
@@ -40,8 +44,8 @@ export interface TracerOptions {
 }
 
 /**
- * Makes traces of the operations that all blocks publish. Whether a trace is kept is decided at its end: the sampled ones, those with a failure, and the slowest. With several in a
- * process, an operation belongs to the one that was started first.
+ * Makes traces of the operations that all blocks publish. Tail sampling decides at the end, and keeps the sampled, the failed and the slowest.
+ * Head sampling hears only sampled requests, and keeps them all. With several tracers in a process, an operation belongs to the one that was started first.
  */
 export class Tracer implements TraceHome {
   readonly share: number
@@ -58,10 +62,11 @@ export class Tracer implements TraceHome {
   readonly #outliers = new FewPerSecond()
   /** Wall time of the zero of the monotonic clock. */
   #originMs: number
+  #removeSampler: (() => void) | undefined
 
   constructor(options: TracerOptions) {
     this.#options = options
-    this.share = options.share
+    this.share = options.sampling === 'head' ? 1 : options.share
     this.program = `${options.service} (${options.instance})`
     const { clock, random } = options.world
     this.ids = new RandomIds(random)
@@ -70,13 +75,16 @@ export class Tracer implements TraceHome {
   }
 
   start(): void {
-    subscribe(operationsChannel, this.#listen)
+    const { world, sampling, share } = this.#options
+    if (sampling === 'head') this.#removeSampler = addSampler(new HeadSampler(world, share, this.#listen))
+    else subscribe(operationsChannel, this.#listen)
     this.#sent.start()
     this.#blocks.start()
   }
 
   stop(): void {
     unsubscribe(operationsChannel, this.#listen)
+    this.#removeSampler?.()
     this.#sent.stop()
     this.#blocks.stop()
   }
