@@ -100,6 +100,18 @@ export interface AgoraOptions {
   readonly dataFolder: string | undefined
 }
 
+const storeSizeParts = ['sizes', 'release', 'member'] as const
+
+export interface StoreSizeWork {
+  readonly parts: readonly (typeof storeSizeParts)[number][]
+  /** Smallest first. */
+  readonly keys: readonly number[]
+  /** Of our puts at the largest size; undefined: as long as the others. */
+  readonly minutes: number | undefined
+  /** Keeps the filled stores. */
+  readonly dataFolder: string | undefined
+}
+
 export interface BenchOptions {
   readonly area: Area
   readonly peer: Peer
@@ -123,8 +135,8 @@ export interface BenchOptions {
   readonly agora?: AgoraOptions
   /** Of areas `queue` and `queue-size`. */
   readonly queue?: QueueWork
-  /** Of area `store-size`. Its filled stores are kept in `dataFolder`. */
-  readonly storeSize?: { readonly keys: readonly number[]; readonly dataFolder: string | undefined }
+  /** Of area `store-size`. */
+  readonly storeSize?: StoreSizeWork
   /** Of area `overload`; absent: all. */
   readonly entries?: readonly string[]
   readonly json: boolean
@@ -193,6 +205,13 @@ Options of agora and agora-size
   --http             no links: every request is plain HTTP
   --data FOLDER      of agora: keep the cluster and the logs there, so that the next run need not fill it
   --profile          of agora: write a CPU profile of each process to .cache/agora-profiles
+
+Options of store-size
+  --operation NAME[,NAME]  sizes; release: the smallest store beside the last release; member: two nodes join the middle one (default all)
+  --keys N[,N]       default 100000,1000000,10000000
+  --seconds N        of puts at each size (default 300); --minutes N overrides it for our largest store
+  --rounds N         of our restarts of each kind (default 3; etcd restarts once, after SIGKILL)
+  --data FOLDER      keep the filled stores there
 
 Options
   --peer NAME        what to measure beside: ${peers.join(', ')} (default ${peers[0]}; NATS takes puts only)
@@ -288,7 +307,11 @@ export function parseOptions(args: readonly string[]): BenchOptions {
       values['busy-loops'] === undefined
         ? undefined
         : wholeNumber('--busy-loops', values['busy-loops'], 256, 0),
-    ...operationsOf(area, peer, isOfDoors || isOfQueues ? undefined : values.operation),
+    ...operationsOf(
+      area,
+      peer,
+      isOfDoors || isOfQueues || area === 'store-size' ? undefined : values.operation,
+    ),
     ...(isOfQueues && { queue: queueOf(values) }),
     ...(isOfDoors && { doors: doorsOf(values.peer, values.operation) }),
     engines:
@@ -301,8 +324,17 @@ export function parseOptions(args: readonly string[]): BenchOptions {
   }
 }
 
-function storeSizeOf({ keys = '100000,1000000,10000000', data }: Partial<Record<'keys' | 'data', string>>) {
-  return { keys: keys.split(',').map((each) => wholeNumber('--keys', each, 100_000_000)), dataFolder: data }
+function storeSizeOf(values: Partial<Record<keyof typeof texts | 'data', string>>): StoreSizeWork {
+  const { keys = '100000,1000000,10000000', operation, minutes, data } = values
+  return {
+    parts: operation?.split(',').map((each) => oneOf('--operation', each, storeSizeParts)) ?? storeSizeParts,
+    keys: keys
+      .split(',')
+      .map((each) => wholeNumber('--keys', each, 100_000_000))
+      .sort((a, b) => a - b),
+    minutes: minutes === undefined ? undefined : wholeNumber('--minutes', minutes, 1_440),
+    dataFolder: data,
+  }
 }
 
 function queueOf({ operation, jobs, minutes }: Partial<Record<keyof typeof texts, string>>): QueueWork {

@@ -1,149 +1,126 @@
-import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import path from 'node:path'
 import { endingWith } from '../../src/core/base/ending-with.ts'
 import { etcdUnavailable } from '../../test/engines/servers/etcd-servers.ts'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import { forEachAtOnce } from '../load/at-once.ts'
-import { runClients } from '../load/closed-loop.ts'
-import type { ClosedLoopReport } from '../load/load.ts'
-import type { BenchOptions } from '../options.ts'
+import type { BenchOptions, StoreSizeWork } from '../options.ts'
 import { type AreaResult, formatNumber, formatTable } from '../report.ts'
-import { memoryOf } from '../scale/server-usage.ts'
-import { type FillingDriver, SingleServer } from '../scale/single-server.ts'
-import { rounded, spreadOf } from '../statistics.ts'
-import { type Figures, roundedFigures } from './ours-only.ts'
+import { SingleServer } from '../scale/single-server.ts'
+import { rounded } from '../statistics.ts'
+import { besideRelease, release } from '../store-size/beside-release.ts'
+import { addMembers } from '../store-size/new-members.ts'
+import { figureNames, measureSize, type SizeFigures } from '../store-size/one-size.ts'
+import { clients } from '../store-size/random-keys.ts'
+import { roundedFigures } from './ours-only.ts'
 import { valueBytes } from './rates.ts'
 
-const clients = 64
-const keysEachWrite = 100
-const deadlineMs = 60_000
-const rate = 'random puts/s'
+type Print = (text: string) => void
+type Goal = readonly [name: string, found: number, kind: 'at least' | 'at most', bound: number]
 
-/** Random bytes, which no engine can compress. */
-const noise = randomBytes(16 * 1024 * 1024)
-const below = (end: number): number => Math.floor(Math.random() * end)
-const keyOf = (i: number): string => `bench/size/${String(i).padStart(9, '0')}`
-
-function newValue(): Uint8Array {
-  const start = below(noise.length - valueBytes)
-  return noise.subarray(start, start + valueBytes)
+interface Column {
+  readonly name: string
+  readonly seconds: number
+  readonly figures: SizeFigures
 }
 
-/** One node and one etcd at each size: random puts, memory and restarts. */
-export async function benchStoreSize(
-  options: BenchOptions,
-  print: (text: string) => void,
-): Promise<AreaResult> {
-  const { keys: sizes = [], dataFolder } = options.storeSize ?? {}
+/** One node and one etcd at each size, a small store beside the last release, and new members. */
+export async function benchStoreSize(options: BenchOptions, print: Print): Promise<AreaResult> {
+  const { parts, keys } = options.storeSize as StoreSizeWork
   const scratch = temporaryFolder('store-size')
-  const sides = [
-    ...(options.only === 'peer' ? [] : (['ours'] as const)),
-    ...(options.only === 'ours' || etcdUnavailable() !== undefined ? [] : (['etcd'] as const)),
-  ]
-  const columns: Record<string, Figures> = {}
-  const largest: Partial<Record<'ours' | 'etcd', number>> = {}
   try {
-    for (const keys of sizes) {
-      for (const side of sides) {
-        const folder = path.resolve(dataFolder ?? scratch.path, `${side}-${keys}`)
-        mkdirSync(folder, { recursive: true })
-        const server = await SingleServer[side](path.join(folder, 'data'))
-        const figures = await endingWith(measure(server, folder, keys, options), () => server.stop('SIGKILL'))
-        columns[`${server.name}, ${formatNumber(keys)} keys`] = figures
-        largest[side] = figures[rate] ?? 0
-        print(`${server.name}, ${formatNumber(keys)} keys: ${formatNumber(largest[side])} puts/s`)
-      }
-    }
+    const has = (part: (typeof parts)[number]): boolean => parts.includes(part) && options.only !== 'peer'
+    const hasEtcd = parts.includes('sizes') && options.only !== 'ours' && etcdUnavailable() === undefined
+    const ours = has('sizes') ? await measureSide('ours', scratch.path, options, print) : []
+    const goals = [
+      ...sizeGoals(ours.map(({ figures }) => figures)),
+      ...(has('release') ? await releaseGoals(scratch.path, keys[0] as number, print) : []),
+      ...(has('member') ? await memberGoals(scratch.path, keys[keys.length >> 1] as number, print) : []),
+    ]
+    const etcd = hasEtcd ? await measureSide('etcd', scratch.path, options, print) : []
+    const [rate = null, peer = null] = [ours, etcd].map((side) => side.at(-1)?.figures.rate)
+    const ratio = rate === null || peer === null ? null : rounded(rate / peer)
+    if (ratio !== null) goals.push(["largest store: rate over etcd's", ratio, 'at least', 1])
+    print(formatTable(['', 'found', 'goal', 'met'], goals.map(goalRow)))
+    print('200 kills: ALTHING_TEST_LEVEL=long npm run test:processes -- state-on-disk')
+    const sides = { ours: 'one node', peer: peer === null ? 'not measured' : 'one etcd' }
+    const setup = { ...sides, clients, valueBytes, columns: [...ours, ...etcd], goals }
+    return { area: 'store-size', ours: rate, peer, ratio, unit: 'op/s', setup }
   } finally {
     scratch.remove()
   }
-  const all = Object.values(columns)
-  const rows = Object.keys(all[0] ?? {}).map((name) => [
+}
+
+async function measureSide(
+  side: 'ours' | 'etcd',
+  scratch: string,
+  options: BenchOptions,
+  print: Print,
+): Promise<Column[]> {
+  const { keys: sizes, minutes, dataFolder } = options.storeSize as StoreSizeWork
+  const both = Array.from({ length: options.rounds }, () => ['SIGTERM', 'SIGKILL'] as const).flat()
+  // etcd reads all of its keys at a start.
+  const restarts = side === 'ours' ? both : (['SIGKILL'] as const)
+  const columns: Column[] = []
+  for (const keys of sizes) {
+    const folder = path.resolve(dataFolder ?? scratch, `${side}-${keys}`)
+    mkdirSync(folder, { recursive: true })
+    const seconds =
+      side === 'ours' && keys === sizes.at(-1) && minutes !== undefined ? 60 * minutes : options.seconds
+    const server = await SingleServer[side](path.join(folder, 'data'))
+    const figures = await endingWith(measureSize(server, { folder, keys, seconds, restarts }), () =>
+      server.stop('SIGKILL'),
+    )
+    const name = `${server.name}, ${formatNumber(keys)} keys`
+    columns.push({ name, seconds, figures: roundedFigures(figures) as SizeFigures })
+    print(`${name}: ${formatNumber(figures.rate)} puts/s for ${seconds} s`)
+  }
+  const rows = Object.entries(figureNames).map(([figure, name]) => [
     name,
-    ...all.map((each) => formatNumber(each[name] ?? Number.NaN)),
+    ...columns.map(({ figures }) => formatNumber(figures[figure as keyof SizeFigures]).replace('NaN', '-')),
   ])
-  print(formatTable(['', ...Object.keys(columns)], rows))
-  const { ours = null, etcd: peer = null } = largest
-  const ratio = ours === null || peer === null ? null : rounded(ours / peer)
-  return {
-    area: 'store-size',
-    ours,
-    peer,
-    ratio,
-    unit: 'op/s',
-    setup: {
-      ...{ ours: 'one node', peer: peer === null ? 'not measured' : 'one etcd' },
-      ...{ clients, valueBytes, seconds: options.seconds, ...columns },
-    },
-  }
+  print(formatTable(['', ...columns.map(({ name }) => name)], rows))
+  return columns
 }
 
-async function measure(
-  server: SingleServer,
-  folder: string,
-  keys: number,
-  { seconds, rounds }: BenchOptions,
-): Promise<Figures> {
-  const filled = path.join(folder, 'filled')
-  await server.start((driver) => driver.put(keyOf(0), newValue(), 1_000))
-  const peak = { anonymous: 0, mapped: 0 }
-  const { pid } = server
-  const sampling = setInterval(() => {
-    const now = memoryOf(pid)
-    for (const kind of ['anonymous', 'mapped'] as const) peak[kind] = Math.max(peak[kind], now[kind])
-  }, 200)
-  let puts: ClosedLoopReport
-  try {
-    if (!existsSync(filled)) await server.using((driver) => fill(driver, keys))
-    writeFileSync(filled, '')
-    puts = await putAtRandom(server, keys, 3_000, 1_000 * seconds)
-  } finally {
-    clearInterval(sampling)
-  }
-  const startsMs = { SIGTERM: [] as number[], SIGKILL: [] as number[] }
-  for (let round = 0; round < rounds; round++) {
-    for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
-      // Each restart finds another length of log to replay.
-      await putAtRandom(server, keys, 0, 1_500)
-      await server.stop(signal)
-      startsMs[signal].push(await server.start((driver) => driver.get(keyOf(keys - 1), 5_000)))
-    }
-  }
-  return roundedFigures({
-    [rate]: puts.operationsPerSecond,
-    'p50, ms': puts.p50Ms,
-    'p99, ms': puts.p99Ms,
-    'longest, ms': puts.maxMs,
-    'most anonymous memory, MiB': peak.anonymous,
-    'most mapped memory, MiB': peak.mapped,
-    'start to the first answer, ms': spreadOf(startsMs.SIGTERM).median,
-    'the same after SIGKILL, ms': spreadOf(startsMs.SIGKILL).median,
-  })
+function sizeGoals(all: readonly SizeFigures[]): Goal[] {
+  const [small, large] = [all[0], all.at(-1)]
+  if (small === undefined || large === undefined) return []
+  const memory: Goal = [
+    figureNames.anonymous,
+    Math.max(...all.map(({ anonymous }) => anonymous)),
+    'at most',
+    512,
+  ]
+  if (small === large) return [memory]
+  return [
+    memory,
+    ['largest over smallest: rate', large.rate / small.rate, 'at least', 0.7],
+    ['largest over smallest: p99', large.p99 / small.p99, 'at most', 2],
+    ['largest over smallest: start', large.SIGTERM / small.SIGTERM, 'at most', 2],
+    ['largest over smallest: start after SIGKILL', large.SIGKILL / small.SIGKILL, 'at most', 2],
+  ]
 }
 
-async function fill(driver: FillingDriver, keys: number): Promise<void> {
-  const firsts = Array.from({ length: Math.ceil(keys / keysEachWrite) }, (_, write) => write * keysEachWrite)
-  await forEachAtOnce(firsts, 8, (first) => {
-    const names = Array.from({ length: Math.min(keysEachWrite, keys - first) }, (_, i) => keyOf(first + i))
-    return driver.putMany(names, newValue, deadlineMs)
-  })
-}
-
-async function putAtRandom(
-  server: SingleServer,
-  keys: number,
-  warmupMs: number,
-  measuredMs: number,
-): Promise<ClosedLoopReport> {
-  const report = await server.using((driver) =>
-    runClients(() => driver.put(keyOf(below(keys)), newValue(), deadlineMs), {
-      clients,
-      warmupMs,
-      measuredMs,
-    }),
+async function releaseGoals(folder: string, keys: number, print: Print): Promise<Goal[]> {
+  const rates = [...(await besideRelease(folder, keys))]
+  print(
+    formatTable(
+      [`${formatNumber(keys)} keys, a second`, 'now', release],
+      rates.map(([name, both]) => [name, ...both.map(formatNumber)]),
+    ),
   )
-  if (report.failures > 0)
-    throw new Error(`${report.failures} puts failed on ${server.name}: ${report.failure}`)
-  return report
+  return rates.map(([name, [ours, theirs]]) => [`over ${release}: ${name}`, ours / theirs, 'at least', 0.9])
+}
+
+async function memberGoals(folder: string, keys: number, print: Print): Promise<Goal[]> {
+  const { seconds, putsPerSecond, elections } = await addMembers(folder, keys)
+  print(
+    `${formatNumber(keys)} keys: new members voted after ${seconds.map(formatNumber).join(' and ')} s, beside ${formatNumber(putsPerSecond)} puts/s`,
+  )
+  return [['elections while members caught up', elections, 'at most', 0]]
+}
+
+function goalRow([name, found, kind, bound]: Goal): string[] {
+  const isMet = kind === 'at least' ? found >= bound : found <= bound
+  return [name, formatNumber(found), `${kind} ${bound}`, isMet ? 'yes' : 'NO']
 }

@@ -14,6 +14,18 @@ export function memoryOf(pid: number): { readonly anonymous: number; readonly ma
   return { anonymous: statusBytes(pid, 'RssAnon') / mebibyte, mapped: statusBytes(pid, 'RssFile') / mebibyte }
 }
 
+/** Bytes that a process has sent to the disk so far, without files removed before they got there. NaN where there is no /proc. */
+export function writtenBytes(pid: number): number {
+  try {
+    const [, written, cancelled] =
+      /^write_bytes: (\d+)\s+cancelled_write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'latin1')) ??
+      []
+    return Number(written) - Number(cancelled)
+  } catch {
+    return Number.NaN
+  }
+}
+
 function statusBytes(pid: number, field: string): number {
   try {
     const found = new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(

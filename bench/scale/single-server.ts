@@ -1,16 +1,17 @@
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { installedEtcdVersion } from '../../test/engines/servers/etcd-servers.ts'
 import { reservePorts } from '../../test/engines/servers/reserve-ports.ts'
 import { eventually, ServerProcess } from '../../test/engines/servers/server-process.ts'
+import type { PreviousRelease } from '../../test/processes/support/previous-release.ts'
 import type { StoreDriver } from '../cluster.ts'
 import { millisecondsOf } from '../milliseconds-of.ts'
-import { openOurs } from '../our-driver.ts'
+import { OurDriver } from '../our-driver.ts'
 import { EtcdDriver } from '../peers/etcd-driver.ts'
 import { connect } from 'node:net'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-const command = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url))
+export const ourCommand = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url))
 const readyWithinMs = 600_000
 
 export type FillingDriver = StoreDriver & {
@@ -24,7 +25,8 @@ export class SingleServer {
   readonly #port: number
   readonly #connect: () => Promise<FillingDriver>
 
-  static async ours(folder: string): Promise<SingleServer> {
+  /** With `release`, its server and its client. */
+  static async ours(folder: string, release?: PreviousRelease): Promise<SingleServer> {
     const [port = 0, http] = await reservePorts(2)
     const address = `127.0.0.1:${port}`
     const args = [
@@ -38,8 +40,15 @@ export class SingleServer {
       '--http',
       `127.0.0.1:${http}`,
     ]
-    return new SingleServer('althing', new ServerProcess(process.execPath, [command, ...args]), port, () =>
-      openOurs([address]),
+    const { open } = (await import(
+      release === undefined ? 'althing' : pathToFileURL(release.entry).href
+    )) as typeof import('althing')
+    const server = new ServerProcess(process.execPath, [release?.command ?? ourCommand, ...args])
+    return new SingleServer(
+      'althing',
+      server,
+      port,
+      async () => new OurDriver(await open(`althing://${address}`)),
     )
   }
 
@@ -70,6 +79,14 @@ export class SingleServer {
     this.#process = server
     this.#port = port
     this.#connect = driver
+  }
+
+  get address(): string {
+    return `127.0.0.1:${this.#port}`
+  }
+
+  get isRunning(): boolean {
+    return this.#process.isRunning
   }
 
   get pid(): number {
