@@ -1,13 +1,16 @@
 // LevelDB as the embedded engine. Its native code is loaded when a store first outgrows its cache.
+import { readdir, stat } from 'node:fs/promises'
 import { createRequire } from 'node:module'
-import type { ClassicLevel } from 'classic-level'
+import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import type { ClassicLevel, GetOptions } from 'classic-level'
+import { prefixEnd } from '../core/base/bytes.ts'
 import { errorText } from '../core/base/error-text.ts'
 import type { InOrder } from '../core/base/in-order.ts'
 import { AlthingError } from '../core/contracts/errors.ts'
 import type { EngineRecord, EngineView, StorageEngine } from '../core/contracts/world.ts'
 
 type Level = ClassicLevel<Buffer, Uint8Array>
-type Snapshot = ReturnType<Level['snapshot']>
 
 const packageName = 'classic-level'
 
@@ -19,9 +22,10 @@ const settings = {
   // Uncompressed blocks are read straight from the mapped files, so the system's page cache is the only one.
   compression: false,
   cacheSize: 1024 * 1024,
-  // One flush of the default cache becomes one file.
-  writeBufferSize: 32 * 1024 * 1024,
+  writeBufferSize: 8 * 1024 * 1024,
   maxFileSize: 8 * 1024 * 1024,
+  // The first thousand are mapped, and need no descriptor.
+  maxOpenFiles: 4_000,
   blockRestartInterval: 8,
 } as const
 
@@ -34,7 +38,8 @@ export class LevelEngine implements StorageEngine {
   readonly #level: Level
   readonly #writes: InOrder
   /** Nobody closes a view: frozen states are dropped like any object. */
-  readonly #views = new FinalizationRegistry<Snapshot>((snapshot) => void snapshot.close().catch(() => {}))
+  readonly #views = new FinalizationRegistry<() => unknown>((release) => void release())
+  readonly #epochs = new Set<{ readonly epoch: number }>()
 
   /** A write can wait long for a compaction, on one of the four threads that also sync the log. So all engines of a disk take turns in `writes`. */
   static async open(folder: string, isNew: boolean, writes: InOrder): Promise<LevelEngine> {
@@ -52,23 +57,28 @@ export class LevelEngine implements StorageEngine {
     this.#writes = writes
   }
 
-  view(): EngineView {
-    const level = this.#level
-    const options = { ...encodings, snapshot: level.snapshot() }
-    const view: EngineView = {
-      get(key) {
-        try {
-          return level.getSync(Buffer.from(key, 'latin1'), options)
-        } catch (error) {
-          throw engineError(error)
-        }
-      },
-    }
-    this.#views.register(view, options.snapshot)
+  view(epoch?: number): EngineView {
+    const snapshot = epoch === undefined ? this.#level.snapshot() : undefined
+    const view = viewOf(this.#level, { ...encodings, snapshot })
+    const held = { epoch: epoch ?? Number.POSITIVE_INFINITY }
+    this.#epochs.add(held)
+    this.#views.register(view, () => this.#epochs.delete(held) && snapshot?.close().catch(() => {}))
     return view
   }
 
+  /** A snapshot would not do: LevelDB would keep the records in its last level, which it never compacts again. */
+  async drop(prefix: string, from: number, end: number): Promise<boolean> {
+    for (const { epoch } of this.#epochs) if (from <= epoch && epoch < end) return false
+    const [gte, lt] = [Buffer.from(prefix, 'latin1'), Buffer.from(prefixEnd(prefix) ?? '}', 'latin1')]
+    await this.#inTurn(async () => {
+      await this.#level.clear({ gte, lt })
+      await this.#compact(gte, lt)
+    })
+    return true
+  }
+
   write(records: readonly EngineRecord[]): Promise<void> {
+    if (records.length === 0) return setImmediate()
     return this.#inTurn(() => {
       const batch = this.#level.batch()
       for (const [key, value] of records) {
@@ -80,20 +90,44 @@ export class LevelEngine implements StorageEngine {
   }
 
   settle(): Promise<void> {
-    return this.#inTurn(async () => {
-      // This writes the table in memory to a file, and reports no failure. The write after it does.
-      await this.#level.compactRange(noFile, noFile)
-      await this.#level.del(noKey, { sync: true })
-    })
+    return this.#inTurn(() => this.#compact(noFile, noFile))
   }
 
   close(): Promise<void> {
     return translated(() => this.#level.close())
   }
 
+  /** This first writes the table in memory to a file, and removes its log. */
+  async #compact(from: Buffer, to: Buffer): Promise<void> {
+    await this.#level.compactRange(from, to)
+    // Only a write reports a failure of that. It is the last resort, since it makes the next file overlap all later ones.
+    if (!(await areLogsEmpty(this.#level.location).catch(() => false)))
+      await this.#level.del(noKey, { sync: true })
+  }
+
   #inTurn(work: () => Promise<void>): Promise<void> {
     return this.#writes.run(() => translated(work))
   }
+}
+
+function viewOf(level: Level, options: GetOptions<Buffer, Uint8Array>): EngineView {
+  return {
+    get(key) {
+      const bytes = Buffer.allocUnsafe(key.length)
+      for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i)
+      try {
+        return level.getSync(bytes, options)
+      } catch (error) {
+        throw engineError(error)
+      }
+    },
+  }
+}
+
+async function areLogsEmpty(folder: string): Promise<boolean> {
+  for (const name of await readdir(folder))
+    if (name.endsWith('.log') && (await stat(join(folder, name))).size > 0) return false
+  return true
 }
 
 /** By a name that bundlers do not follow: the package looks for its binary beside its own files. */

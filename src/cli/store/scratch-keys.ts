@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { endingWith } from '../../core/base/ending-with.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import { cacheBytesDefault, cacheShares } from '../../cluster/state/cache-shares.ts'
+import { cacheBytesDefault } from '../../cluster/state/cache-shares.ts'
 import type { KeyFiles } from '../../cluster/state/key-files.ts'
 import { quietWorld } from '../../engines/open/open-engine.ts'
 import type { ScratchKeys } from '../../server/backup/verify-backup.ts'
@@ -29,11 +29,10 @@ export function withScratchKeys<T>(
     const { disk } = quietWorld(folder)
     if (((await disk.freeBytes('.')) ?? bytes) < bytes) return undefined
     const { KeyFiles } = await import('../../cluster/state/key-files.ts')
-    const cacheBytes = cacheShares.reads * cacheBytesDefault
     try {
       made.push(
         await KeyFiles.open(
-          { disk, directory: '.', number: made.length + 1, cacheBytes, damaged() {} },
+          { disk, directory: '.', number: made.length + 1, cacheBytes: cacheBytesDefault, damaged() {} },
           true,
         ),
       )

@@ -15,6 +15,8 @@ export const cacheShares = {
   history: 3 / 8,
   /** Values and pages that were read from disk. */
   reads: 1 / 16,
+  /** The sections, which say where each key's version is. They take about seven bytes for a key. */
+  sections: 3 / 4,
   /** A store that has shrunk to this goes back into memory at its next snapshot ... */
   small: 1 / 16,
   /** ... and one of this size at its next start. */

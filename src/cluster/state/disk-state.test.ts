@@ -212,11 +212,14 @@ describe('a store that outgrows its cache', () => {
     simulate(async (world) => {
       const store = await openStore(world)
       await fill(store, 200)
+      // With no log to replay, the start reads no key.
+      await store.host.group.takeSnapshot?.()
+      await sleep(world, 1_000)
       await store.close()
       await (await world.disk.open('data/groups/1/keys-1-values/journal.engine')).truncate(0)
       const damaged = await openStore(world)
       await expect(damaged.txn({ then: [put(0)] })).rejects.toMatchObject({ code: 'node-failed' })
-      await expect(damaged.range(everything)).rejects.toThrow('a value fails its checksum')
+      await expect(damaged.range(everything)).rejects.toThrow('a record is missing')
     }))
 
   test('refuses to open on engines that are older than its snapshot', () =>

@@ -265,9 +265,13 @@ export class DiskState {
 
   #open(number: number, isNew: boolean): Promise<KeyFiles> {
     const { disk, directory } = this.#folder
-    const cacheBytes = cacheShares.reads * this.cacheBytes
+    const { cacheBytes } = this
+    const converting = (keys: number): void => {
+      this.#world.onProgress?.()
+      this.#world.logger.log('info', 'converting the keys on disk to a new format', { keys })
+    }
     return KeyFiles.open(
-      { disk, directory, number, cacheBytes, damaged: (error) => this.#fail(error) },
+      { disk, directory, number, cacheBytes, converting, damaged: (error) => this.#fail(error) },
       isNew,
     )
   }

@@ -20,7 +20,10 @@ afterAll(() => rmSync(folder, { recursive: true }))
 
 class MemoryEngines extends MemoryFiles {
   readonly engines: StorageEngine[] = []
+  /** Of both engines. */
+  readonly records = new Map<string, Uint8Array>()
   reads = 0
+  writesLeft = Number.POSITIVE_INFINITY
 
   async openEngine(directory: string): Promise<StorageEngine> {
     const engine = await SimulatedEngine.open(this, directory)
@@ -29,13 +32,26 @@ class MemoryEngines extends MemoryFiles {
       const records = view()
       return { get: (key) => (this.reads++, records.get(key)) }
     }
+    const write = engine.write.bind(engine)
+    engine.write = async (records) => {
+      if (this.writesLeft-- <= 0) throw new Error('cut short')
+      await write(records)
+      for (const [name, record] of records) {
+        if (record === undefined) this.records.delete(name)
+        else this.records.set(name, record)
+      }
+    }
     this.engines.push(engine)
     return engine
   }
 }
 
-const openFiles = (disk: Disk, isNew: boolean, damaged = (): void => {}): Promise<KeyFiles> =>
-  KeyFiles.open({ disk, directory: 'group', number: 1, cacheBytes: 16 * 1024, damaged }, isNew)
+const openFiles = (
+  disk: Disk,
+  isNew: boolean,
+  damaged = (): void => {},
+  cacheBytes = 16 * 1024,
+): Promise<KeyFiles> => KeyFiles.open({ disk, directory: 'group', number: 1, cacheBytes, damaged }, isNew)
 
 const versionOf = (key: string, value: Uint8Array, modRevision = 1): KeyValue => ({
   key,
@@ -172,7 +188,7 @@ describe('keys on disk', () => {
 
   async function filled(count: number, damaged?: () => void) {
     const disk = new MemoryEngines()
-    const files = await openFiles(disk, true, damaged)
+    const files = await openFiles(disk, true, damaged, 256 * 1024)
     const layered = new LayeredVersions({ versions: files.stored })
     for (let i = 0; i < count; i++) layered.set(keyOf(i), versionOf(keyOf(i), Buffer.from('first')))
     await files.flush(layered.seal())
@@ -188,32 +204,101 @@ describe('keys on disk', () => {
     expect(disk.reads).toBeLessThan(30)
   })
 
-  test('pages that were emptied or replaced are deleted', async () => {
-    const { disk, files, layered } = await filled(1_000)
-    for (let i = 0; i < 1_000; i++) layered.delete(keyOf(i))
-    for (let i = 0; i < 2; i++) await files.flush(layered.seal())
-    for (let id = 1; id < 20; id++)
-      expect(disk.engines[1]?.view().get(`p${id.toString(16).padStart(12, '0')}`)).toBeUndefined()
+  test('an update takes about one read, its flush included, and an absent key hardly any', async () => {
+    const { disk, files, layered } = await filled(10_000)
+    disk.reads = 0
+    for (let i = 0; i < 10_000; i += 10) layered.get(`${keyOf(i)}+`)
+    expect(disk.reads).toBeLessThan(60)
+    disk.reads = 0
+    for (let i = 0; i < 10_000; i += 10) layered.set(keyOf(i), versionOf(keyOf(i), Buffer.from('second')))
+    await files.flush(layered.seal())
+    expect(disk.reads).toBeLessThan(1_100)
   })
 
+  test('no record is left of a store that was emptied', async () => {
+    const { disk, files, layered } = await filled(5_000)
+    for (let i = 0; i < 5_000; i++) layered.delete(keyOf(i))
+    for (let i = 0; i < 2; i++) await files.flush(layered.seal())
+    expect([...disk.records.keys()].filter((name) => name.startsWith('w'))).toEqual([])
+  })
+
+  test('large values that die among small ones that live are freed', async () => {
+    const { disk, files, layered } = await filled(0)
+    for (let round = 0; round < 30; round++) {
+      for (let i = 0; i < 20; i++)
+        layered.set(`${round}/${i}`, versionOf(`${round}/${i}`, Buffer.from('small')))
+      layered.set('large', versionOf('large', Buffer.alloc(100_000)))
+      await files.flush(layered.seal())
+    }
+    expect(Buffer.concat([...disk.records.values()]).length).toBeLessThan(600_000)
+  })
+
+  test.each(Array.from({ length: effort(1, 40) }, (_, i) => i + 1))(
+    'many sections equal a tree in memory while space is freed and flushes are cut short, seed %i',
+    async (seed) => {
+      const random = new SeededRandom(seed)
+      const { disk, ...first } = await filled(8_000)
+      let { files, layered } = first
+      const tree = new BTree<string, KeyValue>()
+      for (const kv of layered.values()) tree.set(kv.key, kv)
+      for (let round = 2; round < 40; round++) {
+        const [start, step] = [random.integer(-1_000, 9_000), random.pick([1, 1, 3, 60])]
+        const kind = random.pick(['update', 'update', 'put', 'put', 'delete'])
+        for (let i = start; i < start + 3_000; i += step) {
+          const kv = versionOf(keyOf(Math.max(0, i)), random.bytes(Math.abs(i) % 50), round)
+          if (kind === 'update' && !tree.has(kv.key)) continue
+          const [found, expected] = [layered, tree].map((map) =>
+            text(kind === 'delete' ? map.delete(kv.key) : map.set(kv.key, kv)),
+          )
+          if (found !== expected) expect(found).toBe(expected)
+        }
+        const sealed = layered.seal()
+        if (random.chance(0.3)) {
+          const flushes = files.flushes + 1
+          disk.writesLeft = random.integer(0, 12)
+          await files.flush(sealed).catch((error: Error) => expect(error.message).toBe('cut short'))
+          await files.close()
+          disk.writesLeft = Number.POSITIVE_INFINITY
+          files = await openFiles(disk, false)
+          layered = new LayeredVersions(
+            { versions: files.stored },
+            files.lacksLayer(flushes) ? sealed.layer.changes : undefined,
+          )
+          await files.flush(layered.seal())
+        } else await files.flush(sealed)
+        const from = keyOf(random.integer(0, 12_000))
+        expect([layered.rank(from), listed(layered, '', from, 200, true)]).toEqual([
+          tree.rank(from),
+          listed(tree, '', from, 200, true),
+        ])
+      }
+      expect([...layered.values()].map(text).join()).toBe([...tree.values()].map(text).join())
+    },
+  )
+
   test.each(['missing', 'older', 'changed'] as const)(
-    'a value that is %s is reported, and not served',
+    'a value that is %s is reported, and neither served nor moved',
     async (kind) => {
       let reports = 0
       const { disk, files, layered } = await filled(10, () => void reports++)
-      const [values] = disk.engines as [StorageEngine]
-      const record = `v${keyOf(3)}`
-      const older = values.view().get(record)
+      const recordWith = (part: string) =>
+        [...disk.records].find(([, record]) => Buffer.from(record).includes(part)) as [string, Uint8Array]
+      const flushLarge = (): Promise<void> => {
+        layered.set('large', versionOf('large', Buffer.alloc(10_000)))
+        return files.flush(layered.seal())
+      }
+      const [, older] = recordWith(keyOf(3))
       layered.set(keyOf(3), versionOf(keyOf(3), Buffer.from('second'), 2))
+      await flushLarge()
+      const [name, record] = recordWith('second')
+      const changed = record.map((byte, i) => (i === 13 ? byte ^ 1 : byte))
+      await disk.engines[0]?.write([[name, { missing: undefined, older, changed }[kind]]])
+      layered.delete('large')
       await files.flush(layered.seal())
-      const changed = values
-        .view()
-        .get(record)
-        ?.map((byte, i) => (i === 6 ? byte ^ 1 : byte))
-      await values.write([[record, { missing: undefined, older, changed }[kind]]])
-      await files.flush(layered.seal())
-      expect(() => layered.get(keyOf(3))).toThrow(/keys-1-\* is damaged: a value fails its checksum/)
+      const damage = /keys-1-\* is damaged: a record (is missing|fails its checksum)/
+      expect(() => layered.get(keyOf(3))).toThrow(damage)
       expect(reports).toBe(1)
+      await expect(flushLarge()).rejects.toThrow(damage)
     },
   )
 })

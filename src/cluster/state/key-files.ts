@@ -2,19 +2,20 @@ import { assert } from '../../core/base/assert.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { type AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { Disk, EngineRecord, StorageEngine } from '../../core/contracts/world.ts'
-import { type Changes, type SealedLayer, UnreadableKeys } from '../../core/model/layered-versions.ts'
-import { closedError, corruptFile } from '../wal/failure-latch.ts'
-import { engineFolders } from './engine-folders.ts'
-import { PageDirectory, PageRewrite } from './key-pages.ts'
 import {
-  checksumKey,
-  encodeVersion,
-  firstHead,
-  type Head,
-  headRecord,
-  readHead,
-  valueKey,
-} from './key-records.ts'
+  type Changes,
+  noChanges,
+  type SealedLayer,
+  UnreadableKeys,
+} from '../../core/model/layered-versions.ts'
+import { versionBytes } from '../../core/model/store-size.ts'
+import { closedError, corruptFile } from '../wal/failure-latch.ts'
+import { cacheShares } from './cache-shares.ts'
+import { engineFolders } from './engine-folders.ts'
+import { dropFirstFormat, type FirstFormat, readFirstFormat } from './first-key-format.ts'
+import { KeyDirectory, SectionCache } from './key-directory.ts'
+import { KeyFlush } from './key-flush.ts'
+import { type DeadSegment, recordName, segmentPrefix } from './key-segments.ts'
 import { StoredVersions } from './stored-versions.ts'
 
 export interface KeyFilesOptions {
@@ -22,14 +23,17 @@ export interface KeyFilesOptions {
   readonly directory: string
   /** Names the engines' folders within `directory`. */
   readonly number: number
+  /** The store's whole cache. */
   readonly cacheBytes: number
+  /** Files of the first format are being converted, and so many keys are done. */
+  converting?(keys: number): void
   /** A read has found damage. It throws the same error. */
   damaged(error: AlthingError): void
 }
 
-/** One write is about a millisecond of work for the loop. */
-const writeRecordsMax = 256
-const writeBytesMax = 128 * 1024
+const convertedAtOnceBytes = 24 * 1024 * 1024
+/** A flush waits for so many dead segments to be dropped, which is more than it adds. */
+const droppedMin = 4
 
 /** A store's keys on disk: two engines, and the flushes that change them. See `key-records.ts` for their content. */
 export class KeyFiles {
@@ -37,7 +41,11 @@ export class KeyFiles {
   readonly #options: KeyFilesOptions
   readonly #values: StorageEngine
   readonly #index: StorageEngine
+  readonly #sections: SectionCache
   #stored: StoredVersions
+  #isFlushWaiting = false
+  /** Follows each flush. The next one reports its failure. */
+  #dropping = Promise.resolve()
   #flushing: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | undefined
 
@@ -53,11 +61,13 @@ export class KeyFiles {
       }
       const [values, index] = engines as [StorageEngine, StorageEngine]
       if (isNew) {
-        await index.write([headRecord(firstHead)])
+        await index.write([new KeyDirectory().headRecord()])
         await index.settle()
         await disk.syncDirectory(directory)
       }
-      return new KeyFiles(options, values, index)
+      const files = new KeyFiles(options, values, index)
+      await files.#load()
+      return files
     } catch (error) {
       for (const engine of engines) await engine.close()
       throw isAlthingError(error, 'corrupt') ? damage(options, error) : error
@@ -69,9 +79,8 @@ export class KeyFiles {
     this.#options = options
     this.#values = values
     this.#index = index
-    const view = index.view()
-    const head = readHead(view)
-    this.#stored = this.#storedAt(head, PageDirectory.read(view, head.directoryIds))
+    this.#sections = new SectionCache(cacheShares.sections * options.cacheBytes)
+    this.#stored = this.#storedAt(new KeyDirectory())
   }
 
   get stored(): StoredVersions {
@@ -79,7 +88,7 @@ export class KeyFiles {
   }
 
   get flushes(): number {
-    return this.#stored.options.head.flushes
+    return this.#stored.options.directory.flushes
   }
 
   get isClosed(): boolean {
@@ -101,7 +110,7 @@ export class KeyFiles {
    */
   flush(sealed: SealedLayer, onProgress: (share: number) => void = () => {}): Promise<void> {
     const flushing = this.#flush(sealed, onProgress)
-    this.#flushing = flushing.catch(() => undefined)
+    this.#flushing = flushing.then(() => this.#dropping).catch(() => undefined)
     return flushing
   }
 
@@ -114,31 +123,86 @@ export class KeyFiles {
     return this.#closing
   }
 
+  async #load(): Promise<void> {
+    const index = this.#index.view(0)
+    const first = readFirstFormat(this.#stored.options.values, index)
+    if (first !== undefined) await this.#convert(first)
+    else this.#stored = this.#storedAt(KeyDirectory.read(index))
+    if (this.#stored.options.directory.isConverted) await dropFirstFormat(this.#values, this.#index)
+  }
+
+  /** The old head stays until the end, so an interrupted conversion begins again. */
+  async #convert({ flushes, pages }: FirstFormat): Promise<void> {
+    let changes = noChanges()
+    for (const page of pages) {
+      for (const kv of page) {
+        changes.added.set(kv.key, kv)
+        changes.bytes += versionBytes(kv)
+      }
+      await this.#write(this.#values, [])
+      if (changes.bytes < convertedAtOnceBytes) continue
+      this.#stored = this.#storedAt(await this.#writeChanges(changes, flushes))
+      this.#options.converting?.(this.#stored.size)
+      changes = noChanges()
+    }
+    const directory = await this.#writeChanges(changes, flushes)
+    directory.isConverted = true
+    await this.#commit(directory)
+  }
+
   async #flush({ layer, place }: SealedLayer, onProgress: (share: number) => void): Promise<void> {
-    const { added, updated, removed } = layer.changes
-    let written = 0
-    const checksums: EngineRecord[] = []
-    for (const records of inWrites(valueRecords(layer.changes, checksums))) {
-      await this.#write(this.#values, records)
-      await this.#write(this.#index, checksums.splice(0))
-      written += records.length
-      onProgress(written / (added.size + updated.size + removed.size))
-    }
-    const { index, head, directory } = this.#stored.options
-    const rewrite = new PageRewrite(index, head, directory)
     try {
-      for (const records of inWrites(rewrite.records(layer.changes))) await this.#write(this.#index, records)
+      this.#isFlushWaiting = true
+      await this.#dropping
+      this.#isFlushWaiting = false
+      const directory = await this.#writeChanges(layer.changes, this.flushes + 1, onProgress)
+      assert(directory.keyCount === layer.size, 'the pages list every key', { keys: layer.size })
+      await this.#commit(directory)
+      place.versions = this.#stored
+      this.#dropping = this.#dropAll(directory.segments.dead)
     } catch (error) {
-      throw isAlthingError(error, 'corrupt') ? damage(this.#options, error) : error
+      const isNewDamage = isAlthingError(error, 'corrupt') && !(error instanceof UnreadableKeys)
+      throw isNewDamage ? damage(this.#options, error) : error
     }
-    const { result } = rewrite
-    assert(result.directory.keyCount === layer.size, 'the pages list every key', { keys: layer.size })
+  }
+
+  async #writeChanges(
+    changes: Changes,
+    flushes: number,
+    onProgress?: (share: number) => void,
+  ): Promise<KeyDirectory> {
+    const flush = new KeyFlush(this.#stored, changes, flushes)
+    for (const records of flush.writes()) {
+      await this.#write(this.#values, records)
+      onProgress?.(flush.progress)
+    }
+    return flush.directory
+  }
+
+  async #commit(directory: KeyDirectory): Promise<void> {
+    for (const part of directory.partRecords()) await this.#write(this.#index, [part])
     await this.#values.settle()
     await this.#index.settle()
-    await this.#write(this.#index, [headRecord(result.head)])
+    await this.#write(this.#index, [directory.headRecord()])
     await this.#index.settle()
-    this.#stored = this.#storedAt(result.head, result.directory)
-    place.versions = this.#stored
+    this.#stored = this.#storedAt(directory)
+    this.#sections.keepOnly(directory.sections)
+  }
+
+  /** Takes from `dead` what it has dropped. The rest waits for the end of the next flush. */
+  async #dropAll(dead: Set<DeadSegment>): Promise<void> {
+    const left = dead.size - droppedMin
+    for (const segment of dead) {
+      if (this.isClosed || (this.#isFlushWaiting && dead.size <= left)) return
+      if (await this.#drop(segment)) dead.delete(segment)
+    }
+  }
+
+  async #drop({ serial, records, from, end }: DeadSegment): Promise<boolean> {
+    const prefix = segmentPrefix(serial)
+    if (this.#values.drop !== undefined) return this.#values.drop(prefix, from, end)
+    await this.#values.write(Array.from({ length: records }, (_, i) => [recordName(prefix, i), undefined]))
+    return true
   }
 
   #write(engine: StorageEngine, records: readonly EngineRecord[]): Promise<void> {
@@ -146,7 +210,7 @@ export class KeyFiles {
     return engine.write(records)
   }
 
-  #storedAt(head: Head, directory: PageDirectory): StoredVersions {
+  #storedAt(directory: KeyDirectory): StoredVersions {
     const { cacheBytes, damaged } = this.#options
     const unreadable = (cause: unknown): AlthingError => {
       if (this.isClosed)
@@ -155,8 +219,13 @@ export class KeyFiles {
       damaged(error)
       return new UnreadableKeys(error.code, error.message, { details: error.details })
     }
-    const views = { values: this.#values.view(), index: this.#index.view() }
-    return new StoredVersions({ ...views, head, directory, cacheBytes, unreadable })
+    return new StoredVersions({
+      values: this.#values.view(directory.flushes),
+      directory,
+      sections: this.#sections,
+      cacheBytes: cacheShares.reads * cacheBytes,
+      unreadable,
+    })
   }
 }
 
@@ -165,35 +234,4 @@ function damage(
   cause: unknown,
 ): AlthingError {
   return corruptFile(`${directory}/keys-${number}-*`, undefined, errorText(cause))
-}
-
-/** Adds the record for the index to `checksums` before it yields a value's. */
-function* valueRecords(
-  { added, updated, removed }: Changes,
-  checksums: EngineRecord[],
-): Generator<EngineRecord> {
-  for (const tree of [added, updated]) {
-    for (const kv of tree.values()) {
-      const { value, checksum } = encodeVersion(kv)
-      checksums.push([checksumKey(kv.key), checksum])
-      yield [valueKey(kv.key), value]
-    }
-  }
-  for (const [key] of removed.entries()) {
-    checksums.push([checksumKey(key), undefined])
-    yield [valueKey(key), undefined]
-  }
-}
-
-function* inWrites(records: Iterable<EngineRecord>): Generator<EngineRecord[]> {
-  let write: EngineRecord[] = []
-  let bytes = 0
-  for (const record of records) {
-    bytes += record[1]?.byteLength ?? 0
-    if (write.push(record) < writeRecordsMax && bytes < writeBytesMax) continue
-    yield write
-    write = []
-    bytes = 0
-  }
-  if (write.length > 0) yield write
 }

@@ -5,27 +5,29 @@ import type { KeyValue } from '../../core/contracts/store.ts'
 import type { EngineView } from '../../core/contracts/world.ts'
 import type { FixedVersions } from '../../core/model/layered-versions.ts'
 import { versionBytes } from '../../core/model/store-size.ts'
-import { type PageDirectory, readPage } from './key-pages.ts'
-import { checksumKey, decodeVersion, type Head, valueKey } from './key-records.ts'
+import type { KeyDirectory, SectionCache, SectionHandle } from './key-directory.ts'
+import { KeyList } from './key-list.ts'
+import { decodeVersion } from './key-records.ts'
+import { fingerprintOf, noRow, Section, severalRows } from './key-section.ts'
+import type { Address } from './key-segments.ts'
 import { RecentCache } from './recent-cache.ts'
 
 export interface StoredVersionsOptions {
   readonly values: EngineView
-  readonly index: EngineView
-  readonly head: Head
-  readonly directory: PageDirectory
+  readonly directory: KeyDirectory
+  readonly sections: SectionCache
   /** For values and pages together. */
   readonly cacheBytes: number
   /** Reports a read that failed, and returns the error to throw. */
   unreadable(cause: unknown): AlthingError
 }
 
-/** The versions in the engines, as one flush has left them. */
+/** The versions in the engines, as one flush has left them. With its section in memory, a key nearly always takes one read, and an absent key none. */
 export class StoredVersions implements FixedVersions {
   readonly options: StoredVersionsOptions
   readonly size: number
   readonly #versions: RecentCache<ByteString, KeyValue>
-  readonly #pages: RecentCache<number, readonly ByteString[]>
+  readonly #pages: RecentCache<Address, KeyList>
   /** A put asks for its key twice. */
   #absentKey: ByteString | undefined
 
@@ -33,67 +35,96 @@ export class StoredVersions implements FixedVersions {
     this.options = options
     this.size = options.directory.keyCount
     this.#versions = new RecentCache<ByteString, KeyValue>(options.cacheBytes / 2, versionBytes)
-    this.#pages = new RecentCache(
-      options.cacheBytes / 2,
-      (keys) => keys.length * (32 + (keys[0]?.length ?? 0)),
-    )
+    this.#pages = new RecentCache(options.cacheBytes / 2, ({ record }) => record.length + 256)
   }
 
   get(key: ByteString): KeyValue | undefined {
-    if (key > this.options.head.lastKey || key === this.#absentKey) return undefined
-    return this.#versions.get(key) ?? this.#read(key)
+    if (key === this.#absentKey) return undefined
+    const cached = this.#versions.get(key)
+    if (cached !== undefined) return cached
+    const kv = this.#reading(() => this.#version(key))
+    if (kv === undefined) this.#absentKey = key
+    else this.#versions.add(key, kv)
+    return kv
   }
 
   rank(key: ByteString): number {
     const { directory } = this.options
-    const page = directory.pageOf(key)
-    return page < 0 ? 0 : (directory.ranks[page] as number) + placeIn(this.#page(page), key)
+    const at = directory.sectionOf(key)
+    if (at < 0) return 0
+    return (directory.ranks[at] as number) + this.#reading(() => this.#rankIn(this.section(at), key))
   }
 
   keys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[] {
     const low = this.rank(from)
     const high = end === null ? this.size : this.rank(end)
-    if (!isDescending) return this.#between(low, Math.min(high, low + limit))
-    return this.#between(Math.max(low, high - limit), high).reverse()
+    return this.#reading(() =>
+      isDescending
+        ? this.#between(Math.max(low, high - limit), high).reverse()
+        : this.#between(low, Math.min(high, low + limit)),
+    )
+  }
+
+  /** For a flush, as are the next two. They throw `corrupt` without reporting it. */
+  record(address: Address): Buffer {
+    return this.options.directory.segments.get(this.options.values, address)
+  }
+
+  section(at: number): Section {
+    const handle = this.options.directory.sections[at] as SectionHandle
+    return handle.cached ?? this.options.sections.add(handle, new Section(this.record(handle.address)))
+  }
+
+  /** For an absent key: `noRow`, or the row of another. */
+  rowOf(section: Section, key: ByteString): number {
+    const row = section.find(section.firstKeys.floor(key), fingerprintOf(key))
+    return row === severalRows ? Math.min(this.#rankIn(section, key), section.keyCount - 1) : row
+  }
+
+  #version(key: ByteString): KeyValue | undefined {
+    const { directory } = this.options
+    const at = directory.sectionOf(key)
+    if (at < 0) return undefined
+    const section = this.section(at)
+    const row = this.rowOf(section, key)
+    if (row === noRow) return undefined
+    return decodeVersion(key, this.record(section.address(row, directory.patches[at] as Buffer)))
+  }
+
+  #rankIn(section: Section, key: ByteString): number {
+    const page = section.firstKeys.floor(key)
+    return section.firstRow(page) + this.#page(section.pageAddress(page)).rank(key)
   }
 
   /** The keys with ranks from `low` up to `high`. */
   #between(low: number, high: number): ByteString[] {
     const { ranks } = this.options.directory
     const keys: ByteString[] = []
-    let page = firstWhere(ranks.length, (at) => (ranks[at] as number) > low) - 1
-    for (let rank = low; rank < high; rank = low + keys.length, page++) {
-      const first = ranks[page] as number
-      keys.push(...this.#page(page).slice(rank - first, high - first))
+    for (let rank = low; rank < high; rank = low + keys.length) {
+      const at = firstWhere(ranks.length, (each) => (ranks[each] as number) > rank) - 1
+      const section = this.section(at)
+      const row = rank - (ranks[at] as number)
+      const page = firstWhere(section.firstKeys.count, (each) => section.firstRow(each + 1) > row)
+      const list = this.#page(section.pageAddress(page))
+      for (let i = row - section.firstRow(page); i < list.count && low + keys.length < high; i++)
+        keys.push(list.at(i))
     }
     return keys
   }
 
-  #read(key: ByteString): KeyValue | undefined {
-    const { values, index } = this.options
-    try {
-      const kv = decodeVersion(key, values.get(valueKey(key)), index.get(checksumKey(key)))
-      if (kv === undefined) this.#absentKey = key
-      else this.#versions.add(key, kv)
-      return kv
-    } catch (cause) {
-      throw this.options.unreadable(cause)
-    }
-  }
-
-  #page(page: number): readonly ByteString[] {
-    const cached = this.#pages.get(page)
+  #page(address: Address): KeyList {
+    const cached = this.#pages.get(address)
     if (cached !== undefined) return cached
+    const page = new KeyList(this.record(address))
+    this.#pages.add(address, page)
+    return page
+  }
+
+  #reading<T>(read: () => T): T {
     try {
-      const keys = readPage(this.options.index, this.options.directory.ids[page] as number)
-      this.#pages.add(page, keys)
-      return keys
+      return read()
     } catch (cause) {
       throw this.options.unreadable(cause)
     }
   }
-}
-
-function placeIn(keys: readonly ByteString[], key: ByteString): number {
-  return firstWhere(keys.length, (at) => (keys[at] as ByteString) >= key)
 }

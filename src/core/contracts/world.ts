@@ -239,8 +239,16 @@ export interface Disk {
 
 /** An embedded key-value engine. A key has one byte in each character, and begins with a letter. The engine need not detect damage: its user keeps checksums. */
 export interface StorageEngine {
-  /** The records as they are now, whatever is written later. Readable until the engine closes. */
-  view(): EngineView
+  /**
+   * The records as they are now, whatever is written later. Readable until the engine closes.
+   * A view with an `epoch` is for records that are written once: it may show later writes, and holds back only {@link drop}.
+   */
+  view(epoch?: number): EngineView
+  /**
+   * Durably removes the records whose keys begin with `prefix`, and frees their space. Resolves with false, and does nothing, while a view with
+   * `from <= epoch < end` may be in use. Call it when all writes are settled. An engine without this member ignores epochs.
+   */
+  drop?(prefix: string, from: number, end: number): Promise<boolean>
   /** All or nothing. A crash may lose it until {@link settle}. A record without a value is deleted. One write at a time. */
   write(records: readonly EngineRecord[]): Promise<void>
   /** Makes all writes durable, and moves them out of the engine's own log, whose damage it might take for a torn tail. */

@@ -1,0 +1,60 @@
+// Reads the first format of keys on disk, to convert it.
+//
+//     values   "v" key    create revision | mod revision | version | lease | value
+//     index    "c" key    CRC-32 of the key and its record in `values`
+//              "p" id     a page of keys, or a part of the directory of pages
+//              "head"     format | flushes | next id | last key | ids of the directory | ids to delete
+import { crc32 } from 'node:zlib'
+import { asBuffer, type ByteString } from '../../core/base/bytes.ts'
+import { BinaryReader, readList, readNumbers } from '../../core/contracts/binary.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
+import type { EngineView, StorageEngine } from '../../core/contracts/world.ts'
+import { readHead } from './key-directory.ts'
+import { checked, checksumBytes, lostVersion, readerOf } from './key-records.ts'
+
+export interface FirstFormat {
+  readonly flushes: number
+  /** All versions in the order of their keys. */
+  readonly pages: Iterable<readonly KeyValue[]>
+}
+
+/** `undefined` for another format. Throws `corrupt`. */
+export function readFirstFormat(values: EngineView, index: EngineView): FirstFormat | undefined {
+  const head = readHead(index)
+  if (head.uint() !== 1) return undefined
+  const [flushes, , , partIds] = [head.uint(), head.uint(), head.byteString(), readNumbers(head)]
+  return { flushes, pages: pagesOf(values, index, partIds) }
+}
+
+export async function dropFirstFormat(values: StorageEngine, index: StorageEngine): Promise<void> {
+  await values.drop?.('v', 0, 0)
+  for (const prefix of ['c', 'p']) await index.drop?.(prefix, 0, 0)
+}
+
+function* pagesOf(values: EngineView, index: EngineView, partIds: readonly number[]): Generator<KeyValue[]> {
+  const read = (id: number): BinaryReader => {
+    const name = `p${id.toString(16).padStart(12, '0')}`
+    return readerOf(checked(index.get(name), crc32(name)))
+  }
+  for (const partId of partIds) {
+    for (const part = read(partId); !part.isAtEnd; ) {
+      const [, id] = [part.byteString(), part.uint(), part.uint()]
+      yield readList(read(id), (page) => versionOf(values, index, page.byteString()))
+    }
+  }
+}
+
+/** A flush that was cut short also leaves values that fail. Its repetition replaces them before anyone reads them. */
+function versionOf(values: EngineView, index: EngineView, key: ByteString): KeyValue {
+  const [record, checksum] = [values.get(`v${key}`), index.get(`c${key}`)]
+  if (record === undefined || checksum?.length !== checksumBytes) return lostVersion(key)
+  if (asBuffer(checksum).readUInt32LE() !== crc32(record, crc32(key))) return lostVersion(key)
+  const reader = new BinaryReader(record, 'a value on disk')
+  const [createRevision, modRevision, version, lease] = [
+    reader.uint(),
+    reader.uint(),
+    reader.uint(),
+    reader.uint(),
+  ]
+  return { key, value: reader.rest(), createRevision, modRevision, version, lease }
+}

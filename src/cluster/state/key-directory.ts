@@ -1,0 +1,145 @@
+import { crc32 } from 'node:zlib'
+import { asBuffer, type ByteString } from '../../core/base/bytes.ts'
+import { firstWhere } from '../../core/base/first-where.ts'
+import { type BinaryReader, BinaryWriter, readFlag, writeFlag } from '../../core/contracts/binary.ts'
+import type { EngineRecord, EngineView } from '../../core/contracts/world.ts'
+import { checked, damaged, readerOf, recordOf, seal } from './key-records.ts'
+import type { Section } from './key-section.ts'
+import { type Address, Segments } from './key-segments.ts'
+
+const format = 2
+const headName = 'head'
+const sectionsPerPart = 256
+
+/** One object for as long as the section is not rewritten. */
+export interface SectionHandle {
+  readonly firstKey: ByteString
+  readonly keyCount: number
+  readonly address: Address
+  /** Set while it is in the `SectionCache`. */
+  cached: Section | undefined
+}
+
+/** Throws `corrupt`. The reader is at the format. */
+export function readHead(index: EngineView): BinaryReader {
+  return readerOf(checked(index.get(headName), crc32(headName)))
+}
+
+/** All that stays in memory of the keys after one flush. `ranks[i]` keys come before section `i`. No section is empty. */
+export class KeyDirectory {
+  readonly flushes: number
+  readonly segments: Segments
+  readonly sections: SectionHandle[] = []
+  /** For each section, the rows that have changed since it was written, oldest first. So an update does not rewrite its section. */
+  readonly patches: Buffer[] = []
+  readonly ranks: number[] = [0]
+  /** Records of the first format may be left in the engines. */
+  isConverted = false
+  readonly #firstKeys: ByteString[] = []
+
+  /** Throws `corrupt`. */
+  static read(index: EngineView): KeyDirectory {
+    const head = readHead(index)
+    const found = head.uint()
+    if (found !== format)
+      throw damaged(`the keys have format ${found}, but this program reads 1 and ${format}`)
+    const [flushes, parts, isConverted] = [head.uint(), head.uint(), readFlag(head)]
+    const directory = new KeyDirectory(flushes, Segments.read(head))
+    directory.isConverted = isConverted
+    for (let part = 0; part < parts; part++) {
+      const [name, seed] = directory.#part(part)
+      for (const reader = readerOf(checked(index.get(name), seed)); !reader.isAtEnd; ) {
+        const [firstKey, keyCount, address] = [reader.byteString(), reader.uint(), reader.uint()]
+        directory.add({ firstKey, keyCount, address, cached: undefined }, asBuffer(reader.bytes()))
+      }
+    }
+    return directory
+  }
+
+  constructor(flushes = 0, segments = new Segments()) {
+    this.flushes = flushes
+    this.segments = segments
+  }
+
+  get keyCount(): number {
+    return this.ranks.at(-1) as number
+  }
+
+  add(section: SectionHandle, patches: Buffer): void {
+    this.sections.push(section)
+    this.patches.push(patches)
+    this.ranks.push(this.keyCount + section.keyCount)
+    this.#firstKeys.push(section.firstKey)
+  }
+
+  /** The last section that begins at or before `key`; -1 when there is none. */
+  sectionOf(key: ByteString): number {
+    const firstKeys = this.#firstKeys
+    return firstWhere(firstKeys.length, (at) => (firstKeys[at] as ByteString) > key) - 1
+  }
+
+  /** They leave the parts of the flush before as they are. */
+  *partRecords(): Generator<EngineRecord> {
+    for (let first = 0; first < this.sections.length; first += sectionsPerPart) {
+      const patches = this.patches.slice(first, first + sectionsPerPart)
+      const writer = new BinaryWriter(patches.reduce((bytes, { length }) => bytes + length + 64, 0))
+      for (const [i, each] of patches.entries()) {
+        const { firstKey, keyCount, address } = this.sections[first + i] as SectionHandle
+        writer.byteString(firstKey)
+        writer.uint(keyCount)
+        writer.uint(address)
+        writer.bytes(each)
+      }
+      const [name, seed] = this.#part(first / sectionsPerPart)
+      yield [name, seal(recordOf(writer), seed)]
+    }
+  }
+
+  headRecord(): EngineRecord {
+    const writer = new BinaryWriter()
+    writer.uint(format)
+    writer.uint(this.flushes)
+    writer.uint(Math.ceil(this.sections.length / sectionsPerPart))
+    writeFlag(writer, this.isConverted)
+    this.segments.write(writer)
+    return [headName, seal(recordOf(writer), crc32(headName))]
+  }
+
+  #part(part: number): readonly [name: string, seed: number] {
+    const name = `d${this.flushes % 2}${part}`
+    return [name, crc32(name, this.flushes >>> 0)]
+  }
+}
+
+/** The sections in memory, shared by the states of all flushes. When it is full, the oldest goes. */
+export class SectionCache {
+  readonly #bytesMax: number
+  readonly #handles = new Set<SectionHandle>()
+  #bytes = 0
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax
+  }
+
+  add(handle: SectionHandle, section: Section): Section {
+    this.#bytes += section.record.length
+    for (const oldest of this.#handles) {
+      if (this.#bytes <= this.#bytesMax) break
+      this.remove(oldest)
+    }
+    this.#handles.add(handle)
+    handle.cached = section
+    return section
+  }
+
+  remove(handle: SectionHandle): void {
+    this.#handles.delete(handle)
+    this.#bytes -= handle.cached?.record.length ?? 0
+    handle.cached = undefined
+  }
+
+  keepOnly(handles: readonly SectionHandle[]): void {
+    const kept = new Set(handles)
+    for (const handle of this.#handles) if (!kept.has(handle)) this.remove(handle)
+  }
+}

@@ -1,0 +1,124 @@
+import type { ByteString } from '../../core/base/bytes.ts'
+import { mixBits } from '../../core/base/mix-bits.ts'
+import { KeyList } from './key-list.ts'
+import { type Address, addressBytes, fingerprintMask } from './key-segments.ts'
+
+/** A page of keys, as its section knows it. */
+export interface Page {
+  readonly firstKey: ByteString
+  readonly address: Address
+  /** The addresses of its keys' versions. */
+  readonly rows: Buffer
+}
+
+/** A row (2 bytes) and an address: of a page that ends before this row, or in a patch, of the row's new version. */
+export const pairBytes = 2 + addressBytes
+
+export const noRow = -1
+export const severalRows = -2
+
+/** FNV-1a. It is part of the format. */
+export function fingerprintOf(key: ByteString): number {
+  let hash = 0x811c9dc5 | 0
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
+  return mixBits(hash) & fingerprintMask
+}
+
+/**
+ * Finds the versions of about two thousand neighbouring keys, in about seven bytes for each. Row `i` is the address of the version of its `i`-th key.
+ *
+ *     first key of each page | end row and address of each page | rows
+ */
+export class Section {
+  readonly firstKeys: KeyList
+  readonly record: Buffer
+  readonly #pagesAt: number
+  readonly #rowsAt: number
+
+  static of(pages: readonly Page[]): Section {
+    const bytes = pages.reduce((sum, { rows }) => sum + pairBytes + rows.length, 0)
+    const { record } = KeyList.of(
+      pages.map(({ firstKey }) => firstKey),
+      bytes,
+    )
+    const section = new Section(record)
+    let row = 0
+    for (const [page, { address, rows }] of pages.entries()) {
+      record.set(rows, section.#rowsAt + row * addressBytes)
+      row += rows.length / addressBytes
+      writePair(record, section.#pagesAt + page * pairBytes, row, address)
+    }
+    return section
+  }
+
+  constructor(record: Buffer) {
+    this.record = record
+    this.firstKeys = new KeyList(record)
+    this.#pagesAt = this.firstKeys.end
+    this.#rowsAt = this.#pagesAt + this.firstKeys.count * pairBytes
+  }
+
+  get keyCount(): number {
+    return this.firstRow(this.firstKeys.count)
+  }
+
+  firstRow(page: number): number {
+    return page === 0 ? 0 : this.record.readUInt16LE(this.#pagesAt + (page - 1) * pairBytes)
+  }
+
+  pageAddress(page: number): Address {
+    return readAddress(this.record, this.#pagesAt + page * pairBytes + 2)
+  }
+
+  /** The only row of the page with this fingerprint, or `noRow` or `severalRows`. */
+  find(page: number, fingerprint: number): number {
+    let found = noRow
+    for (let row = this.firstRow(page), end = this.firstRow(page + 1); row < end; row++) {
+      if ((wordAt(this.record, this.#rowsAt + row * addressBytes) & fingerprintMask) !== fingerprint) continue
+      if (found !== noRow) return severalRows
+      found = row
+    }
+    return found
+  }
+
+  address(row: number, patches: Buffer): Address {
+    for (let at = patches.length - pairBytes; at >= 0; at -= pairBytes)
+      if (wordAt(patches, at) === row) return readAddress(patches, at + 2)
+    return readAddress(this.record, this.#rowsAt + row * addressBytes)
+  }
+
+  /** The rows that point, or pointed before a patch, into a segment whose slot is marked. */
+  rowsInto(slots: Uint8Array, patches: Buffer): Set<number> {
+    const rows = new Set<number>()
+    const { record, keyCount } = this
+    for (let row = 0, at = this.#rowsAt + 4; row < keyCount; row++, at += addressBytes)
+      if (slots[wordAt(record, at)] === 1) rows.add(row)
+    for (let at = 0; at < patches.length; at += pairBytes)
+      if (slots[wordAt(patches, at + 6)] === 1) rows.add(wordAt(patches, at))
+    return rows
+  }
+
+  pages(patches: Buffer): Page[] {
+    const rows = Buffer.from(this.record.subarray(this.#rowsAt))
+    for (let at = 0; at < patches.length; at += pairBytes)
+      rows.writeUIntLE(readAddress(patches, at + 2), wordAt(patches, at) * addressBytes, addressBytes)
+    return this.firstKeys.all().map((firstKey, page) => ({
+      firstKey,
+      address: this.pageAddress(page),
+      rows: rows.subarray(this.firstRow(page) * addressBytes, this.firstRow(page + 1) * addressBytes),
+    }))
+  }
+}
+
+export function readAddress(bytes: Buffer, at: number): Address {
+  return wordAt(bytes, at) + wordAt(bytes, at + 2) * 2 ** 16 + wordAt(bytes, at + 4) * 2 ** 32
+}
+
+export function writePair(bytes: Buffer, at: number, row: number, address: Address): void {
+  bytes.writeUInt16LE(row, at)
+  bytes.writeUIntLE(address, at + 2, addressBytes)
+}
+
+function wordAt(bytes: Buffer, at: number): number {
+  return (bytes[at] as number) | ((bytes[at + 1] as number) << 8)
+}

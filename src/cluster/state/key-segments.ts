@@ -1,0 +1,191 @@
+// Records are numbered within segments, and space is freed a segment at a time (Rosenblum and Ousterhout, 1992, "log-structured file system").
+import { assert } from '../../core/base/assert.ts'
+import { asBuffer } from '../../core/base/bytes.ts'
+import { type BinaryReader, type BinaryWriter, readList, writeList } from '../../core/contracts/binary.ts'
+import type { EngineRecord, EngineView } from '../../core/contracts/world.ts'
+import { checked, seal } from './key-records.ts'
+
+/** From the highest of 48 bits: slot of the segment (16) | number in it (16) | size class (5) | fingerprint of the key (11). */
+export type Address = number
+export const addressBytes = 6
+const fingerprintBits = 11
+export const fingerprintMask = 2 ** fingerprintBits - 1
+
+const slotsMax = 2 ** 16
+const recordsMax = 2 ** 16
+/** Two classes for each doubling. So a record is released without being read. */
+const classBytes = Array.from({ length: 32 }, (_, sizeClass) => (sizeClass % 2 ? 45 : 32) << (sizeClass >> 1))
+
+/** Segments may take this many times their live bytes. Less would move more records for each put. */
+const spaceFactor = 2
+/** A collection looks through all sections, so it frees at least this share of the store. */
+const collectedShare = 1 / 128
+/** A segment counts as at least this share of the store. So small ones are merged, and files stay few. */
+const smallestShare = 1 / 1_024
+
+interface Segment {
+  /** Never used again, unlike its slot. */
+  readonly serial: number
+  readonly prefix: string
+  /** The flush that wrote it. */
+  readonly from: number
+  records: number
+  bytes: number
+  liveBytes: number
+}
+
+export interface DeadSegment extends Pick<Segment, 'serial' | 'records' | 'from'> {
+  /** The first flush that does not read it. */
+  readonly end: number
+}
+
+export const slotOf = (address: Address): number => Math.floor(address / 2 ** 32)
+const numberOf = (address: Address): number => address >>> 16
+const bytesOf = (address: Address): number => classBytes[(address >>> fingerprintBits) & 31] as number
+
+export function segmentPrefix(serial: number): string {
+  return `w${serial.toString(36).padStart(7, '0')}`
+}
+
+export function recordName(prefix: string, number: number): string {
+  return prefix + String.fromCharCode(number >> 8, number & 0xff)
+}
+
+/** The segments after one flush. The next flush changes a clone. */
+export class Segments {
+  /** Still to be dropped from the engine, oldest first. */
+  dead = new Set<DeadSegment>()
+  /** Appended, and not written yet. */
+  unwritten: EngineRecord[] = []
+  unwrittenBytes = 0
+  readonly #bySlot = new Map<number, Segment>()
+  #flushes = 0
+  #nextSerial = 1
+  #open: Segment | undefined
+  #openSlot = 0
+
+  static read(reader: BinaryReader): Segments {
+    const segments = new Segments()
+    const next = (): number => reader.uint()
+    segments.#nextSerial = next()
+    for (let left = reader.count(); left > 0; left--) {
+      const [slot, serial, from, records, bytes, liveBytes] = [next(), next(), next(), next(), next(), next()]
+      segments.#bySlot.set(slot, { serial, prefix: segmentPrefix(serial), from, records, bytes, liveBytes })
+    }
+    segments.dead = new Set(
+      readList(reader, () => ({ serial: next(), records: next(), from: next(), end: next() })),
+    )
+    return segments
+  }
+
+  write(writer: BinaryWriter): void {
+    writer.uint(this.#nextSerial)
+    writeList(writer, [...this.#bySlot], (_, [slot, { serial, from, records, bytes, liveBytes }]) => {
+      for (const field of [slot, serial, from, records, bytes, liveBytes]) writer.uint(field)
+    })
+    writeList(writer, [...this.dead], (_, { serial, records, from, end }) => {
+      for (const field of [serial, records, from, end]) writer.uint(field)
+    })
+  }
+
+  cloneFor(flushes: number): Segments {
+    const copy = new Segments()
+    for (const [slot, segment] of this.#bySlot) copy.#bySlot.set(slot, { ...segment })
+    copy.#nextSerial = this.#nextSerial
+    copy.#flushes = flushes
+    copy.dead = new Set(this.dead)
+    return copy
+  }
+
+  /** Throws `corrupt`, or as the view does. */
+  get(view: EngineView, address: Address): Buffer {
+    const { serial, prefix } = this.#segmentAt(address)
+    const number = numberOf(address)
+    return asBuffer(checked(view.get(recordName(prefix, number)), seedOf(serial, number)))
+  }
+
+  /** Takes `record` over, and seals it. */
+  append(record: Buffer, fingerprint = 0): Address {
+    if (this.#open === undefined || this.#open.records === recordsMax) this.#open = this.#begin()
+    const segment = this.#open
+    const number = segment.records++
+    const sizeClass = Math.max(0, Math.min(31, Math.round(2 * Math.log2(record.length / 32))))
+    const address =
+      (this.#openSlot * recordsMax + number) * 2 ** 16 + (sizeClass << fingerprintBits) + fingerprint
+    segment.bytes += bytesOf(address)
+    segment.liveBytes += bytesOf(address)
+    this.unwritten.push([recordName(segment.prefix, number), seal(record, seedOf(segment.serial, number))])
+    this.unwrittenBytes += record.length
+    return address
+  }
+
+  takeUnwritten(): EngineRecord[] {
+    this.unwrittenBytes = 0
+    return this.unwritten.splice(0)
+  }
+
+  /** Later records go into another segment. */
+  endSegment(): void {
+    this.#open = undefined
+  }
+
+  release(address: Address): void {
+    this.#segmentAt(address).liveBytes -= bytesOf(address)
+  }
+
+  /** Marks the slots of the segments whose live records are to be moved now: the emptiest. `undefined` while there is little garbage. */
+  chooseVictims(): Uint8Array | undefined {
+    let live = 0
+    for (const { liveBytes } of this.#bySlot.values()) live += liveBytes
+    const all = [...this.#bySlot].map(([slot, { records, bytes, liveBytes }]) => {
+      const counted = records === recordsMax ? bytes : Math.max(bytes, smallestShare * live)
+      return { slot, garbage: counted - liveBytes, liveShare: liveBytes / counted }
+    })
+    let excess = all.reduce((sum, { garbage }) => sum + garbage, 0) - (spaceFactor - 1) * live
+    if (excess <= 0) return undefined
+    const victims = new Uint8Array(slotsMax)
+    for (const { slot, garbage } of all.sort((a, b) => a.liveShare - b.liveShare)) {
+      if (excess < -collectedShare * live) break
+      victims[slot] = 1
+      excess -= garbage
+    }
+    return victims
+  }
+
+  /** Ends the flush: segments without a live record become dead. */
+  finish(victims: Uint8Array | undefined): void {
+    for (const [slot, { serial, from, records, liveBytes }] of this.#bySlot) {
+      assert(victims?.[slot] === 1 ? liveBytes === 0 : liveBytes >= 0, 'each record is released once', {
+        serial,
+        liveBytes,
+      })
+      if (liveBytes > 0) continue
+      this.#bySlot.delete(slot)
+      this.dead.add({ serial, records, from, end: this.#flushes })
+    }
+  }
+
+  #segmentAt(address: Address): Segment {
+    return this.#bySlot.get(slotOf(address)) as Segment
+  }
+
+  #begin(): Segment {
+    while (this.#bySlot.has(this.#openSlot)) this.#openSlot++
+    assert(this.#openSlot < slotsMax, 'small segments are merged before the slots run out')
+    const serial = this.#nextSerial++
+    const segment = {
+      serial,
+      prefix: segmentPrefix(serial),
+      from: this.#flushes,
+      records: 0,
+      bytes: 0,
+      liveBytes: 0,
+    }
+    this.#bySlot.set(this.#openSlot, segment)
+    return segment
+  }
+}
+
+function seedOf(serial: number, number: number): number {
+  return ((serial << 16) | number) >>> 0
+}

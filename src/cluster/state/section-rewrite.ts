@@ -1,0 +1,189 @@
+// The order of the keys on disk. An engine's iterators are asynchronous and cannot count, so the keys are listed in pages, and the pages in sections.
+import type { ByteString } from '../../core/base/bytes.ts'
+import type { KeyDirectory, SectionHandle } from './key-directory.ts'
+import { KeyList } from './key-list.ts'
+import { type Page, pairBytes, readAddress, Section } from './key-section.ts'
+import { type Address, addressBytes, slotOf } from './key-segments.ts'
+import type { StoredVersions } from './stored-versions.ts'
+
+/** A page or a section that has shrunk below its `min` joins the next. */
+const pageKeys = { min: 16, max: 64 }
+const sectionPages = { min: 8, max: 32 }
+const noPatches = Buffer.alloc(0)
+
+export interface SectionRewriteOptions {
+  readonly old: StoredVersions
+  /** Of the old sections, with this flush's updates. */
+  readonly patches: readonly Buffer[]
+  /** Marks the slots of the segments that are being emptied. */
+  readonly victims: Uint8Array | undefined
+  readonly additions: Cursor<readonly [ByteString, Address]>
+  readonly removals: Pick<Cursor<unknown>, 'key' | 'isBefore' | 'take'>
+  /** Gets the sections. */
+  readonly directory: KeyDirectory
+}
+
+/** Writes the pages where a key is created or deleted, and their sections. */
+export class SectionRewrite {
+  readonly #options: SectionRewriteOptions
+  /** Keys that wait for their page, with the addresses of their versions. */
+  readonly #keys: ByteString[] = []
+  readonly #rows: Address[] = []
+  /** Pages that wait for their section. */
+  readonly #pages: Page[] = []
+
+  constructor(options: SectionRewriteOptions) {
+    this.#options = options
+  }
+
+  *steps(): Generator<void> {
+    const { old, patches, directory } = this.#options
+    const { sections } = old.options.directory
+    for (const [at, handle] of sections.entries()) {
+      const end = sections[at + 1]?.firstKey
+      if (this.#pages.length > 0 || this.#isChangedBefore(end) || this.#isWorn(at, handle))
+        yield* this.#rewrite(at, handle, end)
+      else yield directory.add(handle, patches[at] as Buffer)
+    }
+    yield* this.#addBefore(undefined)
+    this.#endPages()
+    this.#endSections()
+  }
+
+  #isChangedBefore(end: ByteString | undefined): boolean {
+    const { additions, removals } = this.#options
+    return this.#keys.length > 0 || additions.isBefore(end) || removals.isBefore(end)
+  }
+
+  /** It has many patches, or has to move. */
+  #isWorn(at: number, { keyCount, address }: SectionHandle): boolean {
+    const { old, patches, victims } = this.#options
+    // The bounds differ, or even load would rewrite all sections in the same flush.
+    if ((patches[at] as Buffer).length / pairBytes > keyCount / (10 + (at % 16))) return true
+    if (victims === undefined) return false
+    const section = old.section(at)
+    for (let page = 0; page < section.firstKeys.count; page++)
+      if (this.#mustMove(section.pageAddress(page))) return true
+    return this.#mustMove(address)
+  }
+
+  #mustMove(address: Address): boolean {
+    return this.#options.victims?.[slotOf(address)] === 1
+  }
+
+  *#rewrite(at: number, handle: SectionHandle, sectionEnd: ByteString | undefined): Generator<void> {
+    const { old, patches, directory } = this.#options
+    const pages = old.section(at).pages(patches[at] as Buffer)
+    directory.segments.release(handle.address)
+    old.options.sections.remove(handle)
+    for (const [i, page] of pages.entries()) {
+      const end = pages[i + 1]?.firstKey ?? sectionEnd
+      if (this.#isChangedBefore(end) || this.#mustMove(page.address)) yield* this.#merge(page, end)
+      else this.#pages.push(page)
+    }
+    if (this.#pages.length >= sectionPages.min) this.#endSections()
+    yield
+  }
+
+  *#merge({ address, rows }: Page, end: ByteString | undefined): Generator<void> {
+    const { old, additions, removals, directory } = this.#options
+    const list = new KeyList(old.record(address))
+    const keys = list.all()
+    const nextAddition = (): number => (additions.key === undefined ? keys.length : list.rank(additions.key))
+    directory.segments.release(address)
+    for (let i = 0, next = nextAddition(); i < keys.length; i++) {
+      const key = keys[i] as ByteString
+      const row = readAddress(rows, i * addressBytes)
+      if (i === next) {
+        yield* this.#addBefore(key)
+        next = nextAddition()
+      }
+      if (removals.key === key) {
+        removals.take()
+        yield directory.segments.release(row)
+      } else this.#keep(key, row)
+    }
+    yield* this.#addBefore(end)
+    if (this.#keys.length >= pageKeys.min) this.#endPages()
+    yield
+  }
+
+  /** Keys that come in order leave their pages and sections full. */
+  *#addBefore(end: ByteString | undefined): Generator<void> {
+    const { additions } = this.#options
+    while (additions.isBefore(end)) {
+      this.#keep(...additions.take())
+      if (this.#keys.length < 2 * pageKeys.max) continue
+      this.#writePage(pageKeys.max)
+      if (this.#pages.length >= 2 * sectionPages.max) this.#writeSection(sectionPages.max)
+      yield
+    }
+  }
+
+  #keep(key: ByteString, row: Address): void {
+    this.#keys.push(key)
+    this.#rows.push(row)
+  }
+
+  #endPages(): void {
+    while (this.#keys.length > 0) this.#writePage(evenPart(this.#keys.length, pageKeys.max))
+  }
+
+  #endSections(): void {
+    while (this.#pages.length > 0) this.#writeSection(evenPart(this.#pages.length, sectionPages.max))
+  }
+
+  #writePage(count: number): void {
+    const keys = this.#keys.splice(0, count)
+    const rows = Buffer.allocUnsafe(count * addressBytes)
+    let at = 0
+    for (const row of this.#rows.splice(0, count)) at = rows.writeUIntLE(row, at, addressBytes)
+    const address = this.#options.directory.segments.append(KeyList.of(keys).record)
+    this.#pages.push({ firstKey: keys[0] as ByteString, address, rows })
+  }
+
+  #writeSection(count: number): void {
+    const { old, directory } = this.#options
+    const section = Section.of(this.#pages.splice(0, count))
+    const address = directory.segments.append(section.record)
+    const handle = {
+      firstKey: section.firstKeys.at(0),
+      keyCount: section.keyCount,
+      address,
+      cached: undefined,
+    }
+    old.options.sections.add(handle, section)
+    directory.add(handle, noPatches)
+  }
+}
+
+function evenPart(count: number, max: number): number {
+  return Math.ceil(count / Math.ceil(count / max))
+}
+
+/** Goes through items in the order of their keys. */
+export class Cursor<Item> {
+  key: ByteString | undefined
+  #item: Item | undefined
+  readonly #items: Iterator<Item>
+  readonly #keyOf: (item: Item) => ByteString
+
+  constructor(items: Iterable<Item>, keyOf: (item: Item) => ByteString) {
+    this.#items = items[Symbol.iterator]()
+    this.#keyOf = keyOf
+    this.take()
+  }
+
+  /** Every key is before `undefined`. */
+  isBefore(end: ByteString | undefined): boolean {
+    return this.key !== undefined && (end === undefined || this.key < end)
+  }
+
+  take(): Item {
+    const item = this.#item
+    const next = this.#items.next()
+    this.#item = next.value
+    this.key = next.done === true ? undefined : this.#keyOf(next.value)
+    return item as Item
+  }
+}
