@@ -21,6 +21,7 @@ import type {
   RenewalSource,
   Store,
   StoreCapabilities,
+  TxnOptions,
   TxnReply,
   TxnRequest,
   Watch,
@@ -28,11 +29,12 @@ import type {
 } from '../../core/contracts/store.ts'
 import type { ShardAdmin } from '../../core/contracts/shards.ts'
 import { nodeConsistency, readsOwnCopy } from '../../core/contracts/store.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Credentials } from '../access/access-control.ts'
 import { decodeClientCommand, encodeCommand, encodeMutation } from '../../core/model/codec.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
-import type { TxnMutation } from '../../core/model/txn.ts'
+import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
 import {
   validateLease,
   validateMutation,
@@ -153,6 +155,25 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     } finally {
       this.#window.leave()
     }
+  }
+
+  override txn(request: TxnRequest, options: TxnOptions = {}): Promise<TxnReply> {
+    return options.minRevision === undefined ? super.txn(request, options) : this.#readSince(request, options)
+  }
+
+  /** Asks the leader for its own copy, which is too old only if it leads no more. */
+  async #readSince(request: TxnRequest, options: TxnOptions): Promise<TxnReply> {
+    const minRevision = wholeNumber('minRevision', options.minRevision, 0)
+    const { compare = [], then = [], else: otherwise = [] } = request
+    const txn = { type: 'txn', compare, then, else: otherwise } as const
+    validateMutation(txn)
+    if (!isReadOnly(txn) || (options.consistency ?? options.fence) !== undefined)
+      return await super.txn(request, options)
+    const deadlineMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? this.#timeoutMs)
+    const reply = await this.readSerializable(txn, options)
+    if (reply.revision >= minRevision) return reply
+    const timeoutMs = Math.max(1, deadlineMs - this.#world.clock.monotonicMs())
+    return await super.txn(request, { ...options, timeoutMs })
   }
 
   /**

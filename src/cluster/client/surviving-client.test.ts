@@ -3,6 +3,7 @@ import { bytesFromText } from '../../core/base/bytes.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { encodeStoreReply } from '../../core/model/wire.ts'
 import type { Member } from '../transport/peer-transport.ts'
 import { connectLeaseStore } from '../../engines/cluster/renewal-thread.ts'
 import { encodeReply, methods, replyStatus } from './protocol.ts'
@@ -220,6 +221,26 @@ describe('a read of any copy', () => {
       const before = nodes.map((node) => node.count(methods.range))
       for (let i = 0; i < 10; i++) await store.range({ key: 'k' })
       expect(nodes.map((node, i) => node.count(methods.range) - (before[i] as number))).toEqual([10, 0, 0])
+      await store.close()
+    })
+  })
+
+  test('with minRevision needs a round of consensus only if the copy is older', async () => {
+    await withScriptedNodes(1, async (world, [node]) => {
+      if (node === undefined) return
+      const answers = commandAnswers()
+      const own = encodeStoreReply({
+        ok: true,
+        type: 'txn',
+        reply: { revision: 1, succeeded: true, replies: [] },
+      })
+      node.answer = (request, command) =>
+        request.method === methods.readTxn ? own : answers(request, command)
+      const store = open(world, 1)
+      const read = (minRevision: number) => store.txn({ then: [{ op: 'range', key: 'k' }] }, { minRevision })
+      expect([(await read(1)).revision, node.count(methods.mutate)]).toEqual([1, 0])
+      expect((await read(2)).revision).toBe(2)
+      await expect(read(-1)).rejects.toMatchObject({ details: { field: 'minRevision' } })
       await store.close()
     })
   })

@@ -24,7 +24,7 @@ export interface Store {
    * Compares, then applies one of two lists of operations, atomically and at one revision. Linearizable. A transaction without `put` and `delete` is a read of any
    * node, and may be asked to be `serializable` as such (`invalid-argument` for another).
    */
-  txn(request: TxnRequest, options?: ReadOptions & WriteOptions): Promise<TxnReply>
+  txn(request: TxnRequest, options?: TxnOptions): Promise<TxnReply>
   /** Grants a lease of `ttlMs` (bounds: {@link storeLimits}). */
   grantLease(request: GrantLeaseRequest, options?: CallOptions): Promise<LeaseGrant>
   /** Starts the lease's time anew. `lease-not-found` when it has expired. The time counts from some moment between call and reply. */
@@ -199,6 +199,14 @@ export interface ReadOptions extends ReplicaOptions {
   readonly consistency?: Consistency
   /** With `eventual`: the answer holds every write that was acknowledged more than this long before the call. Default: no bound. */
   readonly maxStalenessMs?: number
+}
+
+export interface TxnOptions extends ReadOptions, WriteOptions {
+  /**
+   * For a transaction that only reads, without `consistency`: any state at this revision or later will do. A cluster then needs no
+   * round of consensus. Other engines read linearizably.
+   */
+  readonly minRevision?: number | undefined
 }
 
 /** For engines that know two kinds of read: whether the serving node's own copy will do. */
