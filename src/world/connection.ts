@@ -25,6 +25,7 @@ const keepAliveMs = 30_000
 /** A TCP connection that carries frames. Exists from the first byte on; `opened` says that the other side has shown its preface. */
 export class NodeConnection implements Connection {
   readonly remoteAddress: string
+  readonly localAddress: string
   readonly isLocal: boolean
   readonly identity?: ConnectionIdentity
   readonly #socket: net.Socket
@@ -55,6 +56,7 @@ export class NodeConnection implements Connection {
     this.#logger = logger
     this.#opened = opened
     this.remoteAddress = formatAddress(socket.remoteAddress, socket.remotePort)
+    this.localAddress = formatAddress(socket.localAddress, socket.localPort)
     this.isLocal = socket.remoteAddress !== undefined && socket.remoteAddress === socket.localAddress
     socket.setNoDelay(true)
     socket.setKeepAlive(true, keepAliveMs)

@@ -29,8 +29,8 @@ afterAll(async () => {
   removeScratchFolders()
 })
 
-async function startHost(): Promise<Child> {
-  const host = Child.script(fixture('actor-host'), [cluster.url])
+async function startHost(...ttl: readonly string[]): Promise<Child> {
+  const host = Child.script(fixture('actor-host'), [cluster.url, ...ttl])
   await host.event({ event: 'ready' })
   return host
 }
@@ -65,6 +65,19 @@ class Payer {
 }
 
 const readAll = (from: Accounts) => Promise.all(ids.map((id) => from.call(id, 'read', undefined, patiently)))
+
+test('the actors of a killed host move without waiting for its ttl', async () => {
+  const host = await startHost('1h')
+  await using own = await accounts.host()
+  await eventually(
+    'both host actors',
+    async () => new Set((await readAll(accounts)).map(({ pid }) => pid)).size === 2,
+  )
+  const share = own.partitions
+  await host.kill()
+  expect(new Set((await readAll(accounts)).map(({ pid }) => pid))).toEqual(new Set([process.pid]))
+  expect(own.partitions).toBeGreaterThan(share)
+})
 
 test('every call and tell has its effect once, while hosts are killed, paused beyond their ttl and closed', async () => {
   const [first, second] = await Promise.all([startHost(), startHost()])

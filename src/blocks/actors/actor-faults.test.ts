@@ -217,13 +217,13 @@ describe('a host', () => {
     })
   })
 
-  test('that dies is replaced after about its ttl', async () => {
+  test('that loses power is replaced after about its ttl', async () => {
     await simulate(async (app, bed) => {
       const first = await spawnHost(bed, 'first')
       const counters = openCounters(app)
       await untilShared(app, [first.host, await counters.host()], [4, 4])
       const startMs = app.world.clock.monotonicMs()
-      bed.process('first').crash()
+      bed.process('first').crash('power')
       await Promise.all(idsOf(50).map((id) => counters.call(id, 'add', 1, { key: 'k' })))
       expect(app.world.clock.monotonicMs() - startMs).toBeLessThan(2_000 + bed.lateMs)
     })

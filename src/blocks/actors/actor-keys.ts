@@ -32,6 +32,8 @@ export interface HostRecord {
   readonly secret: string
   /** Frames are encrypted, because they may leave the machine. */
   readonly isSealed: boolean
+  /** Absent for hosts of older releases, which close silent connections. */
+  readonly acceptsMonitors?: boolean | undefined
 }
 
 export interface OwnerRecord {

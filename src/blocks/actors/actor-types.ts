@@ -46,7 +46,7 @@ export interface ActorHostOptions {
   readonly listen?: string
   /** The address that others dial, if it is not the one in `listen`. Port 0 stands for the port that was bound. */
   readonly advertise?: string
-  /** The actors of a dead host wake elsewhere within about this time. Default '5s'. */
+  /** The actors of a lost or frozen host wake elsewhere within about this time; those of a killed process usually at once. Default '5s'. */
   readonly ttl?: Duration
   /** An actor without a call for so long goes to sleep. Default '1m'. */
   readonly idle?: Duration

@@ -1,7 +1,7 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import type { KeyValue } from '../../core/contracts/store.ts'
+import type { KeyValue, LeaseId } from '../../core/contracts/store.ts'
 import { insist } from '../../core/block/insist.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
 import { followRange } from '../../core/block/range-follower.ts'
@@ -10,6 +10,7 @@ import type { ActorParts } from './actor-parts.ts'
 
 export interface LiveHost extends HostRecord {
   readonly id: string
+  readonly lease: LeaseId
 }
 
 export interface Owner {
@@ -46,11 +47,17 @@ export async function followViews(
 
 export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyValue[]): View {
   const hosts = new Map<string | undefined, LiveHost>()
-  for (const { key, value } of byCreation(kvs.filter(({ key }) => key.startsWith(keys.hosts)))) {
-    const { address, secret, program = '', isSealed = true } = objectFromBytes<HostRecord>(value) ?? {}
+  for (const { key, value, lease } of byCreation(kvs.filter(({ key }) => key.startsWith(keys.hosts)))) {
+    const {
+      address,
+      secret,
+      program = '',
+      isSealed = true,
+      acceptsMonitors,
+    } = objectFromBytes<HostRecord>(value) ?? {}
     const id = key.slice(keys.hosts.length)
     if (typeof address === 'string' && typeof secret === 'string')
-      hosts.set(id, { id, address, secret, program, isSealed })
+      hosts.set(id, { id, lease, address, secret, program, isSealed, acceptsMonitors })
   }
   const byKey = new Map(kvs.map((kv) => [kv.key, kv]))
   const owners = Array.from({ length: partitions }, (_, partition) => {

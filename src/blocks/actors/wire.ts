@@ -5,6 +5,7 @@
 //     host    welcome:   proof
 //     then JSON arrays of requests and of replies; an empty array asks for a sign of life, and is one
 //
+// A monitor's name is the address that it has reached. It sends nothing after its hello.
 // Both proofs and the key of the connection come from the host's secret, which travels only through the store.
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isError } from '../../core/base/any-realm.ts'
@@ -14,7 +15,7 @@ import { errorText } from '../../core/base/error-text.ts'
 import { parseExactJson } from '../../core/base/exact-json.ts'
 import { type ErrorJson, errorFromJson, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { valueJson, resultJson } from '../../core/contracts/values.ts'
-import type { Connection, Timers } from '../../core/contracts/world.ts'
+import type { Connection, Timers, World } from '../../core/contracts/world.ts'
 import { actorLimits } from './actor-parts.ts'
 
 export const wireVersion = 1
@@ -55,6 +56,30 @@ export function derive(
 
 export function isProof(given: Uint8Array, expected: Uint8Array): boolean {
   return given.length === expected.length && timingSafeEqual(given, expected)
+}
+
+/** Answers the host's challenge. Returns the nonces of both sides. */
+export function sendHello(
+  connection: Connection,
+  { random }: Pick<World, 'random'>,
+  secret: string,
+  challenge: Uint8Array,
+  name: Uint8Array,
+): Uint8Array {
+  const own = random.bytes(nonceBytes)
+  const nonces = Buffer.concat([challenge, own])
+  connection.send(
+    Buffer.concat([Uint8Array.of(wireVersion), own, derive(secret, 'hello', nonces, name), name]),
+  )
+  return nonces
+}
+
+/** No caller's name begins with it. */
+export const monitorMark = '@'
+
+/** A listener on `::` sees IPv4 addresses in their mapped form. */
+export function monitorName(address: string): string {
+  return monitorMark + address.replace(/^\[::ffff:([\d.]+)\]/, '$1')
 }
 
 /** One end of a connection after the handshake. All that is sent in one turn of the loop leaves as one frame. */

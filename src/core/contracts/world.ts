@@ -105,6 +105,8 @@ export interface Listener {
  */
 export interface Connection {
   readonly remoteAddress: string
+  /** This end's address. Absent: unknown. */
+  readonly localAddress?: string | undefined
   /** Both ends are on one machine. Absent: unknown. */
   readonly isLocal?: boolean
   /** Absent on a network that is not secured: nothing is known of the other side then. */

@@ -68,6 +68,10 @@ export class SimulatedConnection implements Connection {
     return this.options.remoteAddress
   }
 
+  get localAddress(): string | undefined {
+    return this.#peer?.remoteAddress
+  }
+
   get isLocal(): boolean {
     return this.options.localHost === this.options.remoteHost
   }
@@ -291,11 +295,15 @@ export class SimulatedConnection implements Connection {
 
   #die(cause: EndCause): void {
     if (this.#state === 'closed') return
+    const isIdle =
+      this.#state === 'open' &&
+      this.#peer !== undefined &&
+      this.#outstandingBytes + this.#peer.#outstandingBytes === 0
     const arrivedUs = this.sever()
     this.#state = 'closed'
     this.#isMute = cause === 'power'
     if (cause === 'power') this.#loseStalled()
-    else this.#tellPeer(arrivedUs)
+    else this.#tellPeer(arrivedUs, isIdle)
     this.#forgetWhenOver()
   }
 
@@ -307,15 +315,17 @@ export class SimulatedConnection implements Connection {
     for (const packet of this.#inFlight) if (packet.number > first.number) packet.isLost = true
   }
 
-  /** The kernel of a killed process closes its connections: in good order or by a reset, as it happens. */
-  #tellPeer(arrivedUs: number): void {
+  /** The kernel of a killed process closes its connections: idle ones in good order, others by a reset. */
+  #tellPeer(arrivedUs: number, isIdle: boolean): void {
     const peer = this.#peer
     if (peer === undefined) return
     const nowUs = this.#loop.simulation.nowUs
     const link = this.#outgoingLink()
     const delayUs = Math.max(arrivedUs - nowUs, 0) + drawDelayUs(link, this.#carrier.random)
     // Behind a partition the peer finds out by itself.
-    if (!link.isBlocked) peer.learnBroken(delayUs, 'reset by the peer')
+    if (link.isBlocked || peer.isClosed) return
+    if (isIdle) peer.#loop.dispatchAfter(delayUs, 'closed', peer, () => peer.#finish(undefined))
+    else peer.learnBroken(delayUs, 'reset by the peer')
   }
 
   #forgetWhenOver(): void {

@@ -12,10 +12,9 @@ import {
   errorOfWire,
   isProof,
   messageJson,
-  nonceBytes,
   refusalOfWire,
+  sendHello,
   type WireReply,
-  wireVersion,
 } from '../wire.ts'
 import type { Call } from './call.ts'
 
@@ -102,7 +101,8 @@ export class HostLink {
           if (dial.signal.aborted) return
           this.#silentChecks = 0
           if (this.#channel !== undefined) this.#onReplies(this.#channel.read(frame))
-          else if (nonces === undefined) nonces = this.#greet(connection, frame)
+          else if (nonces === undefined)
+            nonces = sendHello(connection, this.#world, this.#host.secret, frame, this.#caller)
           else this.#onWelcome(connection, frame, nonces)
         },
         closed: (error) => {
@@ -112,14 +112,6 @@ export class HostLink {
     } catch (error) {
       if (!dial.signal.aborted) this.close(errorText(error))
     }
-  }
-
-  #greet(connection: Connection, challenge: Uint8Array): Uint8Array {
-    const own = this.#world.random.bytes(nonceBytes)
-    const nonces = Buffer.concat([challenge, own])
-    const proof = derive(this.#host.secret, 'hello', nonces, this.#caller)
-    connection.send(Buffer.concat([Uint8Array.of(wireVersion), own, proof, this.#caller]))
-    return nonces
   }
 
   #onWelcome(connection: Connection, proof: Uint8Array, nonces: Uint8Array): void {

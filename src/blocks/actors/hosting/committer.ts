@@ -6,6 +6,7 @@ import { pause } from '../../../core/contracts/waiting.ts'
 import { EntryLeases } from '../../../core/leases/entry-leases.ts'
 import { actorLimits, type ActorParts } from '../actor-parts.ts'
 import { laneCount } from './batcher.ts'
+import type { OwnerReads } from './owner-reads.ts'
 import { receiptStepMs } from './receipts.ts'
 import type { Write } from './write.ts'
 
@@ -13,6 +14,7 @@ export interface CommitterOptions {
   readonly host: string
   readonly lease: LeaseId
   readonly signal: AbortSignal
+  readonly reads: OwnerReads
 }
 
 interface RecordLeases {
@@ -58,13 +60,14 @@ export class Committer {
           resultCount > 0 ? await this.#resultLeases.leaseFor(kind.keepKeysMs, resultCount) : undefined
         const receipts = this.#freshReceiptLease() ?? (await this.#grantReceiptLease())
         isSent = true
-        const { succeeded, replies } = await store.txn(
+        const { succeeded, replies, revision } = await store.txn(
           this.#transaction(writes, lane, number, { receipts, results }),
         )
         const gate = replies[0]?.op === 'range' ? replies[0].kvs[0] : undefined
         if (!succeeded && !(gate !== undefined && equalBytes(gate.value, gateValue(number))))
           return 'the store names another owner'
         this.#gates[lane] = number
+        this.#options.reads.saw(revision)
         return 'stored'
       } catch (thrown) {
         const error = asAlthingError(thrown)

@@ -12,6 +12,8 @@ import {
   errorJson,
   isProof,
   messageJson,
+  monitorMark,
+  monitorName,
   nonceBytes,
   proofBytes,
   type WireRequest,
@@ -39,6 +41,8 @@ export class HostPort {
   readonly #record: HostRecord
   readonly #receiver: Receiver
   readonly #guests = new Set<Guest>()
+  /** Closing one tells another host that this one serves no more. */
+  readonly #monitors = new Set<Guest>()
   #sweep: Timer | undefined
 
   constructor(parts: ActorParts, record: HostRecord, receiver: Receiver) {
@@ -66,7 +70,7 @@ export class HostPort {
 
   close(): void {
     this.#sweep?.cancel()
-    for (const guest of this.#guests) {
+    for (const guest of [...this.#guests, ...this.#monitors]) {
       guest.channel?.flush()
       this.#drop(guest)
     }
@@ -75,6 +79,7 @@ export class HostPort {
   #drop(guest: Guest): void {
     guest.isGone = true
     this.#guests.delete(guest)
+    this.#monitors.delete(guest)
     guest.connection.close()
   }
 
@@ -111,11 +116,21 @@ export class HostPort {
     if (!isProof(hello.subarray(proofAt, proofAt + proofBytes), derive(secret, 'hello', nonces, name)))
       return this.#drop(guest)
     guest.name = byteStringFromBytes(name)
+    if (guest.name.startsWith(monitorMark)) return this.#onMonitor(guest, nonces)
     // The caller repeats what it sent on an older connection. The first attempts must not arrive after that.
     for (const other of this.#guests) if (other !== guest && other.name === guest.name) this.#drop(other)
     const key = isSealed ? derive(secret, 'key', nonces) : undefined
     guest.channel = new Channel(guest.connection, this.#parts.world.timers, 'host', key)
     guest.connection.send(derive(secret, 'welcome', nonces))
+  }
+
+  /** Through a proxy the addresses differ, and the proxy's death would look like this host's. */
+  #onMonitor(guest: Guest, nonces: Uint8Array): void {
+    const isDirect = guest.name === monitorName(guest.connection.localAddress ?? '')
+    if (!isDirect || this.#monitors.size >= guestsMax) return this.#drop(guest)
+    this.#guests.delete(guest)
+    this.#monitors.add(guest)
+    guest.connection.send(derive(this.#record.secret, 'welcome', nonces))
   }
 }
 

@@ -146,7 +146,13 @@ export class Host implements ActorHost, LocalHost {
     const { signal } = this.#closing
     const lease = await keeper.keep(this.#settings.ttlMs, { signal })
     const isSealed = ![this.#settings.listen, this.address].every(isLoopback)
-    const record: HostRecord = { address: this.address, program, secret: randomId(world, 32), isSealed }
+    const record: HostRecord = {
+      address: this.address,
+      program,
+      secret: randomId(world, 32),
+      isSealed,
+      acceptsMonitors: true,
+    }
     const tenure = new Tenure(this.#parts, lease, this.#settings)
     this.#term = { lease, tenure, port: new HostPort(this.#parts, record, tenure) }
     const key = kind.keys.hosts + tenure.id

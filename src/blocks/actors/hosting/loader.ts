@@ -9,9 +9,11 @@ import type { ActorParts } from '../actor-parts.ts'
 import { inTraceOf } from './batch-trace.ts'
 import { Batcher, laneCount } from './batcher.ts'
 import type { Cell } from './cell.ts'
+import type { OwnerReads } from './owner-reads.ts'
 
 export interface LoaderOptions {
   readonly signal: AbortSignal
+  readonly reads: OwnerReads
   readonly lingerMs: number
   loaded(cell: Cell, state: AnyState): void
   /** Without an error, its calls are sent again. */
@@ -93,9 +95,7 @@ export class Loader {
   /** `undefined` when the reply was cut. */
   async #readTogether(keys: readonly string[]): Promise<(KeyValue | undefined)[] | undefined> {
     if (keys.length === 0) return []
-    const { store, world } = this.#parts
-    const then = keys.map((key) => ({ op: 'range', key }) as const)
-    const { replies } = await insist(world, this.#options.signal, () => store.txn({ then }))
+    const { replies } = await this.#options.reads.read(keys.map((key) => ({ op: 'range', key })))
     if (replies.some((reply) => reply.op !== 'range' || reply.more)) return undefined
     return replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
   }

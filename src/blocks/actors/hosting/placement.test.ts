@@ -4,6 +4,7 @@ import { planMoves } from './placement.ts'
 
 const hostOf = (id: number): LiveHost => ({
   id: String(id),
+  lease: id,
   address: '',
   program: '',
   secret: '',

@@ -6,10 +6,17 @@ import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { type KeyValue, limitsOf } from '../../../core/contracts/store.ts'
 import { isTraced, traceOperation } from '../../../core/contracts/tracing.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import { insist } from '../../../core/block/insist.ts'
 import type { MailRecord } from '../actor-keys.ts'
 import type { ActorParts, Request } from '../actor-parts.ts'
+import { untilBeatMs } from './batcher.ts'
 import type { Partition } from './cell.ts'
+import type { OwnerReads } from './owner-reads.ts'
+
+export interface PostmanOptions {
+  readonly signal: AbortSignal
+  readonly reads: OwnerReads
+  readonly lingerMs: number
+}
 
 /** The tells of one partition. */
 interface Box {
@@ -38,7 +45,8 @@ const retryMs = 1_000
 export class Postman {
   readonly #parts: ActorParts
   readonly #signal: AbortSignal
-  /** Reads start at least this far apart. */
+  readonly #reads: OwnerReads
+  /** Under load, reads start this far apart. */
   readonly #readGapMs: number
   readonly #deliver: (request: Request, partition: Partition) => void
   readonly #boxes = new Map<number, Box>()
@@ -47,12 +55,13 @@ export class Postman {
 
   constructor(
     parts: ActorParts,
-    { signal, lingerMs }: { readonly signal: AbortSignal; readonly lingerMs: number },
+    { signal, reads, lingerMs }: PostmanOptions,
     deliver: (request: Request, partition: Partition) => void,
   ) {
     this.#parts = parts
     this.#signal = signal
-    this.#readGapMs = Math.max(20, 2.5 * lingerMs)
+    this.#reads = reads
+    this.#readGapMs = Math.max(20, 3 * lingerMs)
     this.#deliver = deliver
     void this.#listen()
     void this.#retry()
@@ -70,6 +79,7 @@ export class Postman {
     while (!signal.aborted) {
       try {
         for await (const batch of store.watch({ ...prefixRange(kind.keys.mail), signal })) {
+          this.#reads.saw(batch.revision)
           if (batch.kind !== 'events') for (const box of this.#boxes.values()) this.#ring(box)
           else
             for (const event of batch.events)
@@ -108,7 +118,7 @@ export class Postman {
       for (const box of boxes) this.#due.delete(box)
       try {
         await this.#read(boxes)
-        await pause(world, this.#readGapMs, this.#signal)
+        await pause(world, untilBeatMs(world.clock, this.#readGapMs), this.#signal)
       } catch (error) {
         if (this.#signal.aborted) return
         this.#log('warn', 'the tells of actors cannot be read', { error: errorText(error) })
@@ -120,13 +130,13 @@ export class Postman {
   }
 
   async #read(boxes: readonly Box[]): Promise<void> {
-    const { store, world, kind } = this.#parts
+    const { kind } = this.#parts
     const then = boxes.map((box) => {
       for (const key of box.done.splice(0)) box.taken.delete(key)
       const limit = Math.min(takenMax, box.taken.size + pageSize)
       return { op: 'range', ...prefixRange(kind.keys.mailOf(box.partition.index)), limit } as const
     })
-    const { replies } = await insist(world, this.#signal, () => store.txn({ then }))
+    const { replies } = await this.#reads.read(then)
     for (const [index, box] of boxes.entries()) {
       const reply = replies[index]
       if (reply?.op !== 'range' || !box.partition.isOpen) continue

@@ -9,6 +9,7 @@ import { Cell, type Partition } from './cell.ts'
 import { keptKeyOf, keptResult } from './kept-keys.ts'
 import { Loader } from './loader.ts'
 import { Mailboxes } from './mailboxes.ts'
+import type { OwnerReads } from './owner-reads.ts'
 import { Pacer } from './pacer.ts'
 import { receiptName } from './receipts.ts'
 import { Scheduler } from './scheduler.ts'
@@ -20,6 +21,7 @@ export interface StageOptions {
   readonly host: string
   readonly lease: KeptLease
   readonly signal: AbortSignal
+  readonly reads: OwnerReads
   readonly rules: TurnRules
   readonly awakeMax: number
   readonly lingerMs: number
@@ -54,13 +56,14 @@ export class Stage {
   #tick = 0
 
   constructor(parts: ActorParts, options: StageOptions) {
-    const { host, lease, signal, lost, lingerMs } = options
+    const { host, lease, signal, reads, lost, lingerMs } = options
     this.#parts = parts
     this.#options = options
     this.#writer = new Writer(parts, {
       host,
       lease: lease.id,
       signal,
+      reads,
       lost,
       lingerMs,
       refused: (cell) => this.#drop(cell),
@@ -74,6 +77,7 @@ export class Stage {
     this.#mailboxes = new Mailboxes(parts.world.clock, this.#scheduler.queue.place)
     this.#loader = new Loader(parts, {
       signal,
+      reads,
       lingerMs: lingerMs / 2,
       loaded: (cell, state) => this.#wake(cell, state),
       failed: (cell, error) => this.#drop(cell, error),

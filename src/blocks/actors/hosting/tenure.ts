@@ -12,6 +12,8 @@ import { type FiguresRecord, type OwnerRecord, partitionOf } from '../actor-keys
 import { actorLimits, type ActorParts, type Receiver, type Request } from '../actor-parts.ts'
 import type { View } from '../directory.ts'
 import type { Cell, Partition } from './cell.ts'
+import { Monitors } from './monitors.ts'
+import { OwnerReads } from './owner-reads.ts'
 import { planMoves } from './placement.ts'
 import { Postman } from './postman.ts'
 import { recallReceipts, Receipts, receiptStepMs } from './receipts.ts'
@@ -40,6 +42,8 @@ export class Tenure implements Receiver {
   readonly #ended = sharedAbortController()
   readonly #stage: Stage
   readonly #postman: Postman
+  readonly #monitors: Monitors
+  readonly #reads: OwnerReads
   readonly #partitions = new Map<number, Partition>()
   /** The last token of each partition that was taken. The view may show it for a while after its release. */
   readonly #tokens = new Map<number, number>()
@@ -57,16 +61,20 @@ export class Tenure implements Receiver {
     this.#lease = lease
     const { valueBytesMax } = limitsOf(store.capabilities)
     const rules = { kind, valueBytesMax, mailKey: (from: Cell, to: string) => this.#mailKey(from, to) }
+    const reads = new OwnerReads(parts, signal)
+    this.#reads = reads
+    this.#monitors = new Monitors(parts, this.id)
     this.#stage = new Stage(parts, {
       host: this.id,
       lease,
       signal,
+      reads,
       rules,
       awakeMax,
       lingerMs,
       lost: (why) => this.end(why),
     })
-    this.#postman = new Postman(parts, { signal, lingerMs }, (request, partition) =>
+    this.#postman = new Postman(parts, { signal, lingerMs, reads }, (request, partition) =>
       this.#stage.deliver(request, partition),
     )
     const tickMs = Math.min(1_000, idleMs / 4)
@@ -119,6 +127,7 @@ export class Tenure implements Receiver {
       (wasListed && !view.hosts.some(({ id }) => id === this.id)) ||
       [...this.#partitions.values()].some(({ index, token }) => view.owners[index]?.token !== token)
     if (isOusted) return this.end('its keys are gone from the store')
+    this.#monitors.viewChanged(view)
     if (this.#isLeaving) return
     const gained: Partition[] = []
     for (const [index, owner] of view.owners.entries()) {
@@ -149,12 +158,14 @@ export class Tenure implements Receiver {
     for (const partition of this.#partitions.values()) this.#close(partition)
     this.#partitions.clear()
     this.#stage.close()
+    this.#monitors.close()
   }
 
   async #takeOver(partitions: readonly Partition[]): Promise<void> {
     for (const partition of partitions) {
       this.#partitions.set(partition.index, partition)
       this.#tokens.set(partition.index, partition.token)
+      this.#reads.saw(partition.token)
       this.#postman.open(partition)
     }
     const wanted = new Map(partitions.map(({ index, receipts }) => [index, receipts]))

@@ -1,0 +1,120 @@
+import { bytesFromText } from '../../../core/base/bytes.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { Connection } from '../../../core/contracts/world.ts'
+import type { ActorParts } from '../actor-parts.ts'
+import type { LiveHost, View } from '../directory.ts'
+import { derive, isProof, monitorName, sendHello } from '../wire.ts'
+
+/** Each host monitors this many of the hosts after it, so that a few can die together. */
+const monitoredCount = 3
+const redialMs = { min: 250, max: 30_000 }
+/** A dying process may close its listener a moment after its connections. */
+const probe = { count: 5, gapMs: 20, timeoutMs: 500 }
+
+/**
+ * Ends the lease of a host whose process has died, so that its actors move before the ttl.
+ *
+ * Reads rely on that lease, so suspicion is not enough. A monitor holds a silent connection that a host never closes while it serves.
+ * The host is dead if its machine closes that connection in good order and then refuses a new one. A firewall resets
+ * or drops a connection instead, and a host behind a proxy accepts no monitor.
+ */
+export class Monitors {
+  readonly #parts: ActorParts
+  readonly #self: string
+  readonly #running = new Map<string, AbortController>()
+
+  constructor(parts: ActorParts, self: string) {
+    this.#parts = parts
+    this.#self = self
+  }
+
+  viewChanged({ hosts }: View): void {
+    const rank = hosts.findIndex(({ id }) => id === this.#self)
+    const others = rank < 0 ? [] : [...hosts.slice(rank + 1), ...hosts.slice(0, rank)]
+    this.#keep(others.filter(({ acceptsMonitors }) => acceptsMonitors).slice(0, monitoredCount))
+  }
+
+  close(): void {
+    this.#keep([])
+  }
+
+  #keep(hosts: readonly LiveHost[]): void {
+    for (const [id, running] of this.#running) {
+      if (hosts.some((host) => host.id === id)) continue
+      this.#running.delete(id)
+      running.abort()
+    }
+    for (const host of hosts) {
+      if (this.#running.has(host.id)) continue
+      const running = new AbortController()
+      this.#running.set(host.id, running)
+      void this.#monitor(host, running.signal)
+    }
+  }
+
+  async #monitor(host: LiveHost, signal: AbortSignal): Promise<void> {
+    const { world, store, kind } = this.#parts
+    const fields = { actors: kind.name, address: host.address }
+    for (let gapMs = redialMs.min; !signal.aborted; gapMs = Math.min(redialMs.max, 2 * gapMs)) {
+      try {
+        const end = await this.#hold(await world.network.connect(host.address, { signal }), host, signal)
+        if (end !== 'turned-away') gapMs = redialMs.min
+        if (end === 'closed' && (await this.#isRefused(host, signal))) {
+          await insist(world, signal, () => store.revokeLease(host.lease))
+          return world.logger.log('info', 'a host has died, so its actors move now', fields)
+        }
+      } catch (error) {
+        if (signal.aborted || isAlthingError(error, 'lease-not-found')) return
+        world.logger.log('debug', 'a host cannot be monitored', { ...fields, error: errorText(error) })
+      }
+      await pause(world, gapMs, signal)
+    }
+  }
+
+  #hold(
+    connection: Connection,
+    { secret }: LiveHost,
+    signal: AbortSignal,
+  ): Promise<'turned-away' | 'broken' | 'closed'> {
+    const name = bytesFromText(monitorName(connection.remoteAddress))
+    const close = (): void => connection.close()
+    let nonces: Uint8Array | undefined
+    let isWelcome = false
+    return new Promise((resolve) => {
+      signal.addEventListener('abort', close)
+      connection.handle({
+        frame: (frame) => {
+          if (nonces === undefined) nonces = sendHello(connection, this.#parts.world, secret, frame, name)
+          else {
+            isWelcome = isProof(frame, derive(secret, 'welcome', nonces))
+            if (!isWelcome) close()
+          }
+        },
+        closed: (error) => {
+          signal.removeEventListener('abort', close)
+          if (!isWelcome || signal.aborted) resolve('turned-away')
+          else resolve(error === undefined ? 'closed' : 'broken')
+        },
+      })
+      if (signal.aborted) close()
+    })
+  }
+
+  async #isRefused({ address }: LiveHost, signal: AbortSignal): Promise<boolean> {
+    const { world } = this.#parts
+    for (let left = probe.count; left > 0 && !signal.aborted; left--) {
+      try {
+        const connection = await world.network.connect(address, { signal, timeoutMs: probe.timeoutMs })
+        connection.handle({ frame: () => {}, closed: () => {} })
+        connection.close()
+      } catch (error) {
+        if (isAlthingError(error) && error.details?.['isRefused'] === true) return true
+      }
+      await pause(world, probe.gapMs, signal)
+    }
+    return false
+  }
+}
