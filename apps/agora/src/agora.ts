@@ -29,8 +29,6 @@ interface Retry {
   readonly key?: string | undefined
 }
 
-const storeCall = { timeoutMs: 5_000 } as const
-
 /** The social platform. Each call goes to an agent's actor, in whichever worker hosts it. */
 export class Agora implements Agents {
   readonly actors: AgentActors
@@ -148,9 +146,12 @@ export class Agora implements Agents {
   }
 
   /** The posts of each author at one revision, straight from the store: no author wakes for it. */
-  async feedsOf(authors: readonly string[]): Promise<(readonly Post[])[]> {
+  async feedsOf(authors: readonly string[], minRevision?: number): Promise<(readonly Post[])[]> {
     const reads = authors.map((author): Operation => ({ op: 'range', key: keys.feed(author) }))
-    const { replies } = await this.#options.althing.raw.txn({ then: reads }, storeCall)
+    const { replies } = await this.#options.althing.raw.txn(
+      { then: reads },
+      { timeoutMs: 5_000, minRevision },
+    )
     return replies.map((reply) => {
       const feed = decodeRecord<FeedRecord>(reply.op === 'range' ? reply.kvs[0] : undefined)
       return feed?.posts.filter(({ hidden }) => hidden !== true) ?? []

@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Following } from './agent.ts'
 import { limits } from './limits.ts'
+import { asciiJson } from './operations.ts'
 import { newestFirst, type Post, splitPostId } from './records.ts'
 
 /** A post as all inboxes and connections of a worker share it: encoded once. */
@@ -201,7 +202,7 @@ export class Audience {
 }
 
 function share(post: Post): SharedPost {
-  return { id: post.id, atMs: post.atMs, number: splitPostId(post.id).number, json: JSON.stringify(post) }
+  return { id: post.id, atMs: post.atMs, number: splitPostId(post.id).number, json: asciiJson(post) }
 }
 
 function keep(author: Author, posts: readonly SharedPost[]): void {

@@ -29,7 +29,9 @@ export class FeedReads {
 
   #begin(): Batch {
     const authors: string[] = []
-    const feeds = wait(Math.max(0, this.#sentMs + gapMs - performance.now())).then(() => {
+    // The actors' batches leave at the same multiples, so all share a packet.
+    const isBusy = performance.now() - this.#sentMs < gapMs
+    const feeds = wait(isBusy ? gapMs - (Date.now() % gapMs) : 0).then(() => {
       if (this.#open?.authors === authors) this.#open = undefined
       this.#sentMs = performance.now()
       return this.#readFeeds(authors)

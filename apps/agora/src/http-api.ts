@@ -180,7 +180,10 @@ function limitTo(requestBytesMax: number): MiddlewareHandler {
   const message = `the body is over ${requestBytesMax} bytes`
   const onError = () =>
     replyWith(new AlthingError('too-large', message, { outcome: 'none', details: { requestBytesMax } }))
-  return bodyLimit({ maxSize: requestBytesMax, onError })
+  const limit = bodyLimit({ maxSize: requestBytesMax, onError })
+  // Hono's limit makes a web stream of every body. Node.js holds a body to its declared length.
+  return (context, next) =>
+    Number(context.req.header('content-length')) <= requestBytesMax ? next() : limit(context, next)
 }
 
 function replyWith(error: AlthingError): Response {

@@ -43,5 +43,19 @@ export class Encoded {
 }
 
 export function encodeResult(result: object): string {
-  return result instanceof Encoded ? result.json : JSON.stringify(result)
+  return result instanceof Encoded ? result.json : asciiJson(result)
+}
+
+const beyondAscii = /[\u0080-\uffff]/g
+
+/** One wide character would double the memory of a whole frame, and take both ends off their fast paths for text. */
+export function asciiJson(value: object): string {
+  const json = JSON.stringify(value)
+  if (json.search(beyondAscii) < 0) return json
+  const escaped = json.replace(
+    beyondAscii,
+    (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
+  // V8 keeps the result of `replace` at two bytes a character.
+  return Buffer.from(escaped, 'latin1').toString('latin1')
 }

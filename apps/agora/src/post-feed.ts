@@ -37,6 +37,11 @@ export class PostFeed {
     this.#onPost = onPost
   }
 
+  /** Every post after this revision is still to be handed on as new. Unknown until the feed has begun. */
+  get revision(): number | undefined {
+    return this.#began === 0 ? undefined : Math.max(this.#began - 1, this.#revision)
+  }
+
   /** Resolves after {@link close}. */
   async run(): Promise<void> {
     const { signal } = this.#stop

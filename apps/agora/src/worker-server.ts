@@ -173,7 +173,9 @@ export class WorkerServer {
 
   #coreOf(agora: Agora): Core {
     const { althing, openProfiles = async () => althing } = this.#options
-    const audience = new Audience(new FeedReads((authors) => agora.feedsOf(authors)).read)
+    const audience = new Audience(
+      new FeedReads((authors) => agora.feedsOf(authors, this.#feed.revision)).read,
+    )
     return {
       agora,
       audience,

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { postIdForm } from '../forms.ts'
-import { Encoded, operation } from '../operations.ts'
+import { asciiJson, Encoded, operation } from '../operations.ts'
 import { atFirstUse, type Start } from './service-parts.ts'
 
 const periodMs = 5_000
@@ -39,7 +39,7 @@ export const startHotPosts: Start = ({ althing, agents, background, settings, fi
       ttl: '5s',
       staleFor: '2s',
       waitTimeout: '250ms',
-      load: async (id) => JSON.stringify(await agents.read(id)),
+      load: async (id) => asciiJson(await agents.read(id)),
     }),
   )
   const encoded = (json: string | undefined): Encoded => new Encoded(json as string)
