@@ -94,6 +94,8 @@ export interface AgoraOptions {
   /** Counted, after the ramp. */
   readonly seconds: number
   readonly hasFaults: boolean
+  /** One process of each kind. */
+  readonly isSingle: boolean
   readonly isHttpOnly: boolean
   readonly hasProfiles: boolean
   /** Kept after the run. Default: a temporary one. */
@@ -202,6 +204,7 @@ Options of agora and agora-size
   --rate N           interactions a second (default 10000; agora-size 3000)
   --seconds N, --minutes N  counted after the ramp (default 60 s; agora-size 30 s)
   --faults           kill -9 the leader, a worker and a gateway, and start each again
+  --single           one node, one worker, one gateway and one load process
   --http             no links: every request is plain HTTP
   --data FOLDER      of agora: keep the cluster and the logs there, so that the next run need not fill it
   --profile          of agora: write a CPU profile of each process to .cache/agora-profiles
@@ -252,13 +255,14 @@ const agoraFlags = {
   rate: { type: 'string' },
   data: { type: 'string' },
   faults: { type: 'boolean' },
+  single: { type: 'boolean' },
   http: { type: 'boolean' },
   profile: { type: 'boolean' },
 } as const
 
 type AgoraValues = Partial<
   Record<'agents' | 'rate' | 'data' | 'seconds' | 'minutes', string> &
-    Record<'faults' | 'http' | 'profile', boolean>
+    Record<'faults' | 'single' | 'http' | 'profile', boolean>
 >
 
 interface Defaults {
@@ -361,6 +365,7 @@ function agoraOf(area: Area, values: AgoraValues): Pick<BenchOptions, 'agora'> {
   const { agents = '1000000', rate = isOfSizes ? '3000' : '10000', seconds, minutes, faults = false } = values
   if (seconds !== undefined && minutes !== undefined)
     throw new RangeError('give --seconds or --minutes, not both')
+  if (faults && values.single === true) throw new RangeError('give --faults or --single, not both')
   const agora = {
     agents: wholeNumber('--agents', agents, 10_000_000, isOfSizes ? 1_000 : 10),
     rate: wholeNumber('--rate', rate, 100_000, 10),
@@ -369,6 +374,7 @@ function agoraOf(area: Area, values: AgoraValues): Pick<BenchOptions, 'agora'> {
         ? wholeNumber('--seconds', seconds ?? (isOfSizes ? '30' : '60'), 3_600, faults ? 10 : 1)
         : 60 * wholeNumber('--minutes', minutes, 1_440),
     hasFaults: faults,
+    isSingle: values.single ?? false,
     isHttpOnly: values.http ?? false,
     hasProfiles: values.profile ?? false,
     dataFolder: values.data,

@@ -13,7 +13,13 @@ import { ProcessMeter, type Reading, sum } from './process-meter.ts'
 const patienceMs = 180_000
 const probe = `--import ${new URL('./probe.js', import.meta.url).href}`
 
-/** Three nodes, two workers and two gateways on one folder, as real processes, and the means to measure them. */
+export function layoutText(isSingle: boolean): string {
+  return isSingle
+    ? 'One node, one worker, one gateway and one load process'
+    : 'Three nodes, two workers, two gateways and two load processes'
+}
+
+/** Nodes, workers and gateways on one folder, as real processes, and the means to measure them. */
 export class Field {
   readonly cluster: LocalCluster
   readonly agora: AgoraProcesses
@@ -29,7 +35,11 @@ export class Field {
   }
 
   /** Starts the nodes, and stops every process when `use` ends. */
-  static async with<Result>(dataFolder: string, use: (field: Field) => Promise<Result>): Promise<Result> {
+  static async with<Result>(
+    dataFolder: string,
+    isSingle: boolean,
+    use: (field: Field) => Promise<Result>,
+  ): Promise<Result> {
     const probes = path.resolve(dataFolder, 'probes')
     const { NODE_OPTIONS: given = '' } = process.env
     mkdirSync(probes, { recursive: true })
@@ -38,7 +48,7 @@ export class Field {
       NODE_OPTIONS: given.includes(probe) ? given : `${given} ${probe}`,
     })
     const world = createNodeWorld({ dataFolder, logger: new NodeLogger('warn') })
-    const cluster = await LocalCluster.start({ world, nodes: 3, dataFolder, ...agoraCluster })
+    const cluster = await LocalCluster.start({ world, nodes: isSingle ? 1 : 3, dataFolder, ...agoraCluster })
     try {
       await cluster.ready(patienceMs)
       return await use(new Field(cluster, world, probes))
@@ -47,9 +57,14 @@ export class Field {
     }
   }
 
+  /** The number of workers, of gateways and of load processes. */
+  get width(): number {
+    return Math.min(2, this.cluster.places.length)
+  }
+
   /** Resolves when each gateway has served the agent's profile. */
   async serve(handle: string): Promise<void> {
-    await Promise.all([this.agora.startWorkers(2), this.agora.startGateways(2)])
+    await Promise.all([this.agora.startWorkers(this.width), this.agora.startGateways(this.width)])
     for (const url of this.agora.gatewayUrls) {
       await eventually(`${url} answers`, patienceMs, async () => {
         const reply = await fetch(`${url}/agents/${handle}`, { signal: AbortSignal.timeout(10_000) })

@@ -32,6 +32,7 @@ export function figuresOf({ counted, usage, summaries }: Measured) {
     perCpuSecond: answered / allSeconds,
     perCpuSecondWithoutLoad: answered / (allSeconds - cpuSeconds.load),
     coresUsed: allSeconds / seconds,
+    anonymousMebibytes: byKind((kind) => sum(ofKind(kind).map((each) => each.anonymousBytes)) / 2 ** 20),
     residentMebibytes: byKind((kind) => sum(ofKind(kind).map((each) => each.residentBytes)) / 2 ** 20),
     /** These are of the ramp too. */
     whole: {

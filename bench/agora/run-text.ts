@@ -25,10 +25,11 @@ export function progressLine(label: string, span: Span, usage: Reading): string 
 export function resultText(measured: Measured, figures: RunFigures): string {
   const { ramp, counted, faults, usage } = measured
   const { cpuMicroseconds: cpu, whole: all } = figures
-  const byProcess = [...usage].map(([name, { cpuSeconds, residentBytes }]) => [
+  const byProcess = [...usage].map(([name, each]) => [
     name,
-    whole((100 * cpuSeconds) / counted.seconds),
-    whole(residentBytes / 2 ** 20),
+    whole((100 * each.cpuSeconds) / counted.seconds),
+    ...[each.anonymousBytes, each.residentBytes].map((bytes) => whole(bytes / 2 ** 20)),
+    ...[each.writeCalls, each.writtenBytes / 1_024].map((count) => whole(count / counted.seconds)),
   ])
   const byFault = faults.map(({ name, atSecond, downSeconds, cost }) => [
     name,
@@ -56,7 +57,7 @@ export function resultText(measured: Measured, figures: RunFigures): string {
     `interactions for each CPU second: ${whole(figures.perCpuSecond)}, or ${whole(figures.perCpuSecondWithoutLoad)} without the load's own; ${figures.coresUsed.toFixed(2)} cores used`,
     ...(faults.length === 0 ? [] : ['', formatTable(faultHead, byFault)]),
     '',
-    formatTable(['process', 'CPU %', 'resident MiB'], byProcess),
+    formatTable(['process', 'CPU %', 'anonymous MiB', 'resident MiB', 'writes/s', 'KiB/s'], byProcess),
     '',
     'With the ramp:',
     ...listed('answered', all.operations),

@@ -40,7 +40,6 @@ export interface Measured {
   readonly summaries: readonly LoadSummary[]
 }
 
-const loads = 2
 const joinSecondsMax = 300
 const progressSeconds = 10
 /** When each kind is killed, as a share of the run. */
@@ -98,11 +97,15 @@ export class Run {
     // Arrivals are random. Four standard deviations more, and 0.1 % for errors, let the answered rate reach the one asked for.
     const offered = rate * (1.001 + 4 / Math.sqrt(rate * seconds))
     const args = ['--agents', agents, '--rate', offered, '--join-rate', 800, '--pictures', 0.1, '--lines']
-    this.#field.agora.startLoads(loads, [...args.map(String), ...(isHttpOnly ? ['--http'] : [])], (text) => {
-      const told = JSON.parse(text) as LoadLine | LoadSummary
-      if ('atMs' in told) this.#ledger.add(told)
-      else this.#summaries.push(told)
-    })
+    this.#field.agora.startLoads(
+      this.#field.width,
+      [...args.map(String), ...(isHttpOnly ? ['--http'] : [])],
+      (text) => {
+        const told = JSON.parse(text) as LoadLine | LoadSummary
+        if ('atMs' in told) this.#ledger.add(told)
+        else this.#summaries.push(told)
+      },
+    )
   }
 
   /** Until all agents have joined, and most have read their first timeline. */
@@ -111,7 +114,9 @@ export class Run {
       await this.#nextSecond()
       if (this.#nowMs - this.#shown.atMs >= progressSeconds * 1_000) await this.#show('ramp')
     }
-    while (this.#ledger.at(this.#nowMs - 2_000).filter((line) => !line.isJoining).length < loads) {
+    while (
+      this.#ledger.at(this.#nowMs - 2_000).filter((line) => !line.isJoining).length < this.#field.width
+    ) {
       if (this.#nowMs - begunMs > joinSecondsMax * 1_000)
         throw new Error(`the agents did not come online in ${joinSecondsMax} s`)
       await step()
@@ -170,7 +175,7 @@ export class Run {
 
   async #show(label: string): Promise<void> {
     const [atMs, reading] = [this.#nowMs, this.#field.read()]
-    for (let i = 0; i < 40 && this.#ledger.at(atMs).length < loads; i++) await wait(20)
+    for (let i = 0; i < 40 && this.#ledger.at(atMs).length < this.#field.width; i++) await wait(20)
     this.#print(
       progressLine(label, this.#ledger.span(this.#shown.atMs, atMs), since(this.#shown.reading, reading)),
     )
@@ -196,6 +201,7 @@ export class Run {
       return this.#field.cluster.supervisor.exited(name)
     })
     await Promise.all(ended)
-    if (this.#summaries.length < loads) throw new Error('a load process has ended without its summary')
+    if (this.#summaries.length < this.#field.width)
+      throw new Error('a load process has ended without its summary')
   }
 }

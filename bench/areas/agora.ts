@@ -2,7 +2,7 @@ import { cpus } from 'node:os'
 import path from 'node:path'
 import { Population } from '../../apps/agora/src/population.ts'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import { Field } from '../agora/field.ts'
+import { Field, layoutText } from '../agora/field.ts'
 import { figuresOf, goalsOf, kinds } from '../agora/figures.ts'
 import { sum } from '../agora/process-meter.ts'
 import { Run } from '../agora/run.ts'
@@ -13,7 +13,8 @@ import { ownResult } from './ours-only.ts'
 
 type Print = (text: string) => void
 
-const ours = `3 nodes, 2 workers, 2 gateways and 2 load processes on ${cpus().length} cores, Node.js ${process.versions.node}`
+const oursOf = ({ isSingle }: AgoraOptions): string =>
+  `${layoutText(isSingle)} on ${cpus().length} cores, Node.js ${process.versions.node}`
 const mebibyte = 2 ** 20
 
 /** Agora under its load, with faults if they are asked for. */
@@ -21,7 +22,7 @@ export async function benchAgora(options: AgoraOptions, print: Print): Promise<A
   const { agents, rate } = options
   const profileFolder = options.hasProfiles ? path.resolve('.cache/agora-profiles') : undefined
   const { filled, measured, store } = await inFolder(options.dataFolder, (folder) =>
-    Field.with(folder, async (field) => ({
+    Field.with(folder, options.isSingle, async (field) => ({
       filled: await fill(field, agents, print),
       measured: await field
         .serve(lastOf(agents))
@@ -48,7 +49,7 @@ export async function benchAgora(options: AgoraOptions, print: Print): Promise<A
   const notMet = Object.keys(goals).filter((goal) => !goals[goal])
   const processes = Object.fromEntries(usage)
   const setup = {
-    ours,
+    ours: oursOf(options),
     options,
     figures,
     notMet,
@@ -83,7 +84,7 @@ export async function benchAgoraSize(options: AgoraOptions, print: Print): Promi
     row('agents online', ({ online }) => online),
     row('agents awake', ({ awake }) => awake),
     ...kinds.map((kind) =>
-      row(`resident MiB, all ${kind}s`, ({ figures }) => figures.residentMebibytes[kind]),
+      row(`anonymous MiB, all ${kind}s`, ({ figures }) => figures.anonymousMebibytes[kind]),
     ),
     row('interactions a second', ({ figures }) => figures.rate),
     row('p99, ms', ({ figures }) => figures.latency.p99),
@@ -96,7 +97,7 @@ export async function benchAgoraSize(options: AgoraOptions, print: Print): Promi
   return ownResult('agora-size', {
     headline,
     unit: 'CPU µs for each interaction',
-    setup: { ours, options, sizes },
+    setup: { ours: oursOf(options), options, sizes },
   })
 }
 
@@ -105,9 +106,9 @@ type Size = Awaited<ReturnType<typeof measureSize>>
 function measureSize(options: AgoraOptions, print: Print) {
   const { agents } = options
   return inFolder(undefined, async (folder) => {
-    const filled = await Field.with(folder, (field) => fill(field, agents, print))
+    const filled = await Field.with(folder, options.isSingle, (field) => fill(field, agents, print))
     const begunMs = performance.now()
-    return await Field.with(folder, async (field) => {
+    return await Field.with(folder, options.isSingle, async (field) => {
       await field.serve(lastOf(agents))
       const startSeconds = (performance.now() - begunMs) / 1_000
       const measured = await new Run(field, options, print).measure()

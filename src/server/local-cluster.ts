@@ -53,8 +53,6 @@ export interface LocalClusterOptions {
   readonly doors?: DoorPorts
   /** Of the history of each store. Default: that of a node. */
   readonly keepRevisions?: number
-  /** For Node.js itself, in every process. */
-  readonly runtimeFlags?: readonly string[]
 }
 
 /** With the defaults filled in. */
@@ -117,7 +115,7 @@ export class LocalCluster {
     const places = await withDoors(options, await placesOf(options))
     const memberKeys = await memberKeysOf(options, places)
     await survivorsGone(world, dataFolder)
-    const supervisor = new Supervisor(world, join(dataFolder, 'logs'), options.runtimeFlags)
+    const supervisor = new Supervisor(world, join(dataFolder, 'logs'))
     const control = await startControlServer(supervisor)
     const cluster = new LocalCluster(world, supervisor, control, places, lock)
     for (const place of places) cluster.#addNode(place, options, memberKeys)

@@ -66,13 +66,10 @@ const endWithSupervisor = `data:text/javascript,${encodeURIComponent(
 export class Supervisor {
   readonly #world: World
   readonly #logFolder: string
-  readonly #runtimeFlags: readonly string[]
   readonly #processes = new Map<string, Supervised>()
   #stopping: Promise<void> | undefined
 
-  /** `runtimeFlags` go to Node.js itself, in every process. */
-  constructor(world: World, logFolder: string, runtimeFlags: readonly string[] = []) {
-    this.#runtimeFlags = runtimeFlags
+  constructor(world: World, logFolder: string) {
     this.#world = world
     this.#logFolder = logFolder
     mkdirSync(logFolder, { recursive: true })
@@ -217,7 +214,7 @@ export class Supervisor {
         reason: error.message,
       })
     })
-    const flags = [...runtimeFlags, ...this.#runtimeFlags, '--import', endWithSupervisor]
+    const flags = [...runtimeFlags, '--import', endWithSupervisor]
     const child = spawn(process.execPath, [...flags, script, ...args], {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: { ...process.env, ...env },

@@ -11,7 +11,7 @@ const figures = {
   goodSeconds: 100,
   perCpuSecond: 5_000,
   cpuMicroseconds: { node: 50, worker: 100 },
-  residentMebibytes: { node: 900 },
+  anonymousMebibytes: { node: 900 },
   whole: { audit: {}, isAuditClean: true },
 }
 
@@ -36,6 +36,8 @@ test('a lower rate does not lower the goal, and each goal can be missed', () => 
     errorShare: 0.1,
     answeredWithinSecond: 99.8,
     goodSeconds: 99,
+    cpuMicroseconds: { node: 151, worker: 150 },
+    anonymousMebibytes: { node: 3_073 },
     whole: { audit: { lost: 1, doubled: 1 }, isAuditClean: false },
   }
   expect(compared('--rate 500', worse).missed).toEqual([
@@ -46,5 +48,7 @@ test('a lower rate does not lower the goal, and each goal can be missed', () => 
     '99.8 %',
     '99 %',
     '2',
+    '301 µs',
+    '3,073 MiB',
   ])
 })

@@ -1,10 +1,13 @@
+import { layoutText } from '../../agora/field.ts'
 import type { RunFigures } from '../../agora/figures.ts'
+import { sum } from '../../agora/process-meter.ts'
 import type { Fault } from '../../agora/run.ts'
 import { benchAgora } from '../../areas/agora.ts'
 import { type AgoraOptions, parseOptions } from '../../options.ts'
 import { formatNumber } from '../../report.ts'
 import {
   atLeast,
+  atMost,
   below,
   type Comparison,
   count,
@@ -49,7 +52,7 @@ export function agoraComparison(options: AgoraOptions, { figures, faults }: Agor
     rivals: [],
     rows: [...goalRows(figures), ...detailRows(figures, faults)],
     method: [
-      `Three nodes, two workers, two gateways and two load processes share the machine. The load offers at least ${count(rate)} interactions per second, at random times, ${isHttpOnly ? 'all as plain HTTP' : 'mostly over multiplexed connections'}. After ramp-up, ${length} are measured.`,
+      `${layoutText(options.isSingle)} share the machine. The load offers at least ${count(rate)} interactions per second, at random times, ${isHttpOnly ? 'all as plain HTTP' : 'mostly over multiplexed connections'}. After ramp-up, ${length} are measured.`,
       'An interaction is a request that is answered through a gateway. Latency runs from the time a request was due, and includes retries and reconnects. A second is good if at least 99 % of its requests succeed.',
       ...(kills.length === 0 ? [] : [kills.join(' ')]),
     ],
@@ -86,17 +89,24 @@ function goalRows(figures: RunFigures): Row[] {
 }
 
 function detailRows(figures: RunFigures, faults: readonly Fault[]): Row[] {
-  const { latency, cpuMicroseconds, residentMebibytes } = figures
-  const byKind = (what: string, unit: string, parts: Readonly<Record<string, number>>): Row[] => [
-    row(what, `${count(Object.values(parts).reduce((sum, part) => sum + part, 0))} ${unit}`),
+  const { latency, cpuMicroseconds, anonymousMebibytes } = figures
+  const total = (what: string, value: number, max: number, show: (value: number) => string): Row =>
+    row(what, show(value), atMost(value, max, show))
+  const byKind = (
+    what: string,
+    unit: string,
+    max: number,
+    parts: Readonly<Record<string, number>>,
+  ): Row[] => [
+    total(what, sum(Object.values(parts)), max, (value) => `${count(value)} ${unit}`),
     ...Object.entries(parts).map(([kind, part]) => row(`  ${kind} processes`, `${count(part)} ${unit}`)),
   ]
   return [
     row('latency, median', ms(latency.p50)),
     row('latency, p99.9', ms(latency.p999)),
     row('interactions per CPU second', count(figures.perCpuSecond)),
-    ...byKind('CPU time per interaction', 'µs', cpuMicroseconds),
-    ...byKind('resident memory', 'MiB', residentMebibytes),
+    ...byKind('CPU time per interaction', 'µs', 300, cpuMicroseconds),
+    ...byKind('anonymous memory', 'MiB', 3_072, anonymousMebibytes),
     ...faults.flatMap(({ name, cost }) => [
       row(`after killing ${name}: failed requests`, count(cost.failed)),
       row('  answered after more than 1 s', count(cost.slow)),

@@ -11,14 +11,6 @@ export const agoraScript = (name: string): string =>
 export const agoraCluster = {
   // One revision holds the changes of many agents, so the usual 25,000 would double the store.
   keepRevisions: 5_000,
-  // A full garbage collection of a million keys takes a second of processor time. These make it rare; see docs/operations/sizing.md.
-  runtimeFlags: [
-    '--heap-growing-percent=300',
-    '--no-memory-reducer',
-    ...(Number.parseInt(process.versions.node, 10) >= 26
-      ? ['--external-memory-accounted-in-global-limit']
-      : []),
-  ],
 } as const
 
 /** Runs the parts of Agora on a local cluster, under its supervisor. Each step rejects with `unavailable` if its process ends too early. */
