@@ -25,6 +25,8 @@ interface Member {
   version: number
   /** Its timeline, newest first. `undefined` until it is read, and after a change of follows. */
   inbox: SharedPost[] | undefined
+  /** The inbox holds as many posts as the member has ever asked for. */
+  depth: number
 }
 
 /** An agent whose posts some member gets. */
@@ -74,6 +76,7 @@ export class Audience {
       authors: [],
       version: -1,
       inbox: undefined,
+      depth: 0,
     }
     this.#members.set(handle, member)
     member.listeners = member.listeners.concat(listener)
@@ -115,7 +118,7 @@ export class Audience {
     const shared = share(post)
     keep(author, [shared])
     if (author.posts.includes(shared))
-      for (const { inbox } of author.members) if (inbox !== undefined) insert(inbox, shared)
+      for (const { inbox, depth } of author.members) if (inbox !== undefined) insert(inbox, shared, depth)
     return shared
   }
 
@@ -140,17 +143,18 @@ export class Audience {
     for (const member of author.members) member.inbox = undefined
   }
 
-  /** The newest posts of a member's inbox as a JSON array. `undefined` until {@link fill} has been called. */
+  /** The newest posts of a member's inbox as a JSON array. `undefined` until {@link fill} has been called with this limit or more. */
   timeline(handle: string, limit: number): string | undefined {
-    const inbox = this.#members.get(handle)?.inbox
-    if (inbox === undefined) return undefined
+    const member = this.#members.get(handle)
+    if (member?.inbox === undefined || member.depth < limit) return undefined
+    const { inbox } = member
     let text = inbox[0]?.json ?? ''
     for (let i = 1; i < Math.min(limit, inbox.length); i++) text += `,${(inbox[i] as SharedPost).json}`
     return `[${text}]`
   }
 
   /** Reads only the feeds that no other member has needed. The inbox stays empty if the follows change meanwhile. */
-  async fill(handle: string): Promise<void> {
+  async fill(handle: string, limit: number = limits.timelineMax): Promise<void> {
     const member = this.#members.get(handle)
     if (member === undefined) return
     const { authors } = member
@@ -163,10 +167,10 @@ export class Audience {
       if (missing.length > 0) keep(author, missing.map(share))
     }
     if (member.authors !== authors) return
-    member.inbox = authors
-      .flatMap(({ posts }) => posts)
-      .sort(newestFirst)
-      .slice(0, limits.timelineMax)
+    const inbox: SharedPost[] = []
+    member.depth = Math.max(member.depth, limit)
+    for (const { posts } of authors) for (const post of posts) if (!insert(inbox, post, member.depth)) break
+    member.inbox = inbox
   }
 
   /** Returns the member if that was its last listener. */
@@ -209,11 +213,16 @@ function keep(author: Author, posts: readonly SharedPost[]): void {
   author.posts = [...posts, ...author.posts]
     .sort((a, b) => b.number - a.number)
     .slice(0, limits.postsPerAuthorMax)
+    .sort(newestFirst)
 }
 
-/** Posts come nearly in order, so the place is found at once. */
-function insert(inbox: SharedPost[], post: SharedPost): void {
-  const older = inbox.findIndex((other) => newestFirst(post, other) < 0)
-  inbox.splice(older < 0 ? inbox.length : older, 0, post)
-  if (inbox.length > limits.timelineMax) inbox.pop()
+/** Returns false if the post is too old for a full inbox. */
+function insert(inbox: SharedPost[], post: SharedPost, depth: number): boolean {
+  const last = inbox[depth - 1]
+  if (last !== undefined && newestFirst(last, post) < 0) return false
+  let at = 0
+  while (at < inbox.length && newestFirst(inbox[at] as SharedPost, post) < 0) at++
+  for (let i = Math.min(inbox.length, depth - 1); i > at; i--) inbox[i] = inbox[i - 1] as SharedPost
+  inbox[at] = post
+  return true
 }

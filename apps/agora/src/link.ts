@@ -121,7 +121,8 @@ export class Link implements Conversation, Listener {
   }
 
   #run(request: Request): object | Promise<object> {
-    const { id: _, op, as, key, ...input } = request
+    const { op, as, key } = request
+    const input = inputOf(request)
     if (typeof as !== 'string') throw refusal('as: the handle of an agent')
     const attaching = this.#attaching.get(as)
     if (attaching !== undefined) return attaching.then(() => this.#run(request))
@@ -198,6 +199,17 @@ export class Link implements Conversation, Listener {
     if (this.#frame !== '') this.#socket.sendText(`${this.#frame}]`)
     this.#frame = ''
   }
+}
+
+/** A rest pattern would do the same, on V8's slow path. */
+function inputOf(request: Request): Record<string, unknown> {
+  const input: Record<string, unknown> = {}
+  for (const name in request) {
+    if (name === '__proto__') throw refusal('__proto__: no operation has this field')
+    if (name !== 'id' && name !== 'op' && name !== 'as' && name !== 'key')
+      input[name] = request[name as keyof Request]
+  }
+  return input
 }
 
 function hasId(request: unknown): request is Request {
