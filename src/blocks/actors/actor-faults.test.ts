@@ -217,6 +217,19 @@ describe('a host', () => {
     })
   })
 
+  test('that gets a partition back remembers the keys of its own earlier calls', async () => {
+    await simulate(async (app, bed) => {
+      const counters = openCounters(app)
+      const host = await counters.host()
+      const addAll = () => Promise.all(idsOf(50).map((id) => counters.call(id, 'add', 1, { key: 'k' })))
+      await addAll()
+      const second = await spawnHost(bed, 'second')
+      await untilShared(app, [host, second.host], [4, 4])
+      await second.host.close()
+      expect(new Set(await addAll())).toEqual(new Set([1]))
+    })
+  })
+
   test('that loses power is replaced after about its ttl', async () => {
     await simulate(async (app, bed) => {
       const first = await spawnHost(bed, 'first')

@@ -1,17 +1,21 @@
 // A receipt says that a call had its effect, and with which result. The store gets one record of them with each write: a line for each, `PARTITION NAME RESULT`, with tabs.
-import { prefixRange } from '../../../core/base/bytes.ts'
+import { type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
 
 /** Receipts are forgotten in steps of this length. */
 export const receiptStepMs = 15_000
 const stepCount = actorLimits.receiptMs / receiptStepMs + 1
-/** Small enough that a page does not hold up the event loop. */
-const pageRecords = 200
+/** Keyed calls wait for every round trip, but a larger page would hold up the event loop. */
+const pageRecords = 1_000
 
 /** The results of one partition's recent calls, as JSON. */
 export class Receipts {
   readonly #steps = [new Map<string, string>()]
+
+  get isEmpty(): boolean {
+    return this.#steps.every(({ size }) => size === 0)
+  }
 
   get(name: string): string | undefined {
     for (const step of this.#steps) {
@@ -43,13 +47,33 @@ export function receiptLine(partition: number, name: string, result: string): st
   return `${partition}\t${name}\t${result}\n`
 }
 
-/** Reads what earlier owners stored for these partitions. They can add nothing more, so the pages need not be of one revision. */
+/**
+ * Reads what earlier owners stored for these partitions. They can add nothing more, so the pages need not be of one revision.
+ * `stranger` is a host that has stored none for them. Its records are skipped.
+ */
 export async function recallReceipts(
-  { store, world, kind }: ActorParts,
+  parts: ActorParts,
+  wanted: ReadonlyMap<number, Receipts>,
+  stranger: string | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  const all = prefixRange(parts.kind.keys.receipts)
+  if (stranger === undefined) return await readRecords(parts, all, wanted, signal)
+  const skipped = prefixRange(`${all.key}${stranger}/`)
+  const spans = [
+    { ...all, end: skipped.key },
+    { ...all, key: skipped.end },
+  ]
+  await Promise.all(spans.map((span) => readRecords(parts, span, wanted, signal)))
+}
+
+async function readRecords(
+  { store, world }: ActorParts,
+  span: KeySpan,
   wanted: ReadonlyMap<number, Receipts>,
   signal: AbortSignal,
 ): Promise<void> {
-  let range = prefixRange(kind.keys.receipts)
+  let range = span
   for (;;) {
     const { kvs, more } = await insist(world, signal, () =>
       store.range({ ...range, limit: pageRecords }, { signal }),

@@ -47,6 +47,8 @@ export class Tenure implements Receiver {
   readonly #partitions = new Map<number, Partition>()
   /** The last token of each partition that was taken. The view may show it for a while after its release. */
   readonly #tokens = new Map<number, number>()
+  /** Released partitions for which the store may hold receipts of this host. */
+  readonly #withReceipts = new Set<number>()
   #view: View | undefined
   #mailCount = 0
   #earlyCount = 0
@@ -162,6 +164,7 @@ export class Tenure implements Receiver {
   }
 
   async #takeOver(partitions: readonly Partition[]): Promise<void> {
+    const stranger = partitions.some(({ index }) => this.#withReceipts.has(index)) ? undefined : this.id
     for (const partition of partitions) {
       this.#partitions.set(partition.index, partition)
       this.#tokens.set(partition.index, partition.token)
@@ -170,7 +173,7 @@ export class Tenure implements Receiver {
     }
     const wanted = new Map(partitions.map(({ index, receipts }) => [index, receipts]))
     try {
-      await this.#traced('takeOver', () => recallReceipts(this.#parts, wanted, this.ended))
+      await this.#traced('takeOver', () => recallReceipts(this.#parts, wanted, stranger, this.ended))
     } catch (error) {
       return this.end(errorText(error))
     }
@@ -238,7 +241,10 @@ export class Tenure implements Receiver {
     if (partitions.length === 0) return
     await this.#drain(partitions, Infinity)
     if (this.ended.aborted) return
-    for (const { index } of partitions) this.#partitions.delete(index)
+    for (const { index, receipts } of partitions) {
+      this.#partitions.delete(index)
+      if (!receipts.isEmpty) this.#withReceipts.add(index)
+    }
     this.#stage.dropAll(partitions)
     try {
       // If one of the keys has gone already, the others must still be freed.
