@@ -8,7 +8,9 @@ import { SnapshotFileReader, type SnapshotReader } from './reader.ts'
 import { SnapshotFileReceiver, type SnapshotReceiver } from './receiver.ts'
 import { SnapshotFileWriter } from './writer.ts'
 
-const pattern = /^snapshot-(\d{16})-(\d{16})\.snap$/
+const pattern = /^(snapshot-\d{16}-\d{16})\.(?:snap|state)$/
+
+export type SnapshotSuffix = '.snap' | '.state'
 
 /** The snapshots of one folder. The newest counts; older ones are removed once it is durable and nobody reads them. */
 export class SnapshotStore {
@@ -20,6 +22,7 @@ export class SnapshotStore {
   /** Number of open readers by file name. */
   readonly #readers = new Map<string, number>()
   #names: string[] = []
+  #suffix: SnapshotSuffix = '.snap'
   #temporaries = 0
   readonly #saving = new Set<Promise<void>>()
   #receivers: SnapshotFileReceiver[] = []
@@ -41,12 +44,22 @@ export class SnapshotStore {
     this.#blockBytes = blockBytes
   }
 
+  /** Gives all snapshots this suffix, also those that are there. Call it before {@link load}. */
+  async useSuffix(suffix: SnapshotSuffix): Promise<void> {
+    this.#suffix = suffix
+    for (const name of await this.#disk.list(this.#directory)) {
+      const wanted = name.replace(pattern, `$1${suffix}`)
+      if (wanted !== name)
+        await this.#disk.rename(`${this.#directory}/${name}`, `${this.#directory}/${wanted}`)
+    }
+  }
+
   /** Finds what is there and returns the newest. Throws `corrupt` when its header is damaged. */
   async load(): Promise<SnapshotMeta | undefined> {
     this.#names = (await this.#disk.list(this.#directory)).filter((name) => pattern.test(name))
     const reader = await this.open()
     try {
-      if (reader !== undefined && fileName(reader.meta) !== this.#names.at(-1)) {
+      if (reader !== undefined && !this.#names.at(-1)?.startsWith(baseName(reader.meta))) {
         throw corruptFile(`${this.#directory}/${this.#names.at(-1)}`, 0, 'its content is another snapshot')
       }
       return reader?.meta
@@ -130,7 +143,7 @@ export class SnapshotStore {
 
   #install(temporaryPath: string, meta: SnapshotMeta): Promise<void> {
     return this.#inOrder(async () => {
-      const name = fileName(meta)
+      const name = baseName(meta) + this.#suffix
       const newest = this.#names.at(-1)
       if (newest !== undefined && name < newest) {
         // A newer one came while this was being written.
@@ -184,6 +197,6 @@ export class SnapshotStore {
 }
 
 /** Sorted by name, snapshots are sorted by index. */
-function fileName(meta: SnapshotMeta): string {
-  return `snapshot-${String(meta.index).padStart(16, '0')}-${String(meta.term).padStart(16, '0')}.snap`
+function baseName(meta: SnapshotMeta): string {
+  return `snapshot-${String(meta.index).padStart(16, '0')}-${String(meta.term).padStart(16, '0')}`
 }

@@ -60,7 +60,7 @@ async function openLocked(
   const { disk } = world
   await removeTemporaries(disk, directory)
   const latch = new FailureLatch(directory)
-  const folders = new GroupFolders(disk, directory, latch, options.snapshotBlockBytes)
+  const folders = new GroupFolders(disk, directory, latch, options)
   const snapshots = await folders.load()
   const kept = await readIdentity(disk, directory)
   const identity = decideIdentity(directory, kept, options.identity)

@@ -2,24 +2,29 @@ import type { Disk } from '../../core/contracts/world.ts'
 import type { SnapshotMeta } from '../../protocols/raft/types.ts'
 import { GroupFiles } from './group-files.ts'
 import { type GroupId, isGroupId } from '../replication/group-id.ts'
-import { SnapshotStore } from '../snapshots/snapshot-store.ts'
+import { SnapshotStore, type SnapshotSuffix } from '../snapshots/snapshot-store.ts'
 import { isEngineFolder, removeEngineFolder } from '../state/engine-folders.ts'
 import type { FailureLatch } from '../wal/failure-latch.ts'
 import type { NodeImage } from '../wal/node-image.ts'
 import { removeTemporaries } from '../wal/segment-files.ts'
+
+interface FolderOptions {
+  readonly snapshotBlockBytes?: number
+  readonly snapshotSuffix?: SnapshotSuffix
+}
 
 /** Where the groups of a node have their snapshots and other files: `groups/ID/`. */
 export class GroupFolders {
   readonly #disk: Disk
   readonly #directory: string
   readonly #latch: FailureLatch
-  readonly #blockBytes: number | undefined
+  readonly #options: FolderOptions
 
-  constructor(disk: Disk, directory: string, latch: FailureLatch, blockBytes: number | undefined) {
+  constructor(disk: Disk, directory: string, latch: FailureLatch, options: FolderOptions) {
     this.#disk = disk
     this.#directory = directory
     this.#latch = latch
-    this.#blockBytes = blockBytes
+    this.#options = options
   }
 
   /** The newest snapshot of every group that has one. Throws `corrupt`. Changes nothing but what an interrupted creation has left. */
@@ -65,9 +70,11 @@ export class GroupFolders {
   /** The snapshots of a group that exists; `saved` is called for each that has become durable. */
   async open(id: GroupId, saved: (meta: SnapshotMeta) => void): Promise<SnapshotStore> {
     const path = this.#path(id)
+    const store = this.#store(path, saved)
+    const { snapshotSuffix } = this.#options
+    if (snapshotSuffix !== undefined) await this.#latch.guard(() => store.useSuffix(snapshotSuffix))
     // The node before may have been killed between the renaming of a snapshot and this: the log must not be cut for a file that a loss of power takes away.
     await this.#latch.guard(() => this.#disk.syncDirectory(path))
-    const store = this.#store(path, saved)
     await store.load()
     return store
   }
@@ -81,7 +88,7 @@ export class GroupFolders {
   }
 
   #store(path: string, saved?: (meta: SnapshotMeta) => void): SnapshotStore {
-    return new SnapshotStore(this.#disk, path, this.#latch, this.#blockBytes, saved)
+    return new SnapshotStore(this.#disk, path, this.#latch, this.#options.snapshotBlockBytes, saved)
   }
 
   get #root(): string {

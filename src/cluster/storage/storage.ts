@@ -47,6 +47,8 @@ export interface DiskStorageOptions extends Partial<WalOptions> {
   readonly identity?: StorageIdentity
   /** Bytes of data in one block of a snapshot file (default 128 KiB, at most 16 MiB). */
   readonly snapshotBlockBytes?: number
+  /** Default `.snap`, which 0.1.0 reads. `jest -u` deletes such files, so a folder inside a project needs `.state`. */
+  readonly snapshotSuffix?: '.snap' | '.state'
   /** With less free than so many bytes the space is low (default: four segments). */
   readonly spaceLowBytes?: number
 }

@@ -74,7 +74,11 @@ export async function startLocalStore(
 ): Promise<LocalStore> {
   const options = withReserve(given, { reserveShare })
   const { world, directory, cacheBytes } = options
-  const files = { ...options.files, identity: { clusterId: 'local', nodeId: 1 } }
+  const files = {
+    snapshotSuffix: '.state' as const,
+    ...options.files,
+    identity: { clusterId: 'local', nodeId: 1 },
+  }
   const node =
     directory === undefined ? createMemoryNodeStorage() : await openNodeStorage(world, directory, files)
   let store: LocalStore | undefined
