@@ -42,7 +42,7 @@ for (const kind of ['flushed', 'cut-short'] as const) {
   await store.host.group.takeSnapshot?.()
   await sleep(2_000)
   await store.txn({
-    then: [put(1, 'second'), put(400, 'new'), { op: 'delete', key: 'key/\u00ff21', end: 'key/\u00ff22' }],
+    then: [put(1, 'second'), put(400, 'new'), { op: 'delete', key: 'key/\u00ff21', end: 'key/\u00ff25' }],
   })
   isStuck = kind === 'cut-short'
   await store.host.group.takeSnapshot?.()

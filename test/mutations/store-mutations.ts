@@ -149,8 +149,8 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'event-lost-at-the-compaction',
     file: 'core/model/key-space.ts',
-    find: 'const forgotten = Math.max(0, revision + 1 - this.#firstRevision)',
-    replace: 'const forgotten = Math.max(0, revision + 2 - this.#firstRevision)',
+    find: 'this.history.compact(revision)',
+    replace: 'this.history.compact(revision + 1)',
     source: 'etcd issues 18089 and 19179',
     expected: ['watch-delivery', 'assertion', 'no-crash', 'node-goes-on', 'expected-failures'],
   },

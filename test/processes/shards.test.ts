@@ -47,7 +47,9 @@ class Teller {
 }
 
 test('no transaction is lost, doubled or torn when nodes are killed during splits and merges', async () => {
-  const cluster = await NodeCluster.start(3)
+  // The shards outgrow this cache, so their keys are on disk.
+  const args = ['--cache', '1MiB']
+  const cluster = await NodeCluster.start(3, { args })
   const url = `althing://${cluster.members.map(({ address }) => address).join(',')}?shards=bank&count=2`
   await using althing = await open(url, { world, timeout: '120s' })
   await using hasty = await open(url, { world, timeout })
@@ -66,7 +68,7 @@ test('no transaction is lost, doubled or torn when nodes are killed during split
     await change()
     await victim.kill()
     await eventually('the transfer ends', async () => (await shards.describe('bank')).transfers.length === 0)
-    victim.start()
+    victim.start({ args })
     await victim.ready()
     const before = moves()
     await eventually('money moves', () => moves() > before + 10)

@@ -3,6 +3,7 @@ import type { Replication } from '../../src/core/contracts/shards.ts'
 import { measureScaling } from '../../src/blocks/shards/sim/scaling.ts'
 import { simulateShards } from '../../src/blocks/shards/sim/simulate-shards.ts'
 import { faultClasses } from '../../src/testing/world/fault-classes.ts'
+import { effort } from '../levels/level.ts'
 
 /** One short seed of each here; `althing sim shards --seeds 1..1000` runs many. */
 const cases: readonly { readonly replication: Replication; readonly seed: number }[] = [
@@ -19,6 +20,20 @@ describe('sharded stores in the simulator', () => {
     expect({ verdict, violation }).toEqual({ verdict: 'ok' })
     expect(calls).toBeGreaterThan(50)
   })
+
+  test.each(Array.from({ length: effort(1, 30) }, (_, i) => i + 1))(
+    'keep it with their keys on disk, seed %i',
+    async (seed) => {
+      const options = {
+        seed,
+        replication: cases[(seed - 1) % 3]?.replication,
+        faults: faultClasses,
+        seconds: 4,
+      }
+      const { verdict, violation } = await simulateShards({ ...options, cacheBytes: 1_024 })
+      expect({ verdict, violation }).toEqual({ verdict: 'ok' })
+    },
+  )
 
   test('take the same course twice from the same seed', async () => {
     const options = { seed: 1, replication: 'raft', faults: faultClasses, seconds: 1 } as const

@@ -1,5 +1,6 @@
 import { BTree } from '../../core/base/btree.ts'
 import { prefixEnd, textFromBytes } from '../../core/base/bytes.ts'
+import { History } from '../../core/model/history.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
 import { accessPrefix } from '../../core/model/system-keys.ts'
 import { type GroupDescriptor, groupKeys } from '../groups/group-descriptor.ts'
@@ -22,7 +23,7 @@ export function backupState(state: StoreState, withoutAccess: boolean): StoreSta
 
 /** The same keys with nothing known of the time before `revision`, which is that of the state or a later one. */
 export function withoutHistory(keys: StoreState['keys'], revision: number): StoreState['keys'] {
-  return { ...keys, revision, compactRevision: revision, records: [], recordCount: 0 }
+  return { ...keys, revision, compactRevision: revision, history: new History().after(revision) }
 }
 
 export function withoutPrefix(tree: VersionMap, prefix: string): VersionMap {

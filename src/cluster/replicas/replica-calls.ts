@@ -57,7 +57,11 @@ function hashAt(options: ReplicaCallsOptions, argument: Plain): Plain {
   const { appliedIndex } = host.group
   if (appliedIndex < index)
     return { problem: `it has applied ${appliedIndex} of ${index} entries`, isWaiting: true }
-  return { problem: 'it was restored from a snapshot, or started again, after that place', isWaiting: false }
+  return {
+    problem:
+      'it was restored from a snapshot, or started again, after that place, or was busy with a large delete',
+    isWaiting: false,
+  }
 }
 
 function condemn(options: ReplicaCallsOptions, argument: Plain): Plain {

@@ -143,6 +143,8 @@ export class SnapshotOutbox {
 
   #armResend(stream: Stream): void {
     stream.timer = this.#options.world.timers.after(resendMs, () => {
+      // A follower that has every byte so far is not silent: it waits for a slow read.
+      if (stream.isSending && stream.offset === stream.acknowledged) stream.silentRounds = 0
       if (++stream.silentRounds > silentRoundsMax) {
         this.#end(stream, false)
         return

@@ -18,7 +18,7 @@ import type { ServedSession } from './client-session.ts'
 import type { ReplyChannel } from './reply-channel.ts'
 import type { RequestDispatcher } from './request-dispatcher.ts'
 import type { OwnedRequest, SessionAccess } from './session-access.ts'
-import { encodedPartsOf } from './watch-parts.ts'
+import { encodedFirstParts, encodedPartsOf } from './watch-parts.ts'
 import type { Consistency } from '../store/store-host.ts'
 
 /** Serves one client's reads, writes, leases and watches. */
@@ -139,7 +139,14 @@ export class StoreRequests {
     const range = this.#access.clientRange(decodeWatchRequest(body), ref)
     const check = (): void => this.#access.authorizeRead(range, ref, 'watch')
     this.#gate.follow(id, check, (isCancelled, started) => {
-      const sink = { push: (batch: WatchBatch) => this.#replies.push(id, encodedPartsOf(batch)) }
+      const parts = {
+        push: (part: WatchBatch) => this.#replies.push(id, encodedFirstParts(part)),
+        fail: (error: AlthingError) => {
+          this.#replies.cancel(id)
+          this.#replies.fail(id, error)
+        },
+      }
+      const sink = { push: (batch: WatchBatch) => this.#replies.push(id, encodedPartsOf(batch)), parts }
       this.#gate.host.watch(range, sink, isCancelled, started)
     })
   }

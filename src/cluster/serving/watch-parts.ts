@@ -37,6 +37,11 @@ export function encodedPartsOf(batch: WatchBatch): Iterable<Uint8Array> {
   return encodedParts(batch)
 }
 
+/** Of the beginning of a batch, whose rest is still to be read. */
+export function encodedFirstParts(batch: WatchBatch): Uint8Array[] {
+  return [...partsOf(batch)].map(([, wire]) => encodeBody([false, wire]))
+}
+
 function* encodedParts(batch: WatchBatch): Generator<Uint8Array, void, undefined> {
   for (const part of partsOf(batch)) yield encodeBody(part)
 }

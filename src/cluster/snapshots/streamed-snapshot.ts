@@ -70,7 +70,9 @@ function* fileParts(meta: SnapshotMeta, chunks: Iterable<Uint8Array>): Generator
   yield header
   let rest = Buffer.alloc(0)
   for (const chunk of chunks) {
-    rest = Buffer.concat([rest, chunk])
+    // An empty chunk is a pause in long work.
+    if (chunk.byteLength === 0) yield chunk
+    else rest = Buffer.concat([rest, chunk])
     // Only when more follows is it known that a full block is not the last.
     for (; rest.length > blockBytesDefault; rest = rest.subarray(blockBytesDefault))
       yield block(rest.subarray(0, blockBytesDefault), false)

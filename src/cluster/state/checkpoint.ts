@@ -1,34 +1,48 @@
 // What the snapshot file of a store on disk holds in place of all keys. It never leaves its node.
 //
 //     record   length of what follows (4 bytes, little endian) | kind (1 byte) | fields
-//     stream   header | added, updated, removed ... | attached ... | rest ...
+//     stream   header | added, updated, removed, cleared ... | attached ... | history, pages ... | rest ...
 //
 // The header begins like a snapshot's, with a format that earlier releases refuse. The changes are the layer that is flushed once this file is durable:
-// after a crash during that flush, they complete it. `rest` is a snapshot without `key` records: leases, history and sessions.
-import { BTree } from '../../core/base/btree.ts'
-import { asBuffer, type ByteString } from '../../core/base/bytes.ts'
+// after a crash during that flush, they complete it. `rest` is a snapshot without keys: leases, sessions, and the history after the pages.
+import { asBuffer } from '../../core/base/bytes.ts'
 import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
-import type { KeyValue } from '../../core/contracts/store.ts'
-import { KeySums } from '../../core/model/key-space.ts'
+import type { HistoryPage } from '../../core/model/history.ts'
+import { KeySums } from '../../core/model/key-sums.ts'
 import { type Changes, noChanges } from '../../core/model/layered-versions.ts'
-import type { AttachedKeys } from '../../core/model/leases.ts'
+import { LeasedKeys } from '../../core/model/leased-keys.ts'
 import { readKeyValue, writeKeyValue } from '../../core/model/reply-codec.ts'
-import { snapshotMagic, type StoreState, writeSnapshot } from '../../core/model/snapshot.ts'
-import { type SnapshotContent, SnapshotReader } from '../../core/model/snapshot-reader.ts'
-import type { KeySummary } from '../../core/model/store-model.ts'
+import { snapshotMagic } from '../../core/model/snapshot.ts'
+import type { PageIds } from './history-files.ts'
+import type { StateReader } from './state-form.ts'
 
-const format = 3
-const kinds = { header: 1, added: 2, updated: 3, removed: 4, attached: 5, rest: 6 } as const
+/** Format 3 lacks the last three kinds. */
+const format = 4
+const kinds = {
+  header: 1,
+  added: 2,
+  updated: 3,
+  removed: 4,
+  attached: 5,
+  rest: 6,
+  cleared: 7,
+  history: 8,
+  pages: 9,
+} as const
+const pageFields = ['id', 'checksum', 'firstRevision', 'lastRevision', 'created', 'deleted', 'bytes'] as const
 const recordBytes = 128 * 1024
 const lengthBytes = 4
 
-/** How the header goes on after its length. */
-const signature = Buffer.from([kinds.header, snapshotMagic.length, ...Buffer.from(snapshotMagic), format])
-export const signatureBytes = lengthBytes + signature.length
+/** How the header goes on after its length, up to its format. */
+const signature = Buffer.from([kinds.header, snapshotMagic.length, ...Buffer.from(snapshotMagic)])
+export const signatureBytes = lengthBytes + signature.length + 1
 
 export function isCheckpoint(start: Uint8Array): boolean {
-  return signature.equals(start.subarray(lengthBytes, signatureBytes))
+  const found = start[signatureBytes - 1]
+  return (
+    signature.equals(start.subarray(lengthBytes, signatureBytes - 1)) && (found === 3 || found === format)
+  )
 }
 
 export interface CheckpointHeader {
@@ -36,28 +50,44 @@ export interface CheckpointHeader {
   readonly number: number
   /** The engines hold this checkpoint's keys after so many flushes. */
   readonly flushes: number
+  /** Settled. */
+  readonly sums: KeySums
+}
+
+/** Present once the history has an engine. */
+export interface CheckpointHistory extends PageIds {
+  readonly compactRevision: number
+  readonly pages: readonly HistoryPage[]
 }
 
 export function* writeCheckpoint(
-  { number, flushes }: CheckpointHeader,
-  { added, updated, removed }: Changes,
-  state: StoreState,
-  { sums, attached }: KeySummary,
+  { number, flushes, sums }: CheckpointHeader,
+  { added, updated, removed, cleared }: Changes,
+  leased: LeasedKeys,
+  history: CheckpointHistory | undefined,
+  rest: Iterable<Uint8Array>,
 ): Generator<Uint8Array> {
   yield* records(kinds.header, [sums], (writer) => {
     writer.raw(signature.subarray(1))
-    for (const field of [number, flushes, sums.bytes, ...sums.digest.lanes]) writer.uint(field)
+    for (const field of [format, number, flushes, sums.bytes, ...sums.digest.lanes]) writer.uint(field)
   })
   yield* records(kinds.added, added.values(), writeKeyValue)
   yield* records(kinds.updated, updated.values(), writeKeyValue)
   yield* records(kinds.removed, removed.entries(), (writer, [key]) => writer.byteString(key))
-  yield* records(kinds.attached, attached.keys.entries(), (writer, [i, key]) => {
-    writer.byteString(key)
-    writer.uint(attached.leases[i] as number)
+  yield* records(kinds.cleared, cleared, (writer, { key, end, low, high }) => {
+    for (const bound of [key, end ?? '']) writer.byteString(bound)
+    for (const rank of [low, high]) writer.uint(rank)
   })
-  const rest = writeSnapshot({
-    ...state,
-    keys: { ...state.keys, current: new BTree<ByteString, KeyValue>() },
+  yield* records(kinds.attached, leased.entries(), (writer, [key, lease]) => {
+    writer.byteString(key)
+    writer.uint(lease)
+  })
+  yield* records(kinds.history, history ? [history] : [], (writer, { firstId, nextId, compactRevision }) => {
+    for (const field of [firstId, nextId, compactRevision]) writer.uint(field)
+  })
+  yield* records(kinds.pages, history?.pages ?? [], (writer, page) => {
+    for (const field of pageFields) writer.uint(page[field])
+    for (const bound of [page.key, page.end]) writer.byteString(bound)
   })
   yield* records(kinds.rest, rest, (writer, chunk) => writer.raw(chunk))
 }
@@ -67,10 +97,16 @@ export class CheckpointReader {
   readonly changes = noChanges()
   /** Whether the engines lack the changes. Set it once the header is known: other changes are skipped. */
   needsChanges = true
-  #header: (CheckpointHeader & { readonly sums: KeySums }) | undefined
-  readonly #attached: AttachedKeys = { leases: [], keys: [] }
-  readonly #rest = new SnapshotReader()
+  readonly leased = new LeasedKeys()
+  history: CheckpointHistory | undefined
+  #header: CheckpointHeader | undefined
+  readonly #pages: HistoryPage[] = []
+  readonly #rest: StateReader
   #unread: Buffer = Buffer.alloc(0)
+
+  constructor(rest: StateReader) {
+    this.#rest = rest
+  }
 
   get header(): CheckpointHeader | undefined {
     return this.#header
@@ -83,7 +119,7 @@ export class CheckpointReader {
       const reader = new BinaryReader(bytes.subarray(lengthBytes, end), 'a record of a checkpoint', 'views')
       const kind = reader.byte()
       if (kind === kinds.rest) yield* this.#rest.add(reader.rest())
-      else if (kind === kinds.header || kind === kinds.attached || this.needsChanges)
+      else if (kind === kinds.header || kind > kinds.removed || this.needsChanges)
         while (!reader.isAtEnd) this.#read(kind, reader)
       bytes = bytes.subarray(end)
       yield
@@ -91,16 +127,10 @@ export class CheckpointReader {
     this.#unread = bytes
   }
 
-  /** All but the versions. */
-  *finish(): Generator<void, SnapshotContent, undefined> {
+  finish(): CheckpointHeader {
     if (this.#header === undefined || this.#unread.length > 0)
       throw new AlthingError('corrupt', 'the checkpoint ends within a record')
-    const content = yield* this.#rest.finish()
-    for (const [i, key] of this.#attached.keys.entries()) {
-      content.leaseTable.move(key, 0, this.#attached.leases[i] as number)
-      if (i % 2_048 === 0) yield
-    }
-    return { ...content, keySums: this.#header.sums }
+    return this.#header
   }
 
   #read(kind: number, reader: BinaryReader): void {
@@ -113,9 +143,16 @@ export class CheckpointReader {
       const kv = readKeyValue(reader)
       this.changes[kind === kinds.added ? 'added' : 'updated'].set(kv.key, kv)
     } else if (kind === kinds.removed) this.changes.removed.set(reader.byteString(), true)
-    else if (kind === kinds.attached) {
-      this.#attached.keys.push(reader.byteString())
-      this.#attached.leases.push(reader.uint())
+    else if (kind === kinds.attached) this.leased.move(reader.byteString(), 0, reader.uint())
+    else if (kind === kinds.cleared) {
+      const span = { key: reader.byteString(), end: reader.byteString() || null }
+      this.changes.cleared = [...this.changes.cleared, { ...span, low: reader.uint(), high: reader.uint() }]
+    } else if (kind === kinds.history) {
+      const ids = { firstId: reader.uint(), nextId: reader.uint() }
+      this.history = { ...ids, compactRevision: reader.uint(), pages: this.#pages }
+    } else if (kind === kinds.pages) {
+      const numbers = Object.fromEntries(pageFields.map((field) => [field, reader.uint()]))
+      this.#pages.push({ ...numbers, key: reader.byteString(), end: reader.byteString() } as HistoryPage)
     } else throw reader.corrupt(`has an unknown kind ${kind}`)
   }
 }

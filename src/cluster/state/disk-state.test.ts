@@ -22,7 +22,9 @@ const openStore = (world: World, options: Partial<LocalStoreOptions> = {}): Prom
 const sleep = (world: World, ms: number): Promise<void> =>
   new Promise((resolve) => world.timers.after(ms, resolve))
 const engines = async (world: World): Promise<string[]> =>
-  (await world.disk.list('data/groups/1')).filter((name) => name.startsWith('keys-'))
+  (await world.disk.list('data/groups/1')).filter(
+    (name) => name.startsWith('keys-') && !name.endsWith('history'),
+  )
 
 async function fill(store: LocalStore, count: number): Promise<void> {
   for (let i = 0; i < count; i++) await store.txn({ then: [put(i)] })
@@ -55,10 +57,12 @@ function withWrites(world: World, before: () => Promise<void>): World {
 function draw(
   random: SeededRandom,
   model: StoreModel,
-): Extract<StoreMutation, { type: 'txn' | 'grantLease' | 'revokeLease' }> {
+): Extract<StoreMutation, { type: 'txn' | 'grantLease' | 'revokeLease' | 'compact' }> {
   const leases = model.leases().map(({ lease }) => lease)
   if (random.chance(0.02)) return { type: 'grantLease', ttlMs: 86_400_000 }
   if (leases.length > 0 && random.chance(0.01)) return { type: 'revokeLease', lease: random.pick(leases) }
+  if (random.chance(0.02))
+    return { type: 'compact', revision: random.integer(model.compactRevision || 1, model.revision) }
   const first = random.integer(0, 300)
   const puts = Array.from({ length: random.integer(1, 8) }, (_, i): Operation => {
     return {
@@ -73,6 +77,23 @@ function draw(
     : { op: 'delete', key: keyOf(first), end: keyOf(first + 20) }
   return { type: 'txn', compare: [], then: random.chance(0.08) ? [removal] : puts, else: [] }
 }
+
+test('a folder keeps no file that `jest -u` would delete, also if an earlier release wrote it', () =>
+  simulate(async (world) => {
+    for (const snapshotSuffix of ['.snap', '.state'] as const) {
+      const store = await openStore(
+        world,
+        snapshotSuffix === '.snap' ? { files: { snapshotSuffix, segmentBytes: 4_096 } } : {},
+      )
+      const names = async (): Promise<string> => (await world.disk.list('data/groups/1')).join()
+      expect(await names()).not.toContain('.snap')
+      await fill(store, 3)
+      await store.host.group.takeSnapshot?.()
+      expect(await names()).toContain(snapshotSuffix)
+      await store.close()
+    }
+    expect((await (await openStore(world)).range(everything)).revision).toBe(7)
+  }))
 
 describe('a store that outgrows its cache', () => {
   test.each(Array.from({ length: effort(1, 30) }, (_, i) => i + 1))(
@@ -95,7 +116,7 @@ describe('a store that outgrows its cache', () => {
         }
         const store = await openStore(world, options)
         const { model } = store.host
-        if (inFlight !== undefined && model.stateHash().hash !== twin.stateHash().hash) apply(inFlight)
+        if (inFlight !== undefined && model.hash() !== twin.hash()) apply(inFlight)
         const whole = (each: StoreModel): string =>
           JSON.stringify([each.hash(), each.stateHash(), each.stats, each.leases()])
         if (whole(model) !== whole(twin)) seen.differences.push(`start ${process.startCount}`)
@@ -107,6 +128,7 @@ describe('a store that outgrows its cache', () => {
           inFlight = mutation
           if (mutation.type === 'txn') await store.txn(mutation)
           else if (mutation.type === 'grantLease') await store.grantLease(mutation)
+          else if (mutation.type === 'compact') await store.compact(mutation.revision)
           else await store.revokeLease(mutation.lease)
           apply(mutation)
           inFlight = undefined
@@ -129,8 +151,10 @@ describe('a store that outgrows its cache', () => {
       expect(await engines(world)).toEqual([])
       await fill(store, 200)
       expect(await engines(world)).toEqual(['keys-1-index', 'keys-1-values'])
-      await store.txn({ then: [{ op: 'delete', key: keyOf(1), end: null }] })
-      for (let i = 0; i < 60; i++) await fill(store, 1)
+      const { revision } = await store.txn({ then: [{ op: 'delete', key: keyOf(1), end: null }] })
+      await sleep(world, 1_000)
+      await store.compact(revision)
+      await store.host.group.takeSnapshot?.()
       await sleep(world, 1_000)
       expect(await engines(world)).toEqual([])
       await store.close()
@@ -236,14 +260,31 @@ describe('a store that outgrows its cache', () => {
       )
     }))
 
-  test.each([
-    [undefined, true],
-    [25_000, false],
-  ])('with keepRevisions %s, bounds its history by the cache: %s', (keepRevisions, isBounded) =>
+  test('keeps all of its history, but little of it in memory, and never serves a damaged page', () =>
     simulate(async (world) => {
-      const store = await openStore(world, { keepRevisions })
+      const store = await openStore(world)
       await fill(store, 300)
-      expect(store.host.model.stats.revisionsKept < 30).toBe(isBounded)
-    }),
-  )
+      expect(store.host.model.history.records().length).toBeLessThan(40)
+      expect((await store.range({ ...everything, revision: 8 })).count).toBe(7)
+      await store.close()
+      await (await world.disk.open('data/groups/1/keys-1-history/journal.engine')).truncate(0)
+      const damaged = await openStore(world)
+      await expect(damaged.range({ ...everything, revision: 8 })).rejects.toThrow(
+        'of the history fails its checksum',
+      )
+    }))
+
+  test('does not fill a disk with the history of a large delete', () =>
+    simulate(async (world) => {
+      const store = await openStore(world)
+      await fill(store, 300)
+      await sleep(world, 1_000)
+      world.disk.freeBytes = async () => 10_000
+      const { revision } = await store.txn({ then: [{ op: 'delete', key: keyOf(100), end: null }] })
+      await expect(store.host.group.takeSnapshot?.()).rejects.toThrow('make room, or compact the store')
+      await store.compact(revision)
+      await store.host.group.takeSnapshot?.()
+      await store.close()
+      expect((await (await openStore(world)).range(everything)).count).toBe(100)
+    }))
 })

@@ -4,14 +4,19 @@ import { runToEnd } from '../../core/base/run-to-end.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { LayeredVersions, type SealedLayer } from '../../core/model/layered-versions.ts'
-import type { StoreModel } from '../../core/model/store-model.ts'
+import { mayHaveLiars } from '../../protocols/consensus.ts'
+import type { GroupModel } from '../replication/group-model.ts'
+import { runInSlices } from '../replication/in-slices.ts'
+import type { CopyStart } from '../replication/replicated-group.ts'
 import type { GroupFiles } from '../storage/group-files.ts'
-import { cacheShares } from './cache-shares.ts'
-import { writeCheckpoint } from './checkpoint.ts'
+import { closedError } from '../wal/failure-latch.ts'
+import { cacheBytesDefault, cacheShares, checkCacheBytes } from './cache-shares.ts'
 import { removeEngines } from './engine-folders.ts'
 import { KeyFiles } from './key-files.ts'
 import { copyToMemory, layOver } from './key-spill.ts'
 import { loadState } from './load-state.ts'
+import { PendingCheckpoint } from './pending-checkpoint.ts'
+import type { StateForm } from './state-form.ts'
 
 export interface DiskStateEvents {
   /** The keys on disk cannot be read or written: the copy must stop. */
@@ -24,9 +29,10 @@ export interface DiskStateEvents {
 const savingShare = 1 / 3
 /** Reading so much takes about a tenth of a second. */
 const copiedAtOnceBytesMax = 6 * 1024 * 1024
+const largeDeleteBytesMax = 1024 * 1024
 
 /**
- * Keeps a store's keys on disk while they are too many for its cache.
+ * Keeps the keys of a store or a shard on disk while they are too many for its cache.
  *
  *     apply -> recent changes -> checkpoint (the snapshot file, with these changes) -> flush -> engines
  *
@@ -37,7 +43,7 @@ export class DiskState {
   readonly cacheBytes: number
   readonly #world: World
   readonly #folder: GroupFiles
-  readonly #model: StoreModel
+  readonly #form: StateForm
   /** Whatever opens, closes or removes engines. */
   readonly #steps = new InOrder()
   #events: DiskStateEvents | undefined
@@ -50,6 +56,9 @@ export class DiskState {
   #flushed = Promise.resolve(true)
   #isFlushing = false
   #isSaving = false
+  #isSettling = false
+  /** The first page of history that the last checkpoint lists. */
+  #neededPageId = 0
   /** How far the checkpoint and its flush are, from 0 to 1. */
   #progress = 0
   #needsSnapshot = false
@@ -58,10 +67,25 @@ export class DiskState {
   #hasEngine = true
   #isClosed = false
 
-  constructor(world: World, folder: GroupFiles, model: StoreModel, cacheBytes: number) {
+  /** `undefined` where the keys can only be in memory. Members that may lie must agree on the bytes of their snapshots, so theirs stay whole. */
+  static of(
+    world: World,
+    { files, protocol }: CopyStart,
+    form: StateForm,
+    cacheBytes?: number,
+  ): DiskState | undefined {
+    const bytes = checkCacheBytes(cacheBytes ?? cacheBytesDefault)
+    if (files?.disk.openEngine === undefined || mayHaveLiars(protocol)) return undefined
+    return world.isSimulated === true && cacheBytes === undefined
+      ? undefined
+      : new DiskState(world, files, form, bytes)
+  }
+
+  private constructor(world: World, folder: GroupFiles, form: StateForm, cacheBytes: number) {
     this.#world = world
     this.#folder = folder
-    this.#model = model
+    this.#form = form
+    form.keys().largeDeleteBytes = Math.min(largeDeleteBytesMax, cacheBytes / 8)
     this.cacheBytes = cacheBytes
     folder.onClose(() => this.#close())
   }
@@ -80,13 +104,21 @@ export class DiskState {
     return this.#hasMoved
   }
 
-  /** Whether the newest snapshot file may be a checkpoint, which is of no use to another member. */
-  get hasCheckpoint(): boolean {
-    return this.isOnDisk || this.#retired.length > 0
+  /** The members of the group's model that concern its snapshots. */
+  get snapshots(): Omit<GroupModel, 'apply' | 'restore'> {
+    return {
+      snapshot: () => this.snapshot(),
+      snapshotSaved: () => this.saved(),
+      isSnapshotDue: () => this.isSnapshotDue,
+      // The newest snapshot file may be a checkpoint, which is of no use to another member.
+      wholeState: () => (this.isOnDisk || this.#retired.length > 0 ? this.#form.snapshot() : undefined),
+      load: (chunks) => this.load(chunks),
+    }
   }
 
   get isSnapshotDue(): boolean {
     if (this.#isFlushing) return false
+    if (this.isOnDisk && (this.#form.history?.().recordBytes ?? 0) > this.cacheBytes) return true
     return this.#needsSnapshot || this.#changedBytes > cacheShares.flush * this.cacheBytes
   }
 
@@ -103,7 +135,7 @@ export class DiskState {
   load(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     return this.#steps.run(async () => {
       const {
-        content,
+        adopt,
         files,
         unflushed,
         isImported = false,
@@ -111,11 +143,12 @@ export class DiskState {
       } = await loadState(chunks, {
         world: this.#world,
         cacheBytes: this.cacheBytes,
+        reader: this.#form.reader(),
         createFiles: () => this.#create(),
         openFiles: (number) => this.#open(number, false),
         isWanted: () => !this.#isClosed,
       })
-      this.#model.adopt(content)
+      adopt()
       this.#retire()
       this.#files = files
       if (isLeaving) this.#retire()
@@ -133,7 +166,8 @@ export class DiskState {
 
   /** To be called after changes. */
   look(): void {
-    if (!this.#mayCreate || this.isOnDisk || this.#model.versionBytes <= this.cacheBytes) return
+    if (this.isOnDisk) return this.#settle()
+    if (!this.#mayCreate || this.#form.keys().versionBytes <= this.cacheBytes) return
     this.#mayCreate = false
     this.#steps
       .run(async () => {
@@ -150,30 +184,25 @@ export class DiskState {
 
   /** The content of the next snapshot file, frozen. Call {@link saved} if it becomes durable. One at a time. */
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
-    const model = this.#model
+    const model = this.#form.keys()
     this.#needsSnapshot = false
     if (
       this.isOnDisk &&
+      model.sums.isSettled &&
+      this.#form.history?.().needsDisk !== true &&
       model.versionBytes < Math.min(cacheShares.small * this.cacheBytes, copiedAtOnceBytesMax)
     ) {
       model.versions = runToEnd(copyToMemory(model.versions))
       this.#retire()
     }
     const files = this.#files
-    if (files === undefined) return model.snapshot()
+    if (files === undefined) return this.#form.snapshot()
     const layered = layOver(model, files)
     if (this.#sealed !== undefined) layered.unseal(this.#sealed)
-    const sealed = layered.seal()
-    this.#sealed = sealed
-    const [state, summary] = [model.freeze(), model.summary()]
-    const chunks = (): Iterable<Uint8Array> =>
-      writeCheckpoint(
-        { number: files.number, flushes: files.flushes + 1 },
-        sealed.layer.changes,
-        state,
-        summary,
-      )
-    return this.#saving(this.#flushed, chunks, sealed.layer.changes.bytes + model.stats.historyBytes)
+    this.#sealed = layered.seal()
+    const checkpoint = new PendingCheckpoint(this.#form, files, this.#sealed.layer.changes)
+    this.#neededPageId = checkpoint.neededPageId
+    return this.#saving(this.#flushed, checkpoint)
   }
 
   /** The newest snapshot file is that of the last {@link snapshot} or {@link load}. */
@@ -186,6 +215,7 @@ export class DiskState {
     this.#mayCreate = this.#hasEngine
     if (this.#files !== undefined && this.#sealed !== undefined) this.#flush(this.#files, this.#sealed)
     this.#sealed = undefined
+    this.#files?.history.sweep(this.#neededPageId).catch((cause: unknown) => this.#failUnlessGone(cause))
     this.#steps
       .run(async () => {
         for (const files of unnamed) await files.close()
@@ -194,27 +224,41 @@ export class DiskState {
       .catch((cause: unknown) => this.#fail(cause))
   }
 
+  /** Reads what large deletes have removed, for the size and the hash. It leaves that to a checkpoint, which reads them anyway. */
+  #settle(): void {
+    const { sums } = this.#form.keys()
+    if (this.#isSettling || this.#isSaving || sums.isSettled) return
+    this.#isSettling = true
+    const isWanted = (): boolean => !this.#isClosed && !this.#isSaving && this.#form.keys().sums === sums
+    runInSlices(this.#world, sums.settle(), isWanted).then(
+      () => {
+        this.#isSettling = false
+        if (!this.#isClosed) this.#settle()
+      },
+      (cause: unknown) => this.#failUnlessGone(cause),
+    )
+  }
+
   get #changedBytes(): number {
-    const { versions } = this.#model
+    const { versions } = this.#form.keys()
     return versions instanceof LayeredVersions ? versions.changes.bytes : 0
   }
 
-  async *#saving(
-    flushed: Promise<boolean>,
-    chunks: () => Iterable<Uint8Array>,
-    aboutBytes: number,
-  ): AsyncIterable<Uint8Array> {
+  async *#saving(flushed: Promise<boolean>, checkpoint: PendingCheckpoint): AsyncIterable<Uint8Array> {
     if (!(await flushed)) throw refusal('unavailable', 'the keys on disk were replaced, or cannot be written')
-    let bytes = 0
+    await checkpoint.checkRoom(this.#folder)
     this.#isSaving = true
     try {
-      for (const chunk of chunks()) {
-        bytes += chunk.byteLength
-        this.#advance(savingShare * Math.min(1, bytes / aboutBytes))
+      for await (const chunk of checkpoint.chunks(this.#world)) {
+        this.#advance(savingShare * checkpoint.progress)
         yield chunk
       }
+    } catch (cause) {
+      this.#failUnlessGone(cause)
+      throw this.#isClosed ? closedError() : cause
     } finally {
       this.#isSaving = false
+      this.#settle()
       this.#advance(savingShare)
     }
   }
@@ -246,6 +290,7 @@ export class DiskState {
   #retire(): void {
     if (this.#files !== undefined) this.#retired.push(this.#files)
     this.#files = undefined
+    this.#neededPageId = 0
     this.#sealed = undefined
     this.#flushed = Promise.resolve(true)
     this.#isFlushing = false
@@ -279,6 +324,10 @@ export class DiskState {
   #removeUnused(): Promise<number> {
     const kept = [this.#files ?? [], this.#retired].flat().map(({ number }) => number)
     return removeEngines(this.#folder.disk, this.#folder.directory, kept)
+  }
+
+  #failUnlessGone(cause: unknown): void {
+    if (!isAlthingError(cause, 'unavailable')) this.#fail(cause)
   }
 
   #fail(cause: unknown): void {

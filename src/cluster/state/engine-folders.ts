@@ -1,6 +1,6 @@
 import type { Disk } from '../../core/contracts/world.ts'
 
-const pattern = /^keys-(\d+)-(?:values|index)$/
+const pattern = /^keys-(\d+)-(?:values|index|history)$/
 
 export function engineFolders(directory: string, number: number): readonly [values: string, index: string] {
   return [`${directory}/keys-${number}-values`, `${directory}/keys-${number}-index`]

@@ -13,6 +13,7 @@ import { closedError, corruptFile } from '../wal/failure-latch.ts'
 import { cacheShares } from './cache-shares.ts'
 import { engineFolders } from './engine-folders.ts'
 import { dropFirstFormat, type FirstFormat, readFirstFormat } from './first-key-format.ts'
+import { HistoryFiles } from './history-files.ts'
 import { KeyDirectory, SectionCache } from './key-directory.ts'
 import { KeyFlush } from './key-flush.ts'
 import { type DeadSegment, recordName, segmentPrefix } from './key-segments.ts'
@@ -38,6 +39,7 @@ const droppedMin = 4
 /** A store's keys on disk: two engines, and the flushes that change them. See `key-records.ts` for their content. */
 export class KeyFiles {
   readonly number: number
+  readonly history: HistoryFiles
   readonly #options: KeyFilesOptions
   readonly #values: StorageEngine
   readonly #index: StorageEngine
@@ -76,6 +78,7 @@ export class KeyFiles {
 
   private constructor(options: KeyFilesOptions, values: StorageEngine, index: StorageEngine) {
     this.number = options.number
+    this.history = new HistoryFiles(options)
     this.#options = options
     this.#values = values
     this.#index = index
@@ -117,6 +120,7 @@ export class KeyFiles {
   /** Gives up a flush that is under way. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#flushing.then(async () => {
+      await this.history.close()
       await this.#values.close()
       await this.#index.close()
     })
@@ -155,7 +159,12 @@ export class KeyFiles {
       this.#isFlushWaiting = true
       await this.#dropping
       this.#isFlushWaiting = false
-      const directory = await this.#writeChanges(layer.changes, this.flushes + 1, onProgress)
+      const directory = await this.#writeChanges(
+        layer.changes,
+        this.flushes + 1,
+        layer.removedKeys(),
+        onProgress,
+      )
       assert(directory.keyCount === layer.size, 'the pages list every key', { keys: layer.size })
       await this.#commit(directory)
       place.versions = this.#stored
@@ -169,9 +178,10 @@ export class KeyFiles {
   async #writeChanges(
     changes: Changes,
     flushes: number,
+    removed: Iterable<string> = [],
     onProgress?: (share: number) => void,
   ): Promise<KeyDirectory> {
-    const flush = new KeyFlush(this.#stored, changes, flushes)
+    const flush = new KeyFlush(this.#stored, changes, removed, flushes)
     for (const records of flush.writes()) {
       await this.#write(this.#values, records)
       onProgress?.(flush.progress)

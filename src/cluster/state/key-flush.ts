@@ -23,6 +23,7 @@ export class KeyFlush {
   readonly directory: KeyDirectory
   readonly #old: StoredVersions
   readonly #changes: Changes
+  readonly #removed: Iterable<ByteString>
   /** Of the old sections. */
   readonly #patches: Buffer[]
   readonly #victims: Uint8Array | undefined
@@ -30,11 +31,12 @@ export class KeyFlush {
   readonly #newRows = new Map<number, Address>()
   #done = 0
 
-  constructor(old: StoredVersions, changes: Changes, flushes: number) {
+  constructor(old: StoredVersions, changes: Changes, removed: Iterable<ByteString>, flushes: number) {
     const { segments, patches } = old.options.directory
     this.directory = new KeyDirectory(flushes, segments.cloneFor(flushes))
     this.#old = old
     this.#changes = changes
+    this.#removed = removed
     this.#patches = [...patches]
     this.#victims = segments.chooseVictims()
   }
@@ -60,7 +62,7 @@ export class KeyFlush {
 
   *#steps(): Generator<void> {
     const { segments } = this.directory
-    const { added, updated, removed } = this.#changes
+    const { added, updated } = this.#changes
     const updates = new Cursor(updated.values(), ({ key }) => key)
     for (let at = 0; at < this.#patches.length; at++, this.#done++) {
       const end = this.#old.options.directory.sections[at + 1]?.firstKey
@@ -76,7 +78,7 @@ export class KeyFlush {
       patches: this.#patches,
       victims: this.#victims,
       additions: new Cursor(additions, ([key]) => key),
-      removals: new Cursor(removed.entries(), ([key]) => key),
+      removals: new Cursor(this.#removed, (key) => key),
       directory: this.directory,
     }).steps()
     segments.finish(this.#victims)

@@ -25,7 +25,10 @@ export class KeySpill {
 
   /** To be awaited after each chunk. Resolves with whether keys were written. */
   async look(): Promise<boolean> {
-    if (this.#create !== undefined && this.#reader.versionBytes > this.#cacheBytes) {
+    if (
+      this.#create !== undefined &&
+      (this.#reader.peakBytes ?? this.#reader.versionBytes) > this.#cacheBytes
+    ) {
       this.files = await this.#create()
       this.#create = undefined
     }

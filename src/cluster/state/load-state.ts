@@ -1,24 +1,28 @@
 import { assert } from '../../core/base/assert.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { History } from '../../core/model/history.ts'
+import { everyKey } from '../../core/model/key-span.ts'
 import { LayeredVersions, noChanges, type SealedLayer } from '../../core/model/layered-versions.ts'
-import { type SnapshotContent, SnapshotReader } from '../../core/model/snapshot-reader.ts'
 import { runInSlices } from '../replication/in-slices.ts'
 import { closedError } from '../wal/failure-latch.ts'
 import { cacheShares } from './cache-shares.ts'
 import { CheckpointReader, isCheckpoint, signatureBytes } from './checkpoint.ts'
 import type { KeyFiles } from './key-files.ts'
 import { copyToMemory, type CreateFiles, KeySpill } from './key-spill.ts'
+import type { StateReader } from './state-form.ts'
 
 export interface LoadOptions {
   readonly world: World
   readonly cacheBytes: number
+  readonly reader: StateReader
   readonly createFiles: CreateFiles
   openFiles(number: number): Promise<KeyFiles>
   isWanted(): boolean
 }
 
 export interface LoadedState {
-  readonly content: SnapshotContent
+  /** Gives the model this state. */
+  readonly adopt: () => void
   /** Absent: all keys are in memory. */
   readonly files?: KeyFiles | undefined
   /** A flush that was cut short, and must be repeated. */
@@ -56,13 +60,12 @@ export async function loadState(
 /** The snapshot stays the truth until a checkpoint replaces it, so an interrupted move simply begins again. */
 class SnapshotLoader {
   readonly #options: LoadOptions
-  readonly #reader = new SnapshotReader()
   readonly #spill: KeySpill
   #toldAtMs = Number.NEGATIVE_INFINITY
 
   constructor(options: LoadOptions) {
     this.#options = options
-    this.#spill = new KeySpill(this.#reader, options.cacheBytes, options.createFiles)
+    this.#spill = new KeySpill(options.reader.keys, options.cacheBytes, options.createFiles)
   }
 
   get files(): KeyFiles | undefined {
@@ -70,19 +73,26 @@ class SnapshotLoader {
   }
 
   async add(chunk: Uint8Array): Promise<void> {
-    await run(this.#options, this.#reader.add(chunk))
-    if (!(await this.#spill.look())) return
-    const { clock, logger, onProgress } = this.#options.world
+    const { reader, cacheBytes, world } = this.#options
+    await run(this.#options, reader.add(chunk))
+    const hasFlushed = await this.#spill.look()
+    const { history } = reader
+    const { files } = this
+    if (files === undefined || !(hasFlushed || (history?.recordBytes ?? 0) > cacheBytes)) return
+    const { clock, logger, onProgress } = world
+    const due = history === undefined ? 0 : files.history.dueRevision(history)
+    if (history !== undefined && due > 0)
+      for await (const _ of files.history.move(history, due)) onProgress?.()
     onProgress?.()
     if (clock.monotonicMs() - this.#toldAtMs < progressEveryMs) return
     this.#toldAtMs = clock.monotonicMs()
-    logger.log('info', 'moving the keys of a snapshot to disk', { keys: this.#reader.versions.size })
+    logger.log('info', 'moving the keys of a snapshot to disk', { keys: reader.keys.versions.size })
   }
 
   async finish(): Promise<LoadedState> {
     const { files } = this
     return {
-      content: await run(this.#options, this.#reader.finish()),
+      adopt: await run(this.#options, this.#options.reader.finish()),
       files,
       isImported: files !== undefined,
     }
@@ -92,9 +102,10 @@ class SnapshotLoader {
 class CheckpointLoader {
   files: KeyFiles | undefined
   readonly #options: LoadOptions
-  readonly #reader = new CheckpointReader()
+  readonly #reader: CheckpointReader
 
   constructor(options: LoadOptions) {
+    this.#reader = new CheckpointReader(options.reader)
     this.#options = options
   }
 
@@ -107,18 +118,36 @@ class CheckpointLoader {
   }
 
   async finish(): Promise<LoadedState> {
-    const content = await run(this.#options, this.#reader.finish())
+    const options = this.#options
+    const { sums } = this.#reader.finish()
     const { files } = this
     assert(files !== undefined, 'a checkpoint begins with its header')
-    const { needsChanges, changes } = this.#reader
+    const { needsChanges, changes, leased, history: listed } = this.#reader
     const current = new LayeredVersions({ versions: files.stored }, needsChanges ? changes : noChanges())
-    if (content.keySums.bytes < cacheShares.smallAtStart * this.#options.cacheBytes) {
-      const inMemory = await run(this.#options, copyToMemory(current))
-      return { content: { ...content, keys: { ...content.keys, current: inMemory } }, files, isLeaving: true }
+    const history =
+      listed &&
+      options.reader.history?.after(listed.compactRevision, await files.history.open(listed, listed.pages))
+    const storedBytes = history === undefined ? 0 : history.bytes - history.recordBytes
+    if (sums.bytes + storedBytes < cacheShares.smallAtStart * options.cacheBytes) {
+      const versions = await run(options, copyToMemory(current))
+      const inMemory = history && (await run(options, historyInMemory(history)))
+      const adopt = await run(options, options.reader.finish({ versions, sums, leased }, inMemory))
+      return { adopt, files, isLeaving: true }
     }
     const unflushed = needsChanges ? current.seal() : undefined
-    return { content: { ...content, keys: { ...content.keys, current } }, files, unflushed }
+    const adopt = await run(options, options.reader.finish({ versions: current, sums, leased }, history))
+    return { adopt, files, unflushed }
   }
+}
+
+function* historyInMemory(history: History): Generator<void, History, undefined> {
+  const copy = new History().after(history.compactRevision)
+  let count = 0
+  for (const event of history.events(everyKey, history.compactRevision + 1, Infinity)) {
+    copy.appendEvent(event)
+    if (++count % 512 === 0) yield
+  }
+  return copy
 }
 
 async function run<T>({ world, isWanted }: LoadOptions, work: Generator<void, T, undefined>): Promise<T> {

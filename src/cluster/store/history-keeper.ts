@@ -1,7 +1,5 @@
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
-import { eventBytes, versionBytes } from '../../core/model/store-size.ts'
-import type { StoreChange } from '../../core/model/types.ts'
 import { type HistoryBounds, HistoryPolicy } from './history-policy.ts'
 
 export interface HistoryKeeperOptions {
@@ -39,14 +37,6 @@ export class HistoryKeeper {
 
   noteBulk(revision: number, writes: number): void {
     this.#policy.noteBulk(revision, writes)
-  }
-
-  /** A change of a store on disk. Its history is all that keeps these versions in memory. */
-  noteOnDisk({ revision, events }: StoreChange, bytesMax: number): void {
-    let bytes = 0
-    for (const event of events)
-      bytes += eventBytes(event.previous) + (event.type === 'put' ? versionBytes(event.kv) : 0)
-    this.#policy.noteHeld(revision, bytes, bytesMax)
   }
 
   /** To be called after changes. */

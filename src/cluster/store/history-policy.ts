@@ -48,11 +48,8 @@ export class HistoryPolicy {
   #moments: Moment[] = []
   /** Bulk writes since the revision `from`. The history up to `due` has enough of them behind it. */
   #bulk = { writes: 0, from: 0, due: 0 }
-  /** The same for the memory that the history of a store on disk takes. Absent where the user has chosen `keepRevisions`. */
-  #held: { bytes: number; readonly from: number; readonly due: number } | undefined
 
   constructor(bounds: Partial<HistoryBounds> = {}) {
-    if (bounds.keepRevisions === undefined) this.#held = { bytes: 0, from: 0, due: 0 }
     this.#bounds = checkHistoryBounds(bounds)
   }
 
@@ -81,22 +78,10 @@ export class HistoryPolicy {
       this.#bulk = { writes: 0, from: revision, due: this.#bulk.from }
   }
 
-  noteHeld(revision: number, bytes: number, bytesMax: number): void {
-    if (this.#held === undefined) return
-    this.#held.bytes += bytes
-    if (this.#held.bytes >= bytesMax) this.#held = { bytes: 0, from: revision, due: this.#held.from }
-  }
-
   /** The revision to compact to now, if any. */
   due(state: HistoryState, nowMs: number): number | undefined {
     if (this.#bounds.keepRevisions === 0 && this.#bounds.keepMs === 0) return undefined
-    const revision = Math.max(
-      this.#byNumber(state),
-      this.#byAge(nowMs),
-      this.#bySize(state),
-      this.#bulk.due,
-      this.#held?.due ?? 0,
-    )
+    const revision = Math.max(this.#byNumber(state), this.#byAge(nowMs), this.#bySize(state), this.#bulk.due)
     const compactRevision = state.revision - state.revisionsKept
     return revision > compactRevision ? revision : undefined
   }

@@ -112,8 +112,7 @@ export class StoreAdmission {
       const problem = checkRequest(command, this.#limits)
       if (problem !== undefined) return problem
     }
-    const problem =
-      this.#leaseProblem(command) ?? this.#spaceProblem(command, dataBytes) ?? this.#deleteProblem(command)
+    const problem = this.#leaseProblem(command) ?? this.#spaceProblem(command, dataBytes)
     // A repeat is answered with the reply of the first copy, and adds nothing.
     return problem === undefined || this.#model.isRepeat(command) ? undefined : problem
   }
@@ -152,29 +151,6 @@ export class StoreAdmission {
       `the store has ${bytes} bytes, and its quota is ${quotaBytes}: delete data or raise the quota. 'althing doctor' shows what fills it`,
       { bytes, quotaBytes },
     )
-  }
-
-  /**
-   * A delete is one revision, whose events are in memory. One that exhausts the heap would do so again at every replay.
-   * The bound is the quota that a store in memory would have, so it refuses nothing that such a store allows.
-   */
-  #deleteProblem(command: GrowingCommand): AlthingError | undefined {
-    const { versionBytes, versions } = this.#model
-    const bytesMax = this.memoryQuotaBytes
-    if (command.type !== 'txn' || versionBytes <= bytesMax || this.quotaBytes <= bytesMax) return undefined
-    const limit = Math.floor((versions.size * bytesMax) / versionBytes)
-    for (const branch of [command.then, command.else]) {
-      let keys = 0
-      for (const each of branch)
-        if (each.op === 'delete' && each.end !== undefined) keys += versions.count(each.key, each.end)
-      if (keys > limit)
-        return refusal(
-          'too-large',
-          `the transaction would delete ${keys} keys, and at most ${limit} can go at once: delete smaller ranges`,
-          { limit },
-        )
-    }
-    return undefined
   }
 
   #leaseProblem(command: GrowingCommand): AlthingError | undefined {

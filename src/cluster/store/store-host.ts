@@ -13,7 +13,7 @@ import { storeLimits } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { decodeLoggedCommand } from '../../core/model/bulk-txn.ts'
 import { decodeClientCommand, encodeCommand } from '../../core/model/codec.ts'
-import { touchesSystemKeys } from '../../core/model/system-keys.ts'
+import { systemKeys, touchesSystemKeys } from '../../core/model/system-keys.ts'
 import { SnapshotReader } from '../../core/model/snapshot-reader.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
 import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
@@ -21,8 +21,8 @@ import type { StateHash, StoreCommand, StoreReply } from '../../core/model/types
 import type { CommittedCommand, GroupModel } from '../replication/group-model.ts'
 import { runInSlices } from '../replication/in-slices.ts'
 import type { CopyStart, ReplicatedGroup } from '../replication/replicated-group.ts'
-import { cacheBytesDefault, cacheShares, checkCacheBytes } from '../state/cache-shares.ts'
 import { DiskState } from '../state/disk-state.ts'
+import { storeForm } from '../state/state-form.ts'
 import type { Callback, GroupCopy } from './group-copy.ts'
 import { HeldWrites } from './held-writes.ts'
 import { HistoryKeeper } from './history-keeper.ts'
@@ -86,7 +86,7 @@ export class StoreHost implements GroupCopy {
   /** Reads the snapshot into a model, in steps that leave the loop free, and sets the group up; its `start` lets it run. */
   static async open(start: CopyStart, options: StoreHostOptions): Promise<StoreHost> {
     const model = new StoreModel()
-    const disk = diskStateOf(start, options, model)
+    const disk = DiskState.of(options.world, start, storeForm(model), options.cacheBytes)
     if (start.snapshot !== undefined)
       await (disk?.load(start.snapshot) ?? restore(options.world, model, start.snapshot))
     return new StoreHost(start, options, model, disk)
@@ -333,14 +333,11 @@ export class StoreHost implements GroupCopy {
     const disk = this.#disk
     return {
       apply: (entry, hint) => this.#apply(entry, hint as StoreCommand | undefined),
-      snapshot: () => (disk ?? model).snapshot(),
-      snapshotSaved: () => disk?.saved(),
-      isSnapshotDue: () => disk?.isSnapshotDue === true,
-      wholeState: () => (disk?.hasCheckpoint === true ? model.snapshot() : undefined),
+      snapshot: () => model.snapshot(),
+      ...disk?.snapshots,
       // A checkpoint holds only the recent changes.
       stateBytes: () => (disk?.isOnDisk === true ? 0 : model.bytes),
       restore: (chunks) => model.restoring(chunks),
-      load: disk && ((chunks) => disk.load(chunks)),
     }
   }
 
@@ -412,15 +409,18 @@ export class StoreHost implements GroupCopy {
   #apply(entry: CommittedCommand, hint: StoreCommand | undefined): StoreReply {
     const command = hint ?? this.#decode(entry)
     if (isAlthingError(command)) return { ok: false, error: command.toJSON() }
+    // The hash would have to wait for the keys of a large delete, so this copy sits the comparison out.
+    if (command.type === 'checkpoint' && !this.model.sums.isSettled)
+      return { ok: true, type: 'checkpoint', revision: this.model.revision, hash: '', sessionsHash: '' }
     const { reply, change } = this.model.applyWithChange(command)
     if (change !== undefined) {
       if (this.group.isLeaderReady) this.#leases.follow(change)
       if (command.type === 'txn' && (command.isBulk ?? command.then.length > storeLimits.txnOperationsMax))
         this.#history.noteBulk(change.revision, change.events.length)
-      if (this.#disk?.isOnDisk === true)
-        this.#history.noteOnDisk(change, cacheShares.history * this.#disk.cacheBytes)
       this.watches.publish(change)
-      if (touchesSystemKeys(change.events)) this.#tellSystemListeners(change.events)
+      const { revision, removals } = change
+      const events = removals ? [...this.model.history.events(systemKeys, revision, revision)] : change.events
+      if (touchesSystemKeys(events)) this.#tellSystemListeners(events)
     }
     if (reply.ok && reply.type === 'checkpoint') this.#onCheckpoint?.(entry.index, reply)
     return reply
@@ -431,19 +431,6 @@ export class StoreHost implements GroupCopy {
 export function storeOf(copy: GroupCopy): StoreHost {
   if (copy instanceof StoreHost) return copy
   throw refusal('invalid-argument', 'the group holds no store')
-}
-
-/** Members that may lie must agree on the bytes of their snapshots, so theirs stay whole. */
-function diskStateOf(
-  { files, protocol }: CopyStart,
-  { world, cacheBytes }: StoreHostOptions,
-  model: StoreModel,
-): DiskState | undefined {
-  const bytes = checkCacheBytes(cacheBytes ?? cacheBytesDefault)
-  if (files?.disk.openEngine === undefined || mayHaveLiars(protocol)) return undefined
-  return world.isSimulated === true && cacheBytes === undefined
-    ? undefined
-    : new DiskState(world, files, model, bytes)
 }
 
 async function restore(world: World, model: StoreModel, snapshot: AsyncIterable<Uint8Array>): Promise<void> {

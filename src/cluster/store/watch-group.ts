@@ -1,3 +1,4 @@
+import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { KeyRange, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
 import { eventRevision } from '../../core/model/key-space.ts'
 import type { StoreReader } from '../../core/model/types.ts'
@@ -9,7 +10,19 @@ export interface WatchSink {
    * object, so that what is made of it (its encoding) can be made once.
    */
   push(batch: WatchBatch): boolean
+  /** For a sink that passes a batch on without holding it whole. Its last part comes through {@link push}. */
+  readonly parts?: {
+    /** Answers as `push` does. */
+    push(part: WatchBatch): boolean
+    /** The batch cannot be finished, and the watch has ended. */
+    fail(error: AlthingError): void
+  }
+  /** Only these disjoint ranges are read from disk, so a batch may be empty. Default: the watched range. */
+  readonly needs?: readonly KeyRange[]
 }
+
+/** A batch that is read from a frozen state on disk, in steps. It yields its parts to a sink that takes them, and returns the rest. */
+export type DiskBatch = Generator<WatchBatch | undefined, WatchBatch, undefined>
 
 export interface WatcherState {
   readonly group: WatchGroup
@@ -24,6 +37,7 @@ export interface WatcherState {
   wasSynced: boolean
   isPaused: boolean
   isCatchingUp: boolean
+  reading: DiskBatch | undefined
   lastPushMs: number
   closed: boolean
 }
@@ -123,7 +137,7 @@ export function readHistory(
   return new SharedEvents(from, to, events)
 }
 
-function withoutPrevious(events: readonly WatchEvent[]): readonly WatchEvent[] {
+export function withoutPrevious(events: readonly WatchEvent[]): readonly WatchEvent[] {
   if (events.every((event) => event.previous === undefined)) return events
   return events.map((event) =>
     event.type === 'put'

@@ -1,9 +1,20 @@
-import { AlthingError } from '../../core/contracts/errors.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyRange, KeyValue, WatchBatch, WatchRequest } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
+import { spanOf } from '../../core/model/key-span.ts'
+import { LayeredVersions, UnreadableKeys } from '../../core/model/layered-versions.ts'
 import type { StoreChange, StoreReader } from '../../core/model/types.ts'
-import { readHistory, SharedEvents, WatchGroup, type WatcherState, type WatchSink } from './watch-group.ts'
+import { runInSlices } from '../replication/in-slices.ts'
+import { eventsFromDisk, resyncFromDisk } from './disk-batch.ts'
+import {
+  type DiskBatch,
+  readHistory,
+  SharedEvents,
+  WatchGroup,
+  type WatcherState,
+  type WatchSink,
+} from './watch-group.ts'
 import { WatchGroups } from './watch-groups.ts'
 import { validateWatch } from './watch-validation.ts'
 
@@ -50,7 +61,7 @@ const warnEveryMs = 10_000
  *
  * Watchers of the same range are a group, for which the events of a change are picked once. A large group is walked through in rounds, some watchers in
  * each turn of the loop; what changes meanwhile goes out together in the next round. So the more is written, the larger the batches, and no number of
- * watchers holds the loop up.
+ * watchers holds the loop up. Those that need the disk take turns, a step each.
  */
 export class WatchHub {
   readonly #world: World
@@ -58,6 +69,9 @@ export class WatchHub {
   readonly #watchersMax: number
   readonly #isInTouch: () => boolean
   readonly #groups = new WatchGroups()
+  /** In the order of their turns. */
+  readonly #reading = new Set<WatcherState>()
+  #isReading = false
   #size = 0
   #ranges = 0
   #setAside = 0
@@ -113,6 +127,7 @@ export class WatchHub {
       wasSynced: false,
       isPaused: false,
       isCatchingUp: false,
+      reading: undefined,
       lastPushMs: this.#world.clock.monotonicMs(),
       closed: false,
     }
@@ -127,8 +142,14 @@ export class WatchHub {
   /** One applied change, right after it was applied. */
   publish(change: StoreChange): void {
     this.#published = change.revision
-    if (change.events.length === 0 || this.#size === 0) return
-    for (const [group, events] of this.#groups.concernedBy(change.events)) {
+    if (this.#size === 0) return
+    const concerned = this.#groups.concernedBy(change.events)
+    for (const group of change.removals === undefined ? [] : [...this.#groups]) {
+      if (this.#nextOnDisk(group, change.revision) === undefined) continue
+      concerned.delete(group)
+      this.#dissolve(group, group.undeliveredFrom(change.revision))
+    }
+    for (const [group, events] of concerned) {
       if (group.isIdle && group.watchers.size <= servedAtOnceMax) {
         const shared = new SharedEvents(change.revision, change.revision, events)
         for (const watcher of group.watchers) this.#give(watcher, shared)
@@ -191,7 +212,7 @@ export class WatchHub {
     group.round = { events: nothing, watchers: [], next: 0 }
     this.#world.timers.immediate(() => {
       if (this.#closed || group.round?.events !== nothing) return
-      if (from <= this.#reader.compactRevision) {
+      if (from <= this.#reader.compactRevision || this.#nextOnDisk(group, from) !== undefined) {
         this.#dissolve(group, from)
         return
       }
@@ -217,7 +238,15 @@ export class WatchHub {
     if (group.pendingFrom > 0) this.#nextRound(group)
   }
 
-  /** What is pending has been compacted: each watcher is on its own. */
+  #nextOnDisk({ range }: WatchGroup, from: number): ReturnType<StoreReader['history']['nextOnDisk']> {
+    const { history, versions } = this.#reader
+    const found = history.nextOnDisk(spanOf(range), from)
+    if (found === undefined || range.end !== undefined) return found
+    // Most single keys are those of locks, and have not changed.
+    return (versions.get(range.key)?.modRevision ?? from) < from ? undefined : found
+  }
+
+  /** What is pending has been compacted, or is on disk: each watcher is on its own. */
   #dissolve(group: WatchGroup, from: number): void {
     group.pendingFrom = 0
     group.round = undefined
@@ -237,9 +266,9 @@ export class WatchHub {
     if (batch !== undefined) this.#push(watcher, batch)
   }
 
-  #push(watcher: WatcherState, batch: WatchBatch): void {
+  #push(watcher: WatcherState, batch: WatchBatch, sink: Pick<WatchSink, 'push'> = watcher.sink): void {
     watcher.lastPushMs = this.#world.clock.monotonicMs()
-    if (watcher.sink.push(batch) || watcher.closed || watcher.isPaused) return
+    if (sink.push(batch) || watcher.closed || watcher.isPaused) return
     watcher.isPaused = true
     this.#setAside++
     if (!watcher.isSynced) return
@@ -257,6 +286,7 @@ export class WatchHub {
 
   #catchUp(watcher: WatcherState): void {
     if (watcher.isCatchingUp || watcher.isPaused || watcher.closed || this.#closed) return
+    if (watcher.reading !== undefined) return this.#queue(watcher)
     if (watcher.nextRevision > this.#published) {
       watcher.isSynced = true
       watcher.wasSynced = true
@@ -272,15 +302,25 @@ export class WatchHub {
   }
 
   #pushHistory(watcher: WatcherState): void {
-    const events = this.#historyFrom(watcher.group, watcher.nextRevision)
+    const { history } = this.#reader
+    const onDisk = this.#nextOnDisk(watcher.group, watcher.nextRevision)
+    if (onDisk?.from === watcher.nextRevision) {
+      watcher.reading = eventsFromDisk(watcher, history, onDisk.to)
+      return
+    }
+    const events = this.#historyFrom(
+      watcher.group,
+      watcher.nextRevision,
+      onDisk ? onDisk.from - 1 : this.#published,
+    )
     watcher.nextRevision = events.to + 1
     if (!events.isEmpty) this.#push(watcher, events.batch(watcher.wantsPrevious))
   }
 
   /** Clients that come back after an outage stand at the same place: they share what is read, for a turn of the loop. */
-  #historyFrom(group: WatchGroup, from: number): SharedEvents {
+  #historyFrom(group: WatchGroup, from: number, to: number): SharedEvents {
     if (group.history?.from === from) return group.history
-    const events = readHistory(this.#reader, group.range, from, this.#published)
+    const events = readHistory(this.#reader, group.range, from, to)
     if (group.history === undefined) {
       this.#world.timers.immediate(() => {
         group.history = undefined
@@ -290,14 +330,56 @@ export class WatchHub {
     return events
   }
 
+  #queue(watcher: WatcherState): void {
+    this.#reading.add(watcher)
+    if (this.#isReading) return
+    this.#isReading = true
+    this.#world.timers.immediate(() => void runInSlices(this.#world, this.#turns(), () => !this.#closed))
+  }
+
+  *#turns(): Generator<void> {
+    for (const watcher of this.#reading) {
+      this.#reading.delete(watcher)
+      if (watcher.reading !== undefined && !watcher.closed && !watcher.isPaused)
+        this.#read(watcher, watcher.reading)
+      yield
+    }
+    this.#isReading = false
+  }
+
+  #read(watcher: WatcherState, reading: DiskBatch): void {
+    const { parts, needs } = watcher.sink
+    try {
+      const { done, value } = reading.next()
+      if (done === true) {
+        watcher.reading = undefined
+        watcher.nextRevision = value.revision + 1
+        if (value.kind !== 'events' || value.events.length > 0 || needs !== undefined)
+          this.#push(watcher, value)
+      } else if (value !== undefined) this.#push(watcher, value, parts)
+    } catch (error) {
+      if (!(error instanceof UnreadableKeys)) throw error
+      // The copy was replaced, so the batch begins again; or it is damaged, and has stopped.
+      watcher.reading = undefined
+      if (parts !== undefined || error.code !== 'unavailable') this.#remove(watcher)
+      parts?.fail(refusal('unavailable', error.message))
+    }
+    this.#catchUp(watcher)
+  }
+
   #resync(watcher: WatcherState): void {
-    const { kvs, revision } = this.#wholeRange(watcher.group.range)
+    const { revision, versions } = this.#reader
     const fromRevision = watcher.nextRevision
-    watcher.nextRevision = revision + 1
     this.#resyncsTotal++
     if (watcher.wasSynced) this.#warnOfSlowWatcher(watcher.group.range, fromRevision)
     const reason = watcher.wasSynced ? 'slow' : 'compacted'
-    this.#push(watcher, { kind: 'resync', reason, fromRevision, revision, kvs })
+    const head = { kind: 'resync', reason, fromRevision, revision } as const
+    if (versions instanceof LayeredVersions) {
+      watcher.reading = resyncFromDisk(watcher, versions, head)
+      return
+    }
+    watcher.nextRevision = revision + 1
+    this.#push(watcher, { ...head, kvs: this.#wholeRange(watcher.group.range) })
   }
 
   #warnOfSlowWatcher(range: KeyRange, fromRevision: number): void {
@@ -312,19 +394,10 @@ export class WatchHub {
     })
   }
 
-  /** Page by page at one revision: a reply is bounded, a resync must be whole. */
-  #wholeRange(range: KeyRange): { readonly kvs: readonly KeyValue[]; readonly revision: number } {
-    const first = this.#reader.range(range)
-    if (!first.more) return first
-    const { revision } = first
-    const kvs = [...first.kvs]
-    for (let more = true; more; ) {
-      const last = kvs[kvs.length - 1] as KeyValue
-      const page = this.#reader.range({ ...range, key: `${last.key}\0`, revision })
-      for (const kv of page.kvs) kvs.push(kv)
-      more = page.more
-    }
-    return { kvs, revision }
+  #wholeRange(range: KeyRange): readonly KeyValue[] {
+    const kvs: KeyValue[] = []
+    this.#reader.versions.scan(range.key, spanOf(range).end, (kv) => kvs.push(kv) > 0)
+    return kvs
   }
 
   #armProgress(): void {

@@ -9,6 +9,7 @@ import {
   type watchResponse,
 } from '../../engines/etcd/messages.ts'
 import { eventRevision, keyValueBytes } from '../../core/model/key-space.ts'
+import { spanOf } from '../../core/model/key-span.ts'
 import { clientRange } from '../../core/model/system-keys.ts'
 import type { EtcdCall } from './etcd-call.ts'
 import { etcdError, reasonOf, statusOf } from './etcd-status.ts'
@@ -113,11 +114,12 @@ export class EtcdWatcher {
     this.#onAdvance?.()
   }
 
-  /** Where the history is gone, the store's next word on its progress has to do. */
+  /** Where the history is gone or on disk, the store's next word on its progress has to do. */
   #lastChangeUpTo(revision: number): number {
     const { model } = this.#call.door.doorway.node.host
     if (this.#isClosed || this.#sentRevision >= revision || this.#sentRevision < model.compactRevision)
       return revision
+    if (model.history.nextOnDisk(spanOf(this.#range), this.#sentRevision + 1) !== undefined) return revision
     return (
       model.eventsBetween(clientRange(this.#range), this.#sentRevision + 1, revision).at(-1)?.revision ?? 0
     )

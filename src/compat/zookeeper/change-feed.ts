@@ -6,6 +6,8 @@ import { eventKey, eventRevision } from '../../core/model/key-space.ts'
 import { systemPrefix } from '../../core/model/system-keys.ts'
 
 export interface FeedListener {
+  /** Changes of other keys may be left out. */
+  readonly needs: readonly KeyRange[]
   /** The events of one revision. */
   changed(events: readonly WatchEvent[]): void
   /** Some changes were not told. */
@@ -24,7 +26,7 @@ export function isIn({ key, end }: KeyRange, event: WatchEvent): boolean {
 
 /**
  * The one watch of the door on the node's copy. It covers all keys, so it learns of every revision. It hears of a change in the turn in which
- * that is applied, and lags only after the copy was replaced by a snapshot.
+ * that is applied, and lags only after a large delete, or after the copy was replaced by a snapshot.
  */
 export class ChangeFeed {
   /** All changes up to this one have been told. */
@@ -37,7 +39,7 @@ export class ChangeFeed {
   constructor(host: StoreHost, listener: FeedListener) {
     this.#host = host
     this.#listener = listener
-    const sink = { push: (batch: WatchBatch) => this.#push(batch) }
+    const sink = { push: (batch: WatchBatch) => this.#push(batch), needs: listener.needs }
     this.#watcher = host.watches.add({ key: systemPrefix, end: null, previous: true }, sink)
   }
 

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
+import { prefixEnd } from '../../core/base/bytes.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { TokenBucket } from '../../core/base/token-bucket.ts'
 import type { WatchEvent } from '../../core/contracts/store.ts'
@@ -53,6 +54,7 @@ class ZooKeeperDoor implements FrontDoor, DoorParts {
     this.#leaderSeenMs = doorway.world.clock.monotonicMs()
     this.znodes = new Znodes(doorway)
     this.feed = new ChangeFeed(doorway.node.host, {
+      needs: [{ key: sessionsPrefix, end: prefixEnd(sessionsPrefix) }, znodeKeys],
       changed: (events) => this.#changed(events),
       missed: (cause) => this.#missed(cause),
     })

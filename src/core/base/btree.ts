@@ -100,6 +100,13 @@ export class BTree<K extends string | number, V> {
     scanDown(this.#root, from, end, visit)
   }
 
+  /** The first `limit` keys with `from <= key < end`. */
+  keys(from: K, end: K | null, limit = Infinity, isDescending = false): K[] {
+    const keys: K[] = []
+    this[isDescending ? 'scanBackwards' : 'scan'](from, end, (_, key) => keys.push(key) < limit)
+    return keys
+  }
+
   /** All values in the order of their keys. The tree must not change meanwhile: iterate over a clone. */
   *values(): Generator<V, void, undefined> {
     for (const { values = [] } of leavesOf(this.#root)) for (const value of values) yield value

@@ -4,27 +4,25 @@ import type { ByteString } from '../base/bytes.ts'
 import { AlthingError, refusal } from '../contracts/errors.ts'
 import type { KeyRange, KeyValue, LeaseId, RangeReply, RangeRequest, WatchEvent } from '../contracts/store.ts'
 import { storeLimits } from '../contracts/store.ts'
-import { StateDigest } from './state-digest.ts'
-import { eventBytes, versionBytes } from './store-size.ts'
+import { History, type RevisionChanges } from './history.ts'
+import { KeySums } from './key-sums.ts'
+import { LayeredVersions } from './layered-versions.ts'
+import { PastVersions } from './past-versions.ts'
+import { Removal } from './removal.ts'
+import type { StateDigest } from './state-digest.ts'
+import { versionBytes } from './store-size.ts'
 import type { StoreChange } from './types.ts'
-import type { VersionMap } from './version-map.ts'
+import { eventKey, eventRevision, type KeySpan, keyValueBytes, rangeEnd, spanOf } from './key-span.ts'
+import type { VersionMap, VersionReader } from './version-map.ts'
 
-/** All events of one revision, ordered by key, at most one to a key. Immutable. */
-export interface RevisionRecord {
-  readonly revision: number
-  readonly events: readonly WatchEvent[]
-  /** Of this and all records before it, also those forgotten: what their events hold on to. The difference of two tells what the records between hold. */
-  readonly heldBytesTotal: number
-}
+export { eventKey, eventRevision, isInRange, keyValueBytes, rangeEnd } from './key-span.ts'
 
 /** A view that no later change reaches. */
 export interface FrozenKeySpace {
   readonly revision: number
   readonly compactRevision: number
   readonly current: VersionMap
-  /** The revisions kept, oldest first: `records[0]` to `records[recordCount - 1]`. Only the entries below `recordCount` belong to the view. */
-  readonly records: readonly RevisionRecord[]
-  readonly recordCount: number
+  readonly history: History
 }
 
 /** Bytes of replies that may still be gathered; shared by the ranges of one transaction. */
@@ -36,33 +34,35 @@ export interface ReplyBudget {
  * Keys at all revisions since the last compaction.
  *
  *     current   key -> its newest version       (live keys only)
- *     records   revision -> what it changed, each event with the version before
+ *     history   revision -> what it changed, each event with the version before
  *
- * An older revision is read by undoing the records after it, newest first. So a write costs one change of the tree and one push, a deleted key leaves
- * nothing in the tree, and compaction forgets a prefix of the records and touches no key. The price: a read at an older revision takes time in
+ * An older revision is read by undoing the events after it. So a write costs one change of the tree and one push, a deleted key leaves
+ * nothing in the tree, and compaction forgets a prefix of the history and touches no key. The price: a read at an older revision takes time in
  * proportion to the changes made since.
  *
  * A change is made in two steps: `put` and `delete` act on `current` at once and gather events; `commit` gives them the next revision. Whoever calls them has made
  * sure beforehand that nothing can fail between, and that no key is changed twice.
  */
 export class KeySpace {
+  readonly history: History
+  /** A delete reads this much from disk. A larger one becomes a {@link Removal}. */
+  largeDeleteBytes = Infinity
   #revision: number
   #compactRevision: number
   #current: VersionMap
-  /** `#records[i]` has revision `#firstRevision + i`. Only ever appended to; compaction puts another array in its place. */
-  #records: RevisionRecord[]
   #pending: WatchEvent[] = []
+  #removals: Removal[] | undefined
+  /** By the deletes since the last commit. */
+  #readBytes = 0
   /** Of the current versions. */
   readonly #sums: KeySums
-  /** `heldBytesTotal` of the newest record that was forgotten. */
-  #forgottenBytes = 0
 
   /** `sums` are those of `state.current`. */
   constructor(state?: FrozenKeySpace, sums: KeySums = new KeySums()) {
     this.#revision = state?.revision ?? 1
     this.#compactRevision = state?.compactRevision ?? 0
     this.#current = state?.current.clone() ?? new BTree<ByteString, KeyValue>()
-    this.#records = state?.records.slice(0, state.recordCount) ?? []
+    this.history = state?.history.clone() ?? new History()
     this.#sums = sums
   }
 
@@ -87,7 +87,7 @@ export class KeySpace {
 
   /** The part that compaction can free. */
   get historyBytes(): number {
-    return (this.#records.at(-1)?.heldBytesTotal ?? this.#forgottenBytes) - this.#forgottenBytes
+    return this.history.bytes
   }
 
   /** Of the current versions. */
@@ -107,8 +107,8 @@ export class KeySpace {
     return this.#current.size
   }
 
-  get recordCount(): number {
-    return this.#records.length
+  get revisionsKept(): number {
+    return this.#revision - Math.max(1, this.#compactRevision)
   }
 
   get(key: ByteString): KeyValue | undefined {
@@ -143,25 +143,44 @@ export class KeySpace {
     return previous
   }
 
+  /** Deletes the keys of a span, or the given keys, without reading them, if that would take long. Returns their number, or 0 if it has done nothing. */
+  deleteLarge(span: KeySpan, keys?: BTree<ByteString, true>): number {
+    const current = this.#current
+    if (!(current instanceof LayeredVersions)) return 0
+    const bytesMax = Math.max(this.largeDeleteBytes - this.#readBytes, this.largeDeleteBytes / 16)
+    let [count, bytes] = [0, 0]
+    for (const kv of current.walk(span, false, keys)) {
+      bytes += versionBytes(kv)
+      this.#readBytes += versionBytes(kv)
+      if (++count === 1 || bytes <= bytesMax) continue
+      const bytesEach = Math.floor(Math.min(bytes / count, this.#sums.bytes / current.size))
+      const removal = new Removal(current.clone(), span, bytesEach, keys)
+      if (keys === undefined) current.clear(span)
+      else current.deleteAll(keys)
+      this.#sums.removeLater(removal)
+      this.#removals = [...(this.#removals ?? []), removal]
+      return removal.size
+    }
+    return 0
+  }
+
   /** Makes what was changed since the last commit the next revision; `undefined` when nothing was. */
-  commit(): RevisionRecord | undefined {
+  commit(): RevisionChanges | undefined {
+    if (!this.#isChanging) return undefined
     const events = this.#pending
-    if (events.length === 0) return undefined
-    this.#pending = []
     if (events.length > 1) events.sort((a, b) => (eventKey(a) < eventKey(b) ? -1 : 1))
-    this.#revision++
-    let heldBytesTotal = this.#records.at(-1)?.heldBytesTotal ?? this.#forgottenBytes
-    for (const event of events) heldBytesTotal += eventBytes(event.previous)
-    const record: RevisionRecord = { revision: this.#revision, events, heldBytesTotal }
-    this.#records.push(record)
+    const record = this.history.append(++this.#revision, events, this.#removals)
+    this.#pending = []
+    this.#removals = undefined
+    this.#readBytes = 0
     return record
   }
 
   range(request: RangeRequest, budget: ReplyBudget = { bytes: storeLimits.rangeReplyBytesMax }): RangeReply {
     const { revision } = request
-    const isCurrent = revision === undefined || (revision === this.#revision && this.#pending.length === 0)
+    const isCurrent = revision === undefined || (revision === this.#revision && !this.#isChanging)
     const { kvs, count, more } = rangeOfTree(
-      isCurrent ? this.#current : this.#treeAt(request, revision),
+      isCurrent ? this.#current : this.#versionsAt(request, revision, budget),
       request,
       budget,
     )
@@ -190,13 +209,15 @@ export class KeySpace {
   eventsBetween(range: KeyRange, from: number, to: number): StoreChange[] {
     if (from <= this.#compactRevision) throw compacted(from, this.#compactRevision)
     if (range.end === undefined && this.#isUnchangedSince(range.key, from)) return []
-    const end = rangeEnd(range)
     const changes: StoreChange[] = []
-    const first = this.#firstRevision
-    for (let revision = Math.max(from, first); revision <= Math.min(to, this.#revision); revision++) {
-      const record = this.#records[revision - first] as RevisionRecord
-      const events = record.events.filter((event) => isInRange(eventKey(event), range.key, end))
-      if (events.length > 0) changes.push({ revision, events, leasesGranted: [], leasesEnded: [] })
+    let events: WatchEvent[] = []
+    for (const event of this.history.events(spanOf(range), from, to)) {
+      const revision = eventRevision(event)
+      if (changes.at(-1)?.revision !== revision) {
+        events = []
+        changes.push({ revision, events, leasesGranted: [], leasesEnded: [] })
+      }
+      events.push(event)
     }
     return changes
   }
@@ -205,20 +226,17 @@ export class KeySpace {
   compact(revision: number): void {
     if (revision > this.#revision) throw futureRevision(revision, this.#revision)
     if (revision <= this.#compactRevision) return
-    const forgotten = Math.max(0, revision + 1 - this.#firstRevision)
-    this.#forgottenBytes = this.#records[forgotten - 1]?.heldBytesTotal ?? this.#forgottenBytes
-    this.#records = this.#records.slice(forgotten)
+    this.history.compact(revision)
     this.#compactRevision = revision
   }
 
   freeze(): FrozenKeySpace {
-    assert(this.#pending.length === 0, 'a key space is frozen between transactions only')
+    assert(!this.#isChanging, 'a key space is frozen between transactions only')
     return {
       revision: this.#revision,
       compactRevision: this.#compactRevision,
       current: this.#current.clone(),
-      records: this.#records,
-      recordCount: this.#records.length,
+      history: this.history.clone(),
     }
   }
 
@@ -228,90 +246,35 @@ export class KeySpace {
     return kv !== undefined && kv.modRevision < revision
   }
 
-  get #firstRevision(): number {
-    return this.#revision - this.#records.length + 1
+  get #isChanging(): boolean {
+    return this.#pending.length > 0 || this.#removals !== undefined
   }
 
-  /** Right for the keys of `range` only. */
-  #treeAt(range: KeyRange, revision: number): VersionMap {
+  /** Right for this request only. */
+  #versionsAt(request: RangeRequest, revision: number, { bytes }: ReplyBudget): VersionReader {
     this.assertReadable(revision)
-    const changedSince = this.#undo(range, revision)
-    const tree = changedSince.size === 0 ? this.#current : this.#current.clone()
-    for (const [key, kv] of changedSince) {
-      if (kv === undefined) tree.delete(key)
-      else tree.set(key, kv)
-    }
-    return tree
-  }
-
-  /** The keys of the range that were changed after `revision`, as they were then. */
-  #undo(range: KeyRange, revision: number): Map<ByteString, KeyValue | undefined> {
-    const end = rangeEnd(range)
-    const before = new Map<ByteString, KeyValue | undefined>()
-    const undo = (events: readonly WatchEvent[]): void => {
-      for (const event of events) {
-        const key = eventKey(event)
-        if (isInRange(key, range.key, end)) before.set(key, event.previous)
-      }
-    }
-    undo(this.#pending)
-    for (let at = this.#records.length - 1; at >= 0; at--) {
-      const record = this.#records[at] as RevisionRecord
-      if (record.revision <= revision) break
-      undo(record.events)
-    }
-    return before
+    if (request.end === undefined && this.#isUnchangedSince(request.key, revision + 1)) return this.#current
+    const pending = { revision: this.#revision + 1, events: this.#pending, removals: this.#removals }
+    return new PastVersions(this.#current, request, revision, bytes).undo(this.history, pending)
   }
 }
 
-/** What is known of a set of current versions without looking at each. */
-export class KeySums {
-  bytes: number
-  readonly digest: StateDigest
-
-  constructor(bytes = 0, lanes?: StateDigest['lanes']) {
-    this.bytes = bytes
-    this.digest = new StateDigest(lanes)
-  }
-
-  clone(): KeySums {
-    return new KeySums(this.bytes, this.digest.lanes)
-  }
-
-  add(kv: KeyValue): void {
-    this.bytes += versionBytes(kv)
-    this.digest.addVersion(kv)
-  }
-
-  remove(kv: KeyValue): void {
-    this.bytes -= versionBytes(kv)
-    this.digest.removeVersion(kv)
-  }
-}
-
-/** Answers a range from a tree of keys. With `isVisible` the others are passed over, and counting takes a walk. */
+/** Answers a range from a tree of keys. */
 export function rangeOfTree(
-  tree: VersionMap,
+  tree: VersionReader,
   request: RangeRequest,
   budget: ReplyBudget,
-  isVisible?: (key: ByteString) => boolean,
 ): Omit<RangeReply, 'revision'> {
   const found = new RangeCollector(request, budget)
   const end = rangeEnd(request)
   let count = 0
-  const visit = (kv: KeyValue): boolean => {
-    if (isVisible === undefined) return found.add(kv)
-    if (!isVisible(kv.key)) return true
-    count++
-    if (!found.more) found.add(kv)
-    return true
-  }
+  const visit = (kv: KeyValue): boolean => found.add(kv)
   if (request.end === undefined) {
     const kv = tree.get(request.key)
     if (kv !== undefined) visit(kv)
-    if (isVisible === undefined) count = kv === undefined ? 0 : 1
+    count = kv === undefined ? 0 : 1
   } else if (!isEmptyRange(request)) {
-    if (isVisible === undefined) count = tree.count(request.key, end)
+    count = tree.count(request.key, end)
     if (request.order === 'descending') tree.scanBackwards(request.key, end, visit)
     else tree.scan(request.key, end, visit)
   }
@@ -346,28 +309,6 @@ class RangeCollector {
     this.kvs.push(shown)
     return true
   }
-}
-
-/** Counted against the bound on a reply's bytes: key, value, and the numbers about as they go over the wire. */
-export function keyValueBytes(kv: KeyValue): number {
-  return kv.key.length + kv.value.byteLength + 32
-}
-
-export function eventRevision(event: WatchEvent): number {
-  return event.type === 'put' ? event.kv.modRevision : event.modRevision
-}
-
-export function eventKey(event: WatchEvent): ByteString {
-  return event.type === 'put' ? event.kv.key : event.key
-}
-
-/** The end of a range as a bound: the successor of the key itself when the range is one key. */
-export function rangeEnd(range: KeyRange): ByteString | null {
-  return range.end === undefined ? `${range.key}\u0000` : range.end
-}
-
-export function isInRange(key: ByteString, from: ByteString, end: ByteString | null): boolean {
-  return key >= from && (end === null || key < end)
 }
 
 function isEmptyRange(range: KeyRange): boolean {

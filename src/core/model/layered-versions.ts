@@ -1,8 +1,10 @@
 import { BTree } from '../base/btree.ts'
 import type { ByteString } from '../base/bytes.ts'
 import { firstWhere } from '../base/first-where.ts'
+import { merged } from '../base/merged.ts'
 import { AlthingError } from '../contracts/errors.ts'
 import type { KeyValue } from '../contracts/store.ts'
+import { everyKey, isInRange, type KeySpan, overlap } from './key-span.ts'
 import { versionBytes } from './store-size.ts'
 import type { VersionMap, VersionVisitor } from './version-map.ts'
 
@@ -24,21 +26,32 @@ export interface Below {
   versions: FixedVersions
 }
 
+/** `low` and `high` are the ranks of its bounds below. */
+export interface ClearedSpan extends KeySpan {
+  readonly low: number
+  readonly high: number
+}
+
 /** The difference between a layer and what lies under it. A key is in one tree at most. */
 export interface Changes {
   /** Not below. */
   readonly added: BTree<ByteString, KeyValue>
   readonly updated: BTree<ByteString, KeyValue>
-  readonly removed: BTree<ByteString, true>
+  /** Outside the cleared spans. */
+  removed: BTree<ByteString, true>
+  /** In order, and disjoint. Their keys below are removed too, except those in `updated`. */
+  cleared: readonly ClearedSpan[]
   /** About the memory that they take. */
   bytes: number
 }
 
 export function noChanges(): Changes {
-  return { added: new BTree(), updated: new BTree(), removed: new BTree(), bytes: 0 }
+  return { added: new BTree(), updated: new BTree(), removed: new BTree(), cleared: [], bytes: 0 }
 }
 
 const removalBytes = 64
+/** Far more than it takes, so that a layer has few: each slows its reads. */
+const largeDeleteBytes = 64 * 1024
 /** A scan lists few keys first, since most scans end early. */
 const listedFirst = 8
 const listedMax = 512
@@ -58,13 +71,23 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   }
 
   get size(): number {
-    return this.#below.versions.size + this.#changes.added.size - this.#changes.removed.size
+    return (
+      this.#below.versions.size +
+      this.#changes.added.size -
+      this.#changes.removed.size -
+      this.#clearedBefore(null, Infinity)
+    )
+  }
+
+  /** The keys below that this layer removes, in order. There may be millions. */
+  removedKeys(): Iterable<ByteString> {
+    return merged([walkKeys(this.#changes.removed, everyKey), this.#clearedKeys()], (a, b) => a < b)
   }
 
   get(key: ByteString): KeyValue | undefined {
-    const { added, updated, removed } = this.#changes
+    const { added, updated } = this.#changes
     return (
-      updated.get(key) ?? added.get(key) ?? (removed.has(key) ? undefined : this.#below.versions.get(key))
+      updated.get(key) ?? added.get(key) ?? (this.#hides(key) ? undefined : this.#below.versions.get(key))
     )
   }
 
@@ -80,24 +103,58 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     const previous = this.#below.versions.get(key)
     const tree = previous === undefined ? changes.added : changes.updated
     tree.set(key, kv)
-    return previous
+    return this.#clearedAt(key) === undefined ? previous : undefined
   }
 
   delete(key: ByteString): KeyValue | undefined {
-    const changes = this.#changes
-    if (changes.removed.has(key)) return undefined
-    const added = changes.added.delete(key)
-    if (added !== undefined) return this.#released(added)
-    const previous = this.#released(changes.updated.delete(key)) ?? this.#below.versions.get(key)
-    if (previous === undefined) return undefined
-    changes.removed.set(key, true)
-    changes.bytes += key.length + removalBytes
+    const previous = this.get(key)
+    if (previous !== undefined) this.#remove(key)
     return previous
   }
 
+  /** Deletes the keys of a span, which is not empty. Its time depends on this layer's changes, not on the keys below. */
+  clear(span: KeySpan): void {
+    const changes = this.#changes
+    for (const tree of [changes.added, changes.updated])
+      for (const key of tree.keys(span.key, span.end)) this.#released(tree.delete(key))
+    for (const key of changes.removed.keys(span.key, span.end)) changes.removed.delete(key)
+    const before = changes.cleared.filter(({ end }) => end !== null && end < span.key)
+    const after = changes.cleared.filter(({ key }) => span.end !== null && key > span.end)
+    let { key, end } = span
+    for (const joined of changes.cleared.slice(before.length, changes.cleared.length - after.length)) {
+      if (joined.key < key) key = joined.key
+      if (end !== null && (joined.end === null || joined.end > end)) end = joined.end
+    }
+    const { versions } = this.#below
+    const high = end === null ? versions.size : versions.rank(end)
+    changes.cleared = [...before, { key, end, low: versions.rank(key), high }, ...after]
+    changes.bytes += largeDeleteBytes
+  }
+
+  /** Deletes keys that all exist. It walks through them or through this layer's changes, whichever are fewer. */
+  deleteAll(keys: BTree<ByteString, true>): void {
+    const changes = this.#changes
+    const { added, updated, removed } = changes
+    if (keys.size <= added.size + updated.size + removed.size) {
+      for (const key of keys.keys('', null)) this.#remove(key)
+      return
+    }
+    changes.removed = keys.clone()
+    changes.bytes += largeDeleteBytes
+    for (const key of removed.keys('', null)) changes.removed.set(key, true)
+    for (const tree of [added, updated])
+      for (const key of tree.keys('', null)) if (changes.removed.delete(key) === true) this.#remove(key)
+  }
+
   clone(): LayeredVersions {
-    const { added, updated, removed, bytes } = this.#changes
-    const changes = { added: added.clone(), updated: updated.clone(), removed: removed.clone(), bytes }
+    const { added, updated, removed, cleared, bytes } = this.#changes
+    const changes = {
+      added: added.clone(),
+      updated: updated.clone(),
+      removed: removed.clone(),
+      cleared,
+      bytes,
+    }
     return new LayeredVersions(this.#below, changes)
   }
 
@@ -111,16 +168,19 @@ export class LayeredVersions implements VersionMap, FixedVersions {
 
   /** Undoes the last {@link seal}, whose layer was not flushed. */
   unseal({ layer }: SealedLayer): void {
-    const { added, updated, removed } = this.#changes
-    const merged = layer.clone()
-    for (const tree of [added, updated]) for (const kv of tree.values()) merged.set(kv.key, kv)
-    for (const [key] of removed.entries()) merged.delete(key)
-    this.#below = merged.#below
-    this.#changes = merged.#changes
+    const { added, updated, removed, cleared } = this.#changes
+    const both = layer.clone()
+    for (const span of cleared) both.clear(span)
+    both.deleteAll(removed)
+    for (const tree of [added, updated]) for (const kv of tree.values()) both.set(kv.key, kv)
+    this.#below = both.#below
+    this.#changes = both.#changes
   }
 
   rank(key: ByteString): number {
-    return this.#below.versions.rank(key) + this.#changes.added.rank(key) - this.#changes.removed.rank(key)
+    const { added, removed } = this.#changes
+    const below = this.#below.versions.rank(key)
+    return below + added.rank(key) - removed.rank(key) - this.#clearedBefore(key, below)
   }
 
   count(from: ByteString, end: ByteString | null): number {
@@ -131,37 +191,72 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     if (end !== null && end <= from) return []
     const keys = this.#keptKeys(from, end, limit, isDescending)
     const kept = keys.length
-    const add: VersionVisitor = (_, key) => keys.push(key) < kept + limit
-    if (isDescending) this.#changes.added.scanBackwards(from, end, add)
-    else this.#changes.added.scan(from, end, add)
-    if (kept > 0 && keys.length > kept) keys.sort((a, b) => (a < b === isDescending ? 1 : -1))
+    const { added, updated, cleared } = this.#changes
+    for (const key of added.keys(from, end, limit, isDescending)) keys.push(key)
+    for (const each of cleared) {
+      const span = overlap(each, { key: from, end })
+      if (span !== undefined)
+        for (const key of updated.keys(span.key, span.end, limit, isDescending)) keys.push(key)
+    }
+    if (keys.length > kept) keys.sort((a, b) => (a < b === isDescending ? 1 : -1))
     return keys.length > limit ? keys.slice(0, limit) : keys
   }
 
   scan(from: ByteString, end: ByteString | null, visit: VersionVisitor): void {
-    for (const kv of this.#walk(from, end, false)) if (!visit(kv, kv.key)) return
+    for (const kv of this.walk({ key: from, end })) if (!visit(kv, kv.key)) return
   }
 
   scanBackwards(from: ByteString, end: ByteString | null, visit: VersionVisitor): void {
-    for (const kv of this.#walk(from, end, true)) if (!visit(kv, kv.key)) return
+    for (const kv of this.walk({ key: from, end }, true)) if (!visit(kv, kv.key)) return
   }
 
   values(): Iterable<KeyValue> {
-    return this.#walk('', null, false)
+    return this.walk(everyKey)
   }
 
-  *#walk(from: ByteString, end: ByteString | null, isDescending: boolean): Generator<KeyValue> {
-    for (let limit = listedFirst; ; limit = Math.min(4 * limit, listedMax)) {
-      const keys = this.keys(from, end, limit, isDescending)
-      for (const key of keys) {
-        const kv = this.get(key)
-        if (kv === undefined) throw new UnreadableKeys('corrupt', 'a key in the index on disk has no value')
-        yield kv
-      }
-      if (keys.length < limit) return
-      if (isDescending) end = keys.at(-1) as ByteString
-      else from = `${keys.at(-1)}\u0000`
+  /** The versions of a span, or only those that `index` lists. */
+  *walk(span: KeySpan, isDescending = false, index: KeyIndex = this): Generator<KeyValue> {
+    for (const key of walkKeys(index, span, isDescending)) {
+      const kv = this.get(key)
+      if (kv === undefined) throw new UnreadableKeys('corrupt', 'a key in the index on disk has no value')
+      yield kv
     }
+  }
+
+  /** The key exists. */
+  #remove(key: ByteString): void {
+    const changes = this.#changes
+    if (this.#released(changes.added.delete(key)) !== undefined) return
+    this.#released(changes.updated.delete(key))
+    if (this.#clearedAt(key) !== undefined) return
+    changes.removed.set(key, true)
+    changes.bytes += key.length + removalBytes
+  }
+
+  #hides(key: ByteString): boolean {
+    return this.#changes.removed.has(key) || this.#clearedAt(key) !== undefined
+  }
+
+  #clearedAt(key: ByteString): ClearedSpan | undefined {
+    for (const span of this.#changes.cleared) if (isInRange(key, span.key, span.end)) return span
+    return undefined
+  }
+
+  /** How many smaller keys the cleared spans remove. `rank` is that of `end` below. */
+  #clearedBefore(end: ByteString | null, rank: number): number {
+    let count = 0
+    for (const span of this.#changes.cleared) {
+      if (rank <= span.low) break
+      const updated = this.#changes.updated.count(span.key, rank < span.high ? end : span.end)
+      count += Math.min(rank, span.high) - span.low - updated
+    }
+    return count
+  }
+
+  *#clearedKeys(): Generator<ByteString> {
+    const { cleared, updated } = this.#changes
+    for (const span of cleared)
+      for (const key of walkKeys(this.#below.versions, span)) if (!updated.has(key)) yield key
   }
 
   /** The keys below that were not removed: at least `limit`, if there are so many. */
@@ -170,12 +265,15 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     const kept: ByteString[] = []
     for (;;) {
       const found = this.#below.versions.keys(from, end, limit, isDescending)
-      for (const key of found) if (!removed.has(key)) kept.push(key)
+      for (const key of found) if (!this.#hides(key)) kept.push(key)
       if (found.length < limit || kept.length >= limit) return kept
       let last = found.at(-1) as ByteString
       if (removed.has(last)) last = this.#endOfRemovedRun(last, isDescending ? -1 : 1)
-      if (isDescending) end = last
-      else from = `${last}\u0000`
+      const passed = this.#clearedAt(last) ?? { key: last, end: `${last}\u0000` }
+      if (isDescending) end = passed.key
+      else if (passed.end === null) return kept
+      else from = passed.end
+      if (end !== null && end <= from) return kept
     }
   }
 
@@ -196,6 +294,19 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   #released(kv: KeyValue | undefined): KeyValue | undefined {
     if (kv !== undefined) this.#changes.bytes -= versionBytes(kv)
     return kv
+  }
+}
+
+type KeyIndex = Pick<FixedVersions, 'keys'>
+
+export function* walkKeys(index: KeyIndex, span: KeySpan, isDescending = false): Generator<ByteString> {
+  let { key: from, end } = span
+  for (let limit = listedFirst; ; limit = Math.min(4 * limit, listedMax)) {
+    const keys = index.keys(from, end, limit, isDescending)
+    yield* keys
+    if (keys.length < limit) return
+    if (isDescending) end = keys.at(-1) as ByteString
+    else from = `${keys.at(-1)}\u0000`
   }
 }
 

@@ -5,7 +5,10 @@ import { asBuffer, type ByteString } from '../base/bytes.ts'
 import { BinaryReader } from '../contracts/binary.ts'
 import { AlthingError } from '../contracts/errors.ts'
 import type { KeyValue, LeaseId, WatchEvent } from '../contracts/store.ts'
-import { KeySums } from './key-space.ts'
+import { History } from './history.ts'
+import { eventKey, eventRevision } from './key-span.ts'
+import { KeySums } from './key-sums.ts'
+import { LeasedKeys } from './leased-keys.ts'
 import { type FrozenLeases, LeaseTable } from './leases.ts'
 import { readKeyValue, readReply } from './reply-codec.ts'
 import { replyBytes, type Session } from './sessions.ts'
@@ -18,7 +21,7 @@ import {
   type StoreState,
 } from './snapshot.ts'
 import { StateDigest } from './state-digest.ts'
-import { eventBytes } from './store-size.ts'
+import { versionBytes } from './store-size.ts'
 import type { VersionHolder, VersionMap } from './version-map.ts'
 
 /** More than the largest record, a reply of 8 MiB, can take. */
@@ -53,6 +56,14 @@ export class SnapshotReader implements VersionHolder {
 
   get versionBytes(): number {
     return this.#builder.keySums.bytes
+  }
+
+  get peakBytes(): number {
+    return Math.max(this.versionBytes, this.#builder.baseBytes)
+  }
+
+  get history(): History {
+    return this.#builder.history
   }
 
   #checkSum(before: Buffer): void {
@@ -109,48 +120,45 @@ interface Header {
   readonly quotaBytes: number
 }
 
-interface RecordBuilder {
-  readonly revision: number
-  readonly events: WatchEvent[]
-  heldBytesTotal: number
-}
-
 class StateBuilder {
   /** Of everything before the last record, once that has been read. */
   checksum: number | undefined
   current: VersionMap = new BTree<ByteString, KeyValue>()
   readonly keySums = new KeySums()
+  readonly history = new History()
+  /** Of the versions at the start of the history. */
+  baseBytes = 0
   #header: Header | undefined
   #kind = 0
   readonly #ttls = new BTree<LeaseId, number>()
-  /** Of the current keys, those that have a lease. */
-  readonly #leased = new Map<ByteString, LeaseId>()
+  readonly #leased = new LeasedKeys()
   readonly #leaseDigest = new StateDigest()
-  readonly #records: RecordBuilder[] = []
   readonly #sessions = new BTree<number, Session>()
   #lastKey: ByteString | undefined
+  #lastRevision: number | undefined
   #lastLease = 0
   #session: Session | undefined
   #lastSequence = 0
 
   add(reader: BinaryReader): void {
     const kind = this.#nextKind(reader)
-    if (this.#header === undefined) this.#header = readHeader(reader, kind)
-    else this.#addPart(reader, kind, this.#header)
+    if (this.#header === undefined) {
+      this.#header = readHeader(reader, kind)
+      this.history.compact(this.#header.compactRevision)
+    } else this.#addPart(reader, kind, this.#header)
     reader.end()
   }
 
   *finish(): Generator<void, SnapshotContent, undefined> {
     const header = this.#header
     if (header === undefined || this.checksum === undefined) throw corrupt('ends too early')
-    const newest = this.#records.at(-1)?.revision ?? baseRevision(header.compactRevision)
+    const newest = this.#lastRevision ?? baseRevision(header.compactRevision)
     if (newest !== header.revision)
       throw corrupt(`has changes up to revision ${newest}, not ${header.revision}`)
     const { revision, compactRevision, nextLease, nextSession, uses, quotaBytes } = header
     const leases = { nextLease, ttls: this.#ttls }
-    const records = this.#records
     return {
-      keys: { revision, compactRevision, current: this.current, records, recordCount: records.length },
+      keys: { revision, compactRevision, current: this.current, history: this.history },
       keySums: this.keySums,
       leases,
       leaseTable: yield* this.#leaseTable(leases),
@@ -160,12 +168,11 @@ class StateBuilder {
   }
 
   *#leaseTable(leases: FrozenLeases): Generator<void, LeaseTable, undefined> {
-    const table = new LeaseTable(leases, this.#leaseDigest)
-    let keys = 0
-    for (const [key, lease] of this.#leased) {
+    const table = new LeaseTable(leases, this.#leaseDigest, this.#leased)
+    let checked = 0
+    for (const lease of this.#leased.leases.keys()) {
       if (!table.has(lease)) throw corrupt(`has a key on lease ${lease}, which does not exist`)
-      table.move(key, 0, lease)
-      if (++keys % (recordsPerStep * 8) === 0) yield
+      if (++checked % (recordsPerStep * 8) === 0) yield
     }
     return table
   }
@@ -215,54 +222,38 @@ class StateBuilder {
     this.#lastKey = kv.key
     checkVersion(kv, baseRevision(header.compactRevision), reader)
     this.current.set(kv.key, kv)
-    if (kv.lease !== 0) this.#leased.set(kv.key, kv.lease)
+    this.#leased.move(kv.key, 0, kv.lease)
+    this.baseBytes += versionBytes(kv)
     this.keySums.add(kv)
   }
 
   #addEvent(reader: BinaryReader, header: Header): void {
-    const revision = reader.uint()
-    const flags = reader.byte()
-    const key = reader.byteString()
-    const isPut = (flags & eventFlags.put) !== 0
-    const value = isPut ? reader.value() : undefined
-    const lease = isPut ? reader.uint() : 0
-    const previous = this.#previousOf(key, flags, header, reader)
-    if (value === undefined && previous === undefined) throw reader.corrupt('deletes a key that is not there')
-    const event =
-      value === undefined ? deletion(key, revision, previous) : put(key, value, lease, revision, previous)
+    const event = readEvent(reader, (key, inBase) => {
+      const current = this.current.get(key)
+      if (inBase === undefined) return current
+      if (current !== undefined || inBase.key !== key)
+        throw reader.corrupt('has two versions before one event')
+      checkVersion(inBase, baseRevision(header.compactRevision), reader)
+      this.baseBytes += versionBytes(inBase)
+      return inBase
+    })
+    const key = eventKey(event)
+    this.#checkOrder(eventRevision(event), key, header, reader)
     const replaced = event.type === 'put' ? this.current.set(key, event.kv) : this.current.delete(key)
-    if (lease === 0) this.#leased.delete(key)
-    else this.#leased.set(key, lease)
+    this.#leased.move(key, replaced?.lease ?? 0, event.type === 'put' ? event.kv.lease : 0)
     if (replaced !== undefined) this.keySums.remove(replaced)
     if (event.type === 'put') this.keySums.add(event.kv)
-    const record = this.#recordOf(revision, key, header, reader)
-    record.events.push(event)
-    record.heldBytesTotal += eventBytes(previous)
+    this.history.appendEvent(event)
   }
 
-  #previousOf(key: ByteString, flags: number, header: Header, reader: BinaryReader): KeyValue | undefined {
-    const current = this.current.get(key)
-    if ((flags & eventFlags.previousInBase) === 0) return current
-    const previous = readKeyValue(reader)
-    if (current !== undefined || previous.key !== key)
-      throw reader.corrupt('has two versions before one event')
-    checkVersion(previous, baseRevision(header.compactRevision), reader)
-    return previous
-  }
-
-  #recordOf(revision: number, key: ByteString, header: Header, reader: BinaryReader): RecordBuilder {
-    const last = this.#records.at(-1)
-    if (last?.revision === revision) {
+  #checkOrder(revision: number, key: ByteString, header: Header, reader: BinaryReader): void {
+    const expected = (this.#lastRevision ?? baseRevision(header.compactRevision)) + 1
+    if (revision === this.#lastRevision) {
       if (key <= (this.#lastKey as ByteString)) throw reader.corrupt('has events out of order')
-      this.#lastKey = key
-      return last
-    }
-    const expected = (last?.revision ?? baseRevision(header.compactRevision)) + 1
-    if (revision !== expected) throw reader.corrupt(`has revision ${revision} where ${expected} is due`)
-    const record = { revision, events: [], heldBytesTotal: last?.heldBytesTotal ?? 0 }
-    this.#records.push(record)
+    } else if (revision !== expected)
+      throw reader.corrupt(`has revision ${revision} where ${expected} is due`)
+    this.#lastRevision = revision
     this.#lastKey = key
-    return record
   }
 
   #addSession(reader: BinaryReader, header: Header): void {
@@ -324,10 +315,23 @@ function put(
   return previous === undefined ? { type: 'put', kv } : { type: 'put', kv, previous }
 }
 
-function deletion(key: ByteString, modRevision: number, previous: KeyValue | undefined): WatchEvent {
-  return previous === undefined
-    ? { type: 'delete', key, modRevision }
-    : { type: 'delete', key, modRevision, previous }
+/** `previousOf` is given the version before the event, if the record has it. */
+export function readEvent(
+  reader: BinaryReader,
+  previousOf: (key: ByteString, inBase: KeyValue | undefined) => KeyValue | undefined,
+): WatchEvent {
+  const revision = reader.uint()
+  const flags = reader.byte()
+  const key = reader.byteString()
+  const value = (flags & eventFlags.put) === 0 ? undefined : reader.value()
+  const lease = value === undefined ? 0 : reader.uint()
+  const previous = previousOf(
+    key,
+    (flags & eventFlags.previousInBase) === 0 ? undefined : readKeyValue(reader),
+  )
+  if (value !== undefined) return put(key, value, lease, revision, previous)
+  if (previous === undefined) throw reader.corrupt('deletes a key that is not there')
+  return { type: 'delete', key, modRevision: revision, previous }
 }
 
 function checkVersion(kv: KeyValue, base: number, reader: BinaryReader): void {

@@ -2,10 +2,12 @@ import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { BinaryWriter } from '../contracts/binary.ts'
 import type { WatchEvent } from '../contracts/store.ts'
-import { eventKey, type FrozenKeySpace, type RevisionRecord } from './key-space.ts'
+import type { FrozenKeySpace } from './key-space.ts'
+import { eventKey, eventRevision, everyKey } from './key-span.ts'
 import type { FrozenLeases } from './leases.ts'
 import { writeKeyValue, writeReply } from './reply-codec.ts'
 import type { FrozenSessions, Session } from './sessions.ts'
+import { versionBytes } from './store-size.ts'
 
 /**
  * The form of a snapshot: a stream of records, cut into chunks without regard to their borders.
@@ -128,23 +130,25 @@ function writeHeader(writer: BinaryWriter, { keys, leases, sessions, quotaBytes 
 
 function* keyChunks(stream: RecordStream, keys: FrozenKeySpace): Generator<Uint8Array, void, undefined> {
   const base = baseRevision(keys.compactRevision)
+  let skippedBytes = 0
   for (const kv of keys.current.values()) {
-    if (kv.modRevision > base) continue
-    writeKeyValue(stream.next(recordKinds.key), kv)
+    if (kv.modRevision <= base) writeKeyValue(stream.next(recordKinds.key), kv)
+    else if (keys.history.needsDisk) skippedBytes += versionBytes(kv)
     if (stream.isFull) yield* stream.takeWhole()
+    if (skippedBytes < chunkBytesMax) continue
+    // A long history may hold millions of the keys. An empty chunk lets the reader pause.
+    skippedBytes = 0
+    yield new Uint8Array(0)
   }
-  for (let i = 0; i < keys.recordCount; i++) {
-    const { revision, events } = keys.records[i] as RevisionRecord
-    for (const event of events) {
-      writeEvent(stream.next(recordKinds.event), revision, event, base)
-      if (stream.isFull) yield* stream.takeWhole()
-    }
+  for (const event of keys.history.events(everyKey, base + 1, keys.revision)) {
+    writeEvent(stream.next(recordKinds.event), eventRevision(event), event, base)
+    if (stream.isFull) yield* stream.takeWhole()
   }
 }
 
 export const eventFlags = { put: 1, previousInBase: 2 } as const
 
-function writeEvent(writer: BinaryWriter, revision: number, event: WatchEvent, base: number): void {
+export function writeEvent(writer: BinaryWriter, revision: number, event: WatchEvent, base: number): void {
   const previous =
     event.previous !== undefined && event.previous.modRevision <= base ? event.previous : undefined
   writer.uint(revision)

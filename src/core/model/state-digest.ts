@@ -27,6 +27,11 @@ export class StateDigest {
     this.#low = (this.#low - lowLane) | 0
   }
 
+  removeAll(other: StateDigest): void {
+    this.#high = (this.#high - other.#high) | 0
+    this.#low = (this.#low - other.#low) | 0
+  }
+
   /** `sign`: 1 when the lease is granted, -1 when it ends. */
   countLease(lease: LeaseId, ttlMs: number, sign: 1 | -1): void {
     this.countNumbers(leaseSeed, [lease, ttlMs], sign)

@@ -10,9 +10,13 @@ import type {
   TxnReply,
 } from '../contracts/store.ts'
 import type { Model } from './model.ts'
-import { KeySpace, type KeySums, type RevisionRecord } from './key-space.ts'
+import type { History, RevisionChanges } from './history.ts'
+import { KeySpace } from './key-space.ts'
+import { everyKey } from './key-span.ts'
+import type { KeySums } from './key-sums.ts'
 import { UnreadableKeys } from './layered-versions.ts'
-import { type AttachedKeys, LeaseTable } from './leases.ts'
+import type { LeasedKeys } from './leased-keys.ts'
+import { LeaseTable } from './leases.ts'
 import { type StoreModelLimits, storeModelLimits } from './limits.ts'
 import { SessionTable } from './sessions.ts'
 import { hashChunks, type StoreState, writeSnapshot } from './snapshot.ts'
@@ -83,7 +87,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
       keys: this.#keys.size,
       leases: this.#leases.size,
       sessions: this.#sessions.size,
-      revisionsKept: this.#keys.recordCount,
+      revisionsKept: this.#keys.revisionsKept,
       bytes: this.bytes,
       historyBytes: this.#keys.historyBytes,
     }
@@ -104,6 +108,23 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
 
   get versionBytes(): number {
     return this.#keys.sums.bytes
+  }
+
+  get sums(): KeySums {
+    return this.#keys.sums
+  }
+
+  get history(): History {
+    return this.#keys.history
+  }
+
+  get leased(): LeasedKeys {
+    return this.#leases.keys
+  }
+
+  /** See `KeySpace`. It decides no reply, so replicas may differ in it. */
+  set largeDeleteBytes(bytes: number) {
+    this.#keys.largeDeleteBytes = bytes
   }
 
   get leaseCount(): number {
@@ -194,7 +215,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
   }
 
   leaseKeyCount(lease: LeaseId): number {
-    return this.#leases.keyCount(lease)
+    return this.#leases.keys.count(lease)
   }
 
   eventsBetween(range: KeyRange, from: number, to: number): readonly StoreChange[] {
@@ -216,14 +237,10 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     }
   }
 
-  /** What a {@link SnapshotReader} would work out from reading every key. No later change reaches it. */
-  summary(): KeySummary {
-    return { sums: this.#keys.sums.clone(), attached: this.#leases.attachedKeys() }
-  }
-
   /** A model that goes on from this state by itself. It shares the versions. */
   fork(): StoreModel {
     const copy = new StoreModel(this.#limits)
+    copy.largeDeleteBytes = this.#keys.largeDeleteBytes
     copy.adopt({ ...this.freeze(), keySums: this.#keys.sums.clone(), leaseTable: this.#leases.clone() })
     return copy
   }
@@ -247,12 +264,13 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
   adopt(content: SnapshotContent): void {
     const keys = new KeySpace(content.keys, content.keySums)
     this.#sessions = new SessionTable(this.#limits, content.sessions)
+    keys.largeDeleteBytes = this.#keys.largeDeleteBytes
     this.#keys = keys
     this.#leases = content.leaseTable
     this.#quotaBytes = content.quotaBytes
   }
 
-  /** The digests are kept up to date with each change: asking costs no more than a look at each session. */
+  /** The digests are kept up to date with each change: asking costs no more than a look at each session, while the {@link sums} are settled. */
   stateHash(): StateHash {
     return hashOf(this.#keys.revision, this.#keys.digest, this.#leases, this.#sessions.hash())
   }
@@ -343,7 +361,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return { reply: { ok: true, type: 'txn', reply }, change }
   }
 
-  #txnReply(txn: TxnMutation): { reply: TxnReply; record: RevisionRecord | undefined } {
+  #txnReply(txn: TxnMutation): { reply: TxnReply; record: RevisionChanges | undefined } {
     const succeeded = evaluateCompares(this.#keys, txn.compare)
     const branch = succeeded ? txn.then : txn.else
     const budget = checkBranch(this.#keys, this.#leases, branch)
@@ -376,13 +394,14 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
   }
 
   /** Those that do not exist are passed over. All keys go at one revision. */
-  #endLeases(leases: readonly LeaseId[]): { ended: LeaseId[]; record: RevisionRecord | undefined } {
+  #endLeases(leases: readonly LeaseId[]): { ended: LeaseId[]; record: RevisionChanges | undefined } {
     const ended: LeaseId[] = []
     for (const lease of leases) {
       const keys = this.#leases.end(lease)
       if (keys === undefined) continue
       ended.push(lease)
-      for (const key of keys) this.#keys.delete(key)
+      if (this.#keys.deleteLarge(everyKey, keys) > 0) continue
+      for (const key of keys.keys('', null)) this.#keys.delete(key)
     }
     return { ended, record: this.#keys.commit() }
   }
@@ -398,14 +417,15 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     }
   }
 
-  #change(record: RevisionRecord | undefined): StoreChange {
-    return { revision: this.revision, events: record?.events ?? [], leasesGranted: [], leasesEnded: [] }
+  #change(record: RevisionChanges | undefined): StoreChange {
+    return {
+      revision: this.revision,
+      events: record?.events ?? [],
+      removals: record?.removals,
+      leasesGranted: [],
+      leasesEnded: [],
+    }
   }
-}
-
-export interface KeySummary {
-  readonly sums: KeySums
-  readonly attached: AttachedKeys
 }
 
 export interface StoreStats {

@@ -1,4 +1,4 @@
-import type { KeyValue } from '../contracts/store.ts'
+import type { KeyValue, WatchEvent } from '../contracts/store.ts'
 
 /**
  * What the parts of a store count against its quota. A version is held while it is current, and as long as the history has the event that replaced it:
@@ -23,7 +23,17 @@ export function countedBytes({ keys, bytes }: { readonly keys: number; readonly 
   return bytes + keys * versionOverheadBytes
 }
 
+/** The sum of `keyValueBytes`, given that of {@link versionBytes}. */
+export function plainBytes(keys: number, bytes: number): number {
+  return Math.max(0, bytes - keys * (versionOverheadBytes - 32))
+}
+
 /** What an event holds on to beyond the current versions: its own place, and the version that it replaced. */
 export function eventBytes(previous: KeyValue | undefined): number {
   return eventOverheadBytes + (previous === undefined ? 0 : versionBytes(previous))
+}
+
+/** With its new version, which in a store on disk nothing else keeps in memory. */
+export function wholeEventBytes(event: WatchEvent): number {
+  return eventBytes(event.previous) + (event.type === 'put' ? versionBytes(event.kv) : 0)
 }

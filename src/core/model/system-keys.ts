@@ -14,6 +14,7 @@ export const settingsPrefix: ByteString = '\u0000settings/'
 
 /** The first key that is not the cluster's own. */
 export const clientKeysStart: ByteString = '\u0001'
+export const systemKeys = { key: systemPrefix, end: clientKeysStart } as const
 
 export function isSystemKey(key: ByteString): boolean {
   return key.charCodeAt(0) === 0

@@ -3,14 +3,17 @@ import { AlthingError, refusal } from '../contracts/errors.ts'
 import type { Compare, CompareOp, KeyValue, Operation, OperationReply } from '../contracts/store.ts'
 import { storeLimits } from '../contracts/store.ts'
 import { type KeySpace, keyValueBytes, type ReplyBudget } from './key-space.ts'
+import type { KeySpan } from './key-span.ts'
 import type { LeaseTable } from './leases.ts'
 import type { StoreMutation } from './types.ts'
 
 export type TxnMutation = Extract<StoreMutation, { type: 'txn' }>
 
 /** What a transaction needs of the keys and the leases: those of a store, or of a shard. */
-export type TxnKeys = Pick<KeySpace, 'get' | 'put' | 'delete' | 'keysIn' | 'range' | 'assertReadable'>
-export type TxnLeases = Pick<LeaseTable, 'has' | 'move'>
+export type TxnKeys = Pick<KeySpace, 'get' | 'put' | 'delete' | 'keysIn' | 'range' | 'assertReadable'> & {
+  deleteLarge(span: KeySpan): number
+}
+export type TxnLeases = Pick<LeaseTable, 'has' | 'move'> & Partial<Pick<LeaseTable, 'keys'>>
 
 /** Neither branch writes: the reply needs no place in the log. */
 export function isReadOnly(txn: TxnMutation): boolean {
@@ -38,7 +41,7 @@ export function checkBranch(keys: TxnKeys, leases: TxnLeases, operations: readon
       continue
     }
     if (operation.op === 'put') assertLease(leases, operation.lease)
-    if (operation.previous === true) bytes -= previousBytes(keys, operation)
+    if (operation.previous === true && bytes >= 0) bytes -= previousBytes(keys, operation)
   }
   if (bytes < 0) throw previousTooLarge()
   return { bytes }
@@ -92,6 +95,14 @@ function applyDelete(
   leases: TxnLeases,
   operation: Extract<Operation, { op: 'delete' }>,
 ): OperationReply {
+  const { key, end } = operation
+  if (end !== undefined && operation.previous !== true) {
+    const deleted = keys.deleteLarge({ key, end })
+    if (deleted > 0) {
+      leases.keys?.clear({ key, end })
+      return { op: 'delete', deleted }
+    }
+  }
   const found = keys.keysIn(operation)
   for (const kv of found) {
     keys.delete(kv.key)
@@ -131,7 +142,8 @@ export function leaseNotFound(lease: number): AlthingError {
 
 function previousBytes(keys: TxnKeys, operation: Extract<Operation, { op: 'put' | 'delete' }>): number {
   if (operation.op === 'delete') {
-    return keys.keysIn(operation).reduce((bytes, kv) => bytes + keyValueBytes(kv), 0)
+    const { kvs, more } = keys.range({ key: operation.key, end: operation.end })
+    return more ? Infinity : kvs.reduce((bytes, kv) => bytes + keyValueBytes(kv), 0)
   }
   const kv = keys.get(operation.key)
   return kv === undefined ? 0 : keyValueBytes(kv)

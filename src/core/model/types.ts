@@ -10,6 +10,9 @@ import type {
 } from '../contracts/store.ts'
 import type { ErrorJson } from '../contracts/errors.ts'
 import type { Fields, mutationForms, unstampedForms, ValuesOf } from './command-forms.ts'
+import type { History } from './history.ts'
+import type { Removal } from './removal.ts'
+import type { VersionMap } from './version-map.ts'
 import type { Numbering } from './wide-txn.ts'
 
 /**
@@ -69,6 +72,8 @@ export interface StoreChange {
   readonly revision: number
   /** Events of this one revision, ordered by key; empty when no key changed. Each `put` and `delete` carries `previous` when there was one. */
   readonly events: readonly WatchEvent[]
+  /** Large deletes of a store on disk. Their keys are not among the `events`. */
+  readonly removals?: readonly Removal[]
   readonly leasesGranted: readonly { readonly lease: LeaseId; readonly ttlMs: number }[]
   readonly leasesEnded: readonly LeaseId[]
   /** Set when the compact revision moved. */
@@ -79,6 +84,8 @@ export interface StoreChange {
 export interface StoreReader {
   readonly revision: number
   readonly compactRevision: number
+  readonly versions: VersionMap
+  readonly history: History
   range(request: RangeRequest): RangeReply
   leases(): readonly LeaseStatus[]
   /**

@@ -9,10 +9,13 @@ export interface VersionMap {
   delete(key: ByteString): KeyValue | undefined
   clone(): VersionMap
   count(from: ByteString, end: ByteString | null): number
+  keys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[]
   scan(from: ByteString, end: ByteString | null, visit: VersionVisitor): void
   scanBackwards(from: ByteString, end: ByteString | null, visit: VersionVisitor): void
   values(): Iterable<KeyValue>
 }
+
+export type VersionReader = Pick<VersionMap, 'get' | 'count' | 'scan' | 'scanBackwards'>
 
 /** Returns whether the scan goes on. */
 export type VersionVisitor = (kv: KeyValue, key: ByteString) => boolean
@@ -23,4 +26,6 @@ export interface VersionHolder {
   versions: VersionMap
   /** Of the versions, by the formula of `store-size.ts`. */
   readonly versionBytes: number
+  /** More, where a snapshot's history has deleted versions. */
+  readonly peakBytes?: number
 }

@@ -67,6 +67,8 @@ export interface LocalStoreOptions {
   readonly observer?: GroupObserver
 }
 
+const identity = { clusterId: 'local', nodeId: 1 }
+
 /** `openLocalStore` with the given adapters. */
 export async function startLocalStore(
   given: LocalStoreOptions,
@@ -74,11 +76,7 @@ export async function startLocalStore(
 ): Promise<LocalStore> {
   const options = withReserve(given, { reserveShare })
   const { world, directory, cacheBytes } = options
-  const files = {
-    snapshotSuffix: '.state' as const,
-    ...options.files,
-    identity: { clusterId: 'local', nodeId: 1 },
-  }
+  const files = { snapshotSuffix: '.state', ...options.files, identity } as const
   const node =
     directory === undefined ? createMemoryNodeStorage() : await openNodeStorage(world, directory, files)
   let store: LocalStore | undefined

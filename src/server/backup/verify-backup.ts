@@ -24,6 +24,8 @@ export interface VerifiedBackup {
   readonly manifest: BackupManifest
   readonly groups: readonly VerifiedGroup[]
   readonly end: BackupEnd
+  /** Where it keeps its large stores. A restore may put more there. */
+  readonly scratch?: ScratchKeys | undefined
 }
 
 /** Makes empty files for a store of about so many bytes; `undefined` when it must stay in memory. */
@@ -65,7 +67,7 @@ export async function verifyBackup(
   if (manifest === undefined || end === undefined)
     throw new AlthingError('corrupt', `${name} ends before its end`)
   const own = groups.find(({ group }) => group === 1)
-  const backup = { manifest, groups, end } as Partial<VerifiedBackup> as VerifiedBackup
+  const backup = { manifest, groups, end, scratch } as Partial<VerifiedBackup> as VerifiedBackup
   for (const each of checks) Object.assign(backup, each.finish(own))
   return {
     ...backup,

@@ -50,8 +50,7 @@ export function sweep(shard: Shard, { transfer, attempt, from }: RequestOf<'swee
   const { keys } = shard
   if (inAttempt(shard, transfer, attempt).step > 0) throw hindered('superseded')
   if (!keys.ownership.hasStrangers) return null
-  const seen: ByteString[] = []
-  keys.tree.scan(from, null, ({ key }) => seen.push(key) <= sweepKeys)
+  const seen = keys.versions.keys(from, null, sweepKeys + 1, false)
   const next = seen.length > sweepKeys ? (seen.pop() as ByteString) : null
   for (const key of seen) if (!keys.owns(key)) keys.remove(key)
   if (next === null) keys.ownership = { ...keys.ownership, hasStrangers: false }

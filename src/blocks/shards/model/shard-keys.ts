@@ -9,14 +9,14 @@ import {
   type RangeRequest,
   storeLimits,
 } from '../../../core/contracts/store.ts'
-import {
-  compacted,
-  eventKey,
-  keyValueBytes,
-  rangeEnd,
-  rangeOfTree,
-  type ReplyBudget,
-} from '../../../core/model/key-space.ts'
+import { compacted, eventKey, rangeOfTree, type ReplyBudget } from '../../../core/model/key-space.ts'
+import { everyKey, type KeySpan, rangeEnd } from '../../../core/model/key-span.ts'
+import { KeySums } from '../../../core/model/key-sums.ts'
+import { LayeredVersions, walkKeys } from '../../../core/model/layered-versions.ts'
+import { LeasedKeys } from '../../../core/model/leased-keys.ts'
+import { Removal } from '../../../core/model/removal.ts'
+import { plainBytes, versionBytes } from '../../../core/model/store-size.ts'
+import type { VersionMap, VersionReader, VersionVisitor } from '../../../core/model/version-map.ts'
 import { positionOf } from './division.ts'
 import { ShardHistory } from './shard-history.ts'
 import { holds, type Spans } from './spans.ts'
@@ -32,15 +32,20 @@ export interface Ownership {
   readonly hasStrangers: boolean
 }
 
+/** A delete that is not read ends the shard's history, so a shard reads this many times as much as a store. */
+const largeDeleteFactor = 32
+
 /** The keys of a shard, with the members that the store's transactions need. Keys outside its spans are invisible. */
 export class ShardKeys {
-  readonly tree = new BTree<ByteString, KeyValue>()
+  versions: VersionMap = new BTree<ByteString, KeyValue>()
+  /** Only its size is kept. */
+  sums = new KeySums()
+  leased = new LeasedKeys()
+  largeDeleteBytes = Infinity
   readonly history: ShardHistory
   ownership: Ownership
   /** What `put` and `delete` give their changes. */
   revision = 0
-  #bytes = 0
-  readonly #leased = new Map<LeaseId, Set<ByteString>>()
 
   constructor(ownership: Ownership, historyFloor: number) {
     this.ownership = ownership
@@ -48,11 +53,15 @@ export class ShardKeys {
   }
 
   get bytes(): number {
-    return this.#bytes
+    return plainBytes(this.versions.size, this.sums.bytes)
+  }
+
+  get versionBytes(): number {
+    return this.sums.bytes
   }
 
   get leases(): ReadonlyMap<LeaseId, unknown> {
-    return this.#leased
+    return this.leased.leases
   }
 
   owns(key: ByteString): boolean {
@@ -60,15 +69,15 @@ export class ShardKeys {
   }
 
   keysOf(lease: LeaseId): ByteString[] {
-    return [...(this.#leased.get(lease) ?? [])].filter((key) => this.owns(key)).sort()
+    return this.leased.of(lease).filter((key) => this.owns(key))
   }
 
   get(key: ByteString): KeyValue | undefined {
-    return this.tree.get(key)
+    return this.versions.get(key)
   }
 
   put(key: ByteString, value: Uint8Array, lease: LeaseId | 'keep'): KeyValue | undefined {
-    const previous = this.tree.get(key)
+    const previous = this.versions.get(key)
     const kv: KeyValue = {
       key,
       value,
@@ -89,27 +98,56 @@ export class ShardKeys {
     return previous
   }
 
+  /** As in a store. The history then begins after this revision, as it does after any change that is too large for it. */
+  deleteLarge(span: KeySpan, names?: readonly ByteString[]): number {
+    const { versions } = this
+    if (!(versions instanceof LayeredVersions)) return 0
+    const bytesEach = Math.floor(this.sums.bytes / Math.max(1, versions.size))
+    const listed = names ?? (this.ownership.hasStrangers ? [...this.#ownKeys(versions, span)] : undefined)
+    const count = listed?.length ?? versions.count(span.key, span.end)
+    if (count * bytesEach <= largeDeleteFactor * this.largeDeleteBytes) return 0
+    const keys = listed && new BTree<ByteString, true>()
+    for (const key of listed ?? []) keys?.set(key, true)
+    this.sums.removeLater(new Removal(versions.clone(), span, bytesEach, keys))
+    if (keys === undefined) {
+      versions.clear(span)
+      this.leased.clear(span)
+    } else {
+      versions.deleteAll(keys)
+      for (const [key, lease] of this.leased.clone().entries())
+        if (keys.has(key)) this.leased.move(key, lease, 0)
+    }
+    this.history.forget(this.revision)
+    return count
+  }
+
   /** Without an event: the key comes from another shard, or from a snapshot. */
   place(kv: KeyValue): void {
-    this.#uncount(this.tree.set(kv.key, kv))
-    this.#bytes += keyValueBytes(kv)
-    if (kv.lease !== 0) this.#leased.set(kv.lease, (this.#leased.get(kv.lease) ?? new Set()).add(kv.key))
+    this.#uncount(this.versions.set(kv.key, kv))
+    this.sums.addBytes(versionBytes(kv))
+    this.leased.move(kv.key, 0, kv.lease)
   }
 
   /** Without an event. */
   remove(key: ByteString): KeyValue | undefined {
-    const previous = this.tree.delete(key)
+    const previous = this.versions.delete(key)
     this.#uncount(previous)
     return previous
   }
 
-  keysIn(range: KeyRange, tree = this.tree): KeyValue[] {
+  keysIn(range: KeyRange): KeyValue[] {
     const kvs: KeyValue[] = []
-    tree.scan(range.key, rangeEnd(range), (kv) => {
-      if (!this.ownership.hasStrangers || this.owns(kv.key)) kvs.push(kv)
-      return true
-    })
+    this.#visible(this.versions).scan(range.key, rangeEnd(range), (kv) => kvs.push(kv) > 0)
     return kvs
+  }
+
+  /** The shard's own keys as they are now. It may go on while they are read. */
+  freeze(): Iterable<KeyValue> {
+    const frozen = new ShardKeys(this.ownership, 0)
+    const versions = this.versions.clone()
+    return (function* () {
+      for (const key of frozen.#ownKeys(versions, everyKey)) yield versions.get(key) as KeyValue
+    })()
   }
 
   /** Throws `compacted`. The caller sees to it that the revision is not in the future. */
@@ -119,16 +157,39 @@ export class ShardKeys {
   }
 
   range(request: RangeRequest, budget: ReplyBudget = { bytes: storeLimits.rangeReplyBytesMax }): RangeReply {
-    const tree = request.revision === undefined ? this.tree : this.#treeAt(request.revision, request)
-    const isVisible = this.ownership.hasStrangers ? (key: ByteString) => this.owns(key) : undefined
-    const { kvs, count, more } = rangeOfTree(tree, request, budget, isVisible)
+    const tree = request.revision === undefined ? this.versions : this.#treeAt(request.revision, request)
+    const { kvs, count, more } = rangeOfTree(this.#visible(tree), request, budget)
     return { revision: this.revision, kvs, count, more }
   }
 
-  #treeAt(revision: number, range: KeyRange): BTree<ByteString, KeyValue> {
+  /** Strangers are passed over by their names, so their values are not read. Counting then takes a walk. */
+  #visible(versions: VersionMap): VersionReader {
+    if (!this.ownership.hasStrangers) return versions
+    const scan =
+      (isDescending: boolean) => (from: ByteString, end: ByteString | null, visit: VersionVisitor) => {
+        for (const key of this.#ownKeys(versions, { key: from, end }, isDescending))
+          if (!visit(versions.get(key) as KeyValue, key)) return
+      }
+    return {
+      get: (key) => (this.owns(key) ? versions.get(key) : undefined),
+      count: (key, end) => {
+        let count = 0
+        for (const _ of this.#ownKeys(versions, { key, end })) count++
+        return count
+      },
+      scan: scan(false),
+      scanBackwards: scan(true),
+    }
+  }
+
+  *#ownKeys(versions: VersionMap, span: KeySpan, isDescending = false): Generator<ByteString> {
+    for (const key of walkKeys(versions, span, isDescending)) if (this.owns(key)) yield key
+  }
+
+  #treeAt(revision: number, range: KeyRange): VersionMap {
     this.assertReadable(revision)
     const later = [...this.history.after(revision, range)]
-    const tree = later.length === 0 ? this.tree : this.tree.clone()
+    const tree = later.length === 0 ? this.versions : this.versions.clone()
     for (const event of later.reverse()) {
       if (event.previous === undefined) tree.delete(eventKey(event))
       else tree.set(eventKey(event), event.previous)
@@ -138,8 +199,7 @@ export class ShardKeys {
 
   #uncount(kv: KeyValue | undefined): void {
     if (kv === undefined) return
-    this.#bytes -= keyValueBytes(kv)
-    const keys = this.#leased.get(kv.lease)
-    if (keys?.delete(kv.key) === true && keys.size === 0) this.#leased.delete(kv.lease)
+    this.sums.addBytes(-versionBytes(kv))
+    this.leased.move(kv.key, kv.lease, 0)
   }
 }

@@ -1,5 +1,7 @@
 import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { type KeyRange, type Operation, storeLimits, type TxnReply } from '../../../core/contracts/store.ts'
+import { everyKey } from '../../../core/model/key-span.ts'
+import { UnreadableKeys } from '../../../core/model/layered-versions.ts'
 import { storeModelLimits } from '../../../core/model/limits.ts'
 import { type FrozenSessions, SessionTable } from '../../../core/model/sessions.ts'
 import {
@@ -51,7 +53,7 @@ export class ShardModel {
     try {
       return this.#apply(command)
     } catch (error) {
-      if (isAlthingError(error)) return error
+      if (isAlthingError(error) && !(error instanceof UnreadableKeys)) return error
       throw error
     }
   }
@@ -129,7 +131,7 @@ export class ShardModel {
     try {
       reply = { ok: true, type: 'txn', reply: work() }
     } catch (error) {
-      if (!isAlthingError(error)) throw error
+      if (!isAlthingError(error) || error instanceof UnreadableKeys) throw error
       reply = { ok: false, error: error.toJSON() }
     }
     this.sessions.keep(stamp, reply)
@@ -202,7 +204,7 @@ export class ShardModel {
     if (this.prepared.block({ reads: [], writes: keys.map((key) => ({ key })) })) throw hindered('locked')
     if (keys.length === 0) return this.clock
     this.keys.revision = this.clock = Math.max(this.clock, after) + 1
-    for (const key of keys) this.keys.delete(key)
+    if (this.keys.deleteLarge(everyKey, keys) === 0) for (const key of keys) this.keys.delete(key)
     return this.clock
   }
 

@@ -1,5 +1,6 @@
 import { Packr } from 'msgpackr'
 import { BTree } from '../../../core/base/btree.ts'
+import { runToEnd } from '../../../core/base/run-to-end.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { decodeCommand, encodeMutation } from '../../../core/model/codec.ts'
@@ -11,9 +12,10 @@ import {
   encodeKeyValue,
   encodeStoreReply,
 } from '../../../core/model/wire.ts'
+import type { VersionMap } from '../../../core/model/version-map.ts'
 import type { TransferState } from './handover.ts'
 import type { Decision, PreparedTxn } from './prepared-txns.ts'
-import { type Ownership, ShardKeys } from './shard-keys.ts'
+import type { Ownership, ShardKeys } from './shard-keys.ts'
 import { ShardModel } from './shard-model.ts'
 import type { StampedTxn } from './shard-requests.ts'
 
@@ -40,9 +42,9 @@ interface Head {
 type StoredSession = Omit<Session, 'replies'> & { readonly replies: readonly [number, unknown][] }
 
 /** Of the state as it is now; the model may go on while the chunks are read. */
-export function shardSnapshot(model: ShardModel): Iterable<Uint8Array> {
+export function shardSnapshot(model: ShardModel, versions = model.keys.versions): Iterable<Uint8Array> {
   const { sessions, nextSession, uses } = model.sessions.freeze()
-  const tree = model.keys.tree.clone()
+  const tree = versions.clone()
   const head: Head = {
     format,
     clock: model.clock,
@@ -60,29 +62,77 @@ export function shardSnapshot(model: ShardModel): Iterable<Uint8Array> {
 
 /** In steps of a few milliseconds. Throws `corrupt`. */
 export function* restoreShard(chunks: Iterable<Uint8Array>): Generator<void, ShardModel, undefined> {
-  const values = valuesIn(Buffer.concat([...chunks]))
-  const head = values.next().value as Head | undefined
-  if (head?.format !== format) throw corrupt(`has format ${head?.format}, but this program reads ${format}`)
-  const sessions = new BTree<number, Session>()
-  for (let i = 0; i < head.sessions; i++) {
-    const stored = values.next().value as StoredSession | undefined
-    if (stored === undefined) throw corrupt('ends among its sessions')
-    const replies = new Map(stored.replies.map(([sequence, reply]) => [sequence, decodeStoreReply(reply)]))
-    sessions.set(stored.id, { ...stored, replies })
+  const reader = new ShardReader()
+  for (const chunk of chunks) yield* reader.add(chunk)
+  return reader.finish()
+}
+
+/** Reads a snapshot chunk by chunk. Throws `corrupt`. */
+export class ShardReader {
+  /** Those read so far. */
+  readonly keys = new ShardModel().keys
+  readonly #sessions = new BTree<number, Session>()
+  #head: Head | undefined
+  #unread: Buffer = Buffer.alloc(0)
+  #hasKeyList = false;
+
+  /** In steps of a few milliseconds. */
+  *add(chunk: Uint8Array): Generator<void, void, undefined> {
+    let bytes = Buffer.concat([this.#unread, chunk])
+    while (bytes.length >= 4 && bytes.length >= 4 + bytes.readUInt32LE()) {
+      const end = 4 + bytes.readUInt32LE()
+      this.#take(shardPackr.unpack(bytes.subarray(4, end)))
+      bytes = bytes.subarray(end)
+      if (this.#hasKeyList) yield
+    }
+    this.#unread = bytes
   }
-  const model = new ShardModel({ sessions, nextSession: head.nextSession, uses: head.uses })
-  model.clock = head.clock
-  model.transfer = head.transfer
-  model.keys = new ShardKeys(head.ownership, head.clock)
-  for (const each of head.prepared)
-    model.prepared.add({ ...each, txn: decodeCommand(each.txn) as StampedTxn })
-  for (const decision of head.decisions) model.decisions.set(decision.id, decision)
-  for (const list of values) {
-    for (const kv of list as unknown[]) model.keys.place(decodeKeyValue(kv))
-    yield
+
+  /** `found` are the keys of a snapshot that was written without them. */
+  finish(found?: Pick<ShardKeys, 'versions' | 'sums' | 'leased'>): ShardModel {
+    const { keys } = this
+    const head = this.#head
+    if (head === undefined || !this.#hasKeyList || this.#unread.length > 0) throw corrupt('is cut off')
+    if (keys.versions.size !== head.keys) throw corrupt(`has ${keys.versions.size} of ${head.keys} keys`)
+    const model = new ShardModel({ sessions: this.#sessions, nextSession: head.nextSession, uses: head.uses })
+    model.clock = head.clock
+    model.transfer = head.transfer
+    model.keys = Object.assign(keys, found, { ownership: head.ownership })
+    keys.history.forget(head.clock)
+    for (const each of head.prepared)
+      model.prepared.add({ ...each, txn: decodeCommand(each.txn) as StampedTxn })
+    for (const decision of head.decisions) model.decisions.set(decision.id, decision)
+    return model
   }
-  if (model.keys.tree.size !== head.keys) throw corrupt(`has ${model.keys.tree.size} of ${head.keys} keys`)
-  return model
+
+  #take(value: unknown): void {
+    if (this.#head === undefined) {
+      const head = value as Head | undefined
+      if (head?.format !== format)
+        throw corrupt(`has format ${head?.format}, but this program reads ${format}`)
+      this.#head = head
+    } else if (this.#sessions.size < this.#head.sessions) {
+      const stored = value as StoredSession
+      const replies = new Map(stored.replies.map(([sequence, reply]) => [sequence, decodeStoreReply(reply)]))
+      this.#sessions.set(stored.id, { ...stored, replies })
+    } else {
+      for (const kv of value as unknown[]) this.keys.place(decodeKeyValue(kv))
+      this.#hasKeyList = true
+    }
+  }
+}
+
+export function snapshotWithoutKeys(model: ShardModel): Iterable<Uint8Array> {
+  const none: VersionMap = new BTree<string, KeyValue>()
+  return shardSnapshot(model, none)
+}
+
+/** A model that goes on from this state by itself. It shares the versions. */
+export function forkShard(model: ShardModel): ShardModel {
+  const { versions, sums, leased } = model.keys
+  const reader = new ShardReader()
+  for (const chunk of snapshotWithoutKeys(model)) runToEnd(reader.add(chunk))
+  return reader.finish({ versions: versions.clone(), sums: sums.clone(), leased: leased.clone() })
 }
 
 function* chunksOf(head: Head, sessions: Iterable<Session>, kvs: Iterable<KeyValue>): Generator<Uint8Array> {
@@ -108,15 +158,6 @@ function framed(value: unknown): Uint8Array {
   const frame = Buffer.concat([Buffer.alloc(4), shardPackr.pack(value)])
   frame.writeUInt32LE(frame.byteLength - 4)
   return frame
-}
-
-function* valuesIn(bytes: Buffer): Generator<unknown, undefined, undefined> {
-  for (let at = 0; at < bytes.byteLength; ) {
-    const end = at + 4 > bytes.byteLength ? Number.POSITIVE_INFINITY : at + 4 + bytes.readUInt32LE(at)
-    if (end > bytes.byteLength) throw corrupt(`is cut off at byte ${at}`)
-    yield shardPackr.unpack(bytes.subarray(at + 4, end))
-    at = end
-  }
 }
 
 function corrupt(problem: string): AlthingError {

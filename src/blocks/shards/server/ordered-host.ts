@@ -1,7 +1,13 @@
-import { invalidArgument, isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
+import {
+  asAlthingError,
+  invalidArgument,
+  isAlthingError,
+  refusal,
+  withOutcome,
+} from '../../../core/contracts/errors.ts'
 import type { CopyReport } from '../../../core/contracts/shards.ts'
 import type { LeaseId, Operation } from '../../../core/contracts/store.ts'
-import { ShardModel } from '../model/shard-model.ts'
+import type { ShardModel } from '../model/shard-model.ts'
 import {
   decodeShardRequest,
   encodeShardRequest,
@@ -10,22 +16,27 @@ import {
   type ShardCommand,
   type ShardRequest,
 } from '../model/shard-requests.ts'
-import { restoreShard, shardPackr, shardSnapshot } from '../model/shard-snapshot.ts'
+import { shardPackr } from '../model/shard-snapshot.ts'
 import type { Spans } from '../model/spans.ts'
 import type { TxnMutation } from '../../../core/model/txn.ts'
 import { runInSlices } from '../../../cluster/replication/in-slices.ts'
 import type { CopyStart, ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
+import { DiskState } from '../../../cluster/state/disk-state.ts'
 import type { Callback } from '../../../cluster/store/group-copy.ts'
+import { HeldWrites } from '../../../cluster/store/held-writes.ts'
 import { LeaseReaper } from './lease-reaper.ts'
 import { LockLine } from './lock-line.ts'
 import { allKeys, changesAfter, scanPage } from './shard-changes.ts'
 import type { FrozenKeys, ShardCaller, ShardCopy, ShardCopyOptions } from './shard-copy.ts'
+import { ShardForm } from './shard-form.ts'
 import { ShardQuota } from './shard-quota.ts'
 import { guarded, ShardReads } from './shard-reads.ts'
 import { middleOfKeys, ShardSurvey } from './shard-survey.ts'
 import { WaitingCalls } from './waiting-calls.ts'
 
 export interface OrderedHostOptions extends ShardCopyOptions {
+  /** A larger shard keeps its keys on disk. */
+  readonly cacheBytes?: number | undefined
   /** What the map gives this shard. */
   spans(): Spans | undefined
 }
@@ -49,56 +60,70 @@ export class OrderedHost implements ShardCopy {
   readonly #reads: ShardReads
   readonly #survey: ShardSurvey
   readonly #reaper: LeaseReaper
-  #model: ShardModel
+  readonly #form: ShardForm
+  readonly #disk: DiskState | undefined
+  readonly #held = new HeldWrites()
   readonly #quota = new ShardQuota({
     home: () => this.#options.home(),
-    size: () => ({ keys: this.#model.keys.tree.size, bytes: this.#model.keys.bytes }),
-    get: (key) => this.#model.keys.get(key),
+    size: () => ({ keys: this.model.keys.versions.size, bytes: this.model.keys.bytes }),
+    get: (key) => this.model.keys.get(key),
   })
   #advancing: { readonly revision: number; readonly done: Callback<unknown>[] } | undefined
 
   static async open(start: CopyStart, options: OrderedHostOptions): Promise<OrderedHost> {
-    const chunks: Uint8Array[] = []
-    for await (const chunk of start.snapshot ?? []) chunks.push(Buffer.from(chunk))
-    let model = new ShardModel()
-    const restoring = function* (): Generator<void> {
-      model = yield* restoreShard(chunks)
+    const form = new ShardForm()
+    const disk = DiskState.of(options.world, start, form, options.cacheBytes)
+    if (start.snapshot !== undefined && disk !== undefined) await disk.load(start.snapshot)
+    else if (start.snapshot !== undefined) {
+      const chunks: Uint8Array[] = []
+      for await (const chunk of start.snapshot) chunks.push(Buffer.from(chunk))
+      await runInSlices(options.world, form.restore(chunks), () => true)
     }
-    if (start.snapshot !== undefined) await runInSlices(options.world, restoring(), () => true)
-    return new OrderedHost(start, options, model)
+    return new OrderedHost(start, options, form, disk)
   }
 
-  private constructor(start: CopyStart, options: OrderedHostOptions, model: ShardModel) {
+  private constructor(
+    start: CopyStart,
+    options: OrderedHostOptions,
+    form: ShardForm,
+    disk: DiskState | undefined,
+  ) {
     const { world, home } = options
     this.#options = options
-    this.#model = model
+    this.#form = form
+    this.#disk = disk
     this.#waiting = new WaitingCalls(world.timers)
-    this.#line = new LockLine(this.#waiting, () => this.#model.prepared)
+    this.#line = new LockLine(this.#waiting, () => this.model.prepared)
     this.#survey = new ShardSurvey(world.clock)
     this.#reaper = new LeaseReaper({
       timers: world.timers,
       home,
-      keys: () => this.#model.keys,
+      keys: () => this.model.keys,
       isLeading: () => this.group.isLeaderReady,
       end: (leases, done) => this.#propose({ type: 'endLeases', leases, after: 0 }, done),
     })
     const changed = (): void => {
+      disk?.look()
       this.#waiting.look()
       this.#reaper.wake()
     }
     this.group = start.replicate(
       {
         apply: ({ data }, hint) =>
-          this.#model.apply((hint ?? decodeShardRequest(shardPackr.unpack(data))) as ShardCommand),
-        snapshot: () => shardSnapshot(this.#model),
-        restore: (chunks) => this.#restore(chunks),
+          this.model.apply((hint ?? decodeShardRequest(shardPackr.unpack(data))) as ShardCommand),
+        snapshot: () => form.snapshot(),
+        restore: (chunks) => form.restore(chunks),
+        ...disk?.snapshots,
       },
       {
         leaderReady: () => {
           this.#begin()
           changed()
         },
-        notLeading: () => this.#reaper.stop(),
+        notLeading: () => {
+          this.#reaper.stop()
+          this.#held.release()
+        },
         applied: changed,
         replaced: changed,
       },
@@ -107,19 +132,20 @@ export class OrderedHost implements ShardCopy {
       ...options,
       group: this.group,
       waiting: this.#waiting,
-      model: () => this.#model,
+      model: () => this.model,
       advance: (revision, done) => this.#advance(revision, done),
     })
+    disk?.start({ failed: (cause) => this.group.fail(cause), caughtUp: () => this.#held.release() })
   }
 
   get model(): ShardModel {
-    return this.#model
+    return this.#form.model
   }
 
   ask(wire: unknown, caller: ShardCaller, done: Callback<unknown>): void {
     const request = decodeShardRequest(wire)
     this.#authorize(request, caller)
-    if (this.#model.clock === 0 && !this.#begin() && isCommand(request))
+    if (this.model.clock === 0 && !this.#begin() && isCommand(request))
       throw refusal('unavailable', 'the shard has not begun to serve yet')
     if ('txn' in request) this.#survey.called(request.txn.then[0] ?? request.txn.compare[0])
     if (request.type === 'read') return this.#reads.read(request, done)
@@ -130,22 +156,28 @@ export class OrderedHost implements ShardCopy {
     }
     if (request.type === 'endLeases') return this.#endLeases(request, done)
     if (isCommand(request)) return this.#propose(request, done, wire)
-    this.group.readBarrier(guarded(done, () => done(undefined, this.#query(request, caller))))
+    const answer = (): void => {
+      if (request.type !== 'middle') return done(undefined, this.#query(request, caller))
+      runInSlices(this.#options.world, this.#middle(done), () => true).catch((cause: unknown) =>
+        done(asAlthingError(cause), undefined),
+      )
+    }
+    this.group.readBarrier(guarded(done, answer))
   }
 
   report(): CopyReport {
     const { role, hasQuorum } = this.group.standing()
     const cutOff = this.#options.settings()?.onPartition === 'refuse' ? 'nothing' : 'reads'
-    const { tree, bytes } = this.#model.keys
+    const { versions, bytes } = this.model.keys
     const { perSecond: callsPerSecond, total: calls } = this.#survey.meter
     const { staleness } = this.#reads.freshness
     const serves = hasQuorum ? 'everything' : cutOff
-    return { role, serves, hasQuorum, keys: tree.size, bytes, callsPerSecond, calls, staleness }
+    return { role, serves, hasQuorum, keys: versions.size, bytes, callsPerSecond, calls, staleness }
   }
 
   freeze(): FrozenKeys {
-    const { clock, keys } = this.#model
-    return { revision: clock, kvs: keys.keysIn(allKeys) }
+    const { clock, keys } = this.model
+    return { revision: clock, kvs: keys.freeze() }
   }
 
   refuseGrowth(reason: string | undefined): void {
@@ -155,11 +187,12 @@ export class OrderedHost implements ShardCopy {
   close(): void {
     this.#reaper.stop()
     this.group.close()
+    this.#held.release()
     this.#waiting.endAll()
   }
 
-  *#restore(chunks: Iterable<Uint8Array>): Generator<void> {
-    this.#model = yield* restoreShard(chunks)
+  *#middle(done: Callback<unknown>): Generator<void> {
+    done(undefined, [this.#survey.middleOfLoad(this.model), yield* middleOfKeys(this.model)])
   }
 
   /** Whether what is proposed now comes after `begin`. No transfer can have reached a shard that has not begun, so the map still has its first spans. */
@@ -167,7 +200,7 @@ export class OrderedHost implements ShardCopy {
     const by = this.#options.settings()?.by
     const spans = this.#options.spans()
     if (by === undefined || spans === undefined || !this.group.isLeaderReady) return false
-    if (this.#model.clock === 0) this.#propose({ type: 'begin', by, spans }, () => {})
+    if (this.model.clock === 0) this.#propose({ type: 'begin', by, spans }, () => {})
     return true
   }
 
@@ -187,7 +220,7 @@ export class OrderedHost implements ShardCopy {
     const { txn } = request
     const puts = [...txn.then, ...txn.else].filter((operation) => operation.op === 'put')
     // It is answered as before, and may hold the very lock that is in its way.
-    if (this.#model.sessions.hasReply(txn)) return this.#propose(request, answered, wire)
+    if (this.model.sessions.hasReply(txn)) return this.#propose(request, answered, wire)
     // A replica that does not lead may be behind. It sends the client on.
     const admitted = this.group.isLeaderReady ? this.#quota.admit(txn) : 0
     const done: Callback<unknown> = (error, reply) => {
@@ -211,8 +244,8 @@ export class OrderedHost implements ShardCopy {
   /** Only leases that have ended in group 1 lose their keys, whoever asks. */
   #endLeases(request: RequestOf<'endLeases'>, done: Callback<unknown>): void {
     const end = (ended: readonly LeaseId[]): void => {
-      const leases = ended.filter((lease) => this.#model.keys.leases.has(lease))
-      if (leases.length === 0) done(undefined, this.#model.clock)
+      const leases = ended.filter((lease) => this.model.keys.leases.has(lease))
+      if (leases.length === 0) done(undefined, this.model.clock)
       else this.#propose({ ...request, leases }, done)
     }
     this.group.readBarrier(guarded(done, () => this.#findEnded(request.leases, done, end)))
@@ -225,10 +258,10 @@ export class OrderedHost implements ShardCopy {
   }
 
   #query(
-    request: Exclude<ShardRequest, ShardCommand | { type: 'read' | 'events' }>,
+    request: Exclude<ShardRequest, ShardCommand | { type: 'read' | 'events' | 'middle' }>,
     caller: ShardCaller,
   ): unknown {
-    const model = this.#model
+    const model = this.model
     switch (request.type) {
       case 'scan':
         return scanPage(model, request.spans, request.from)
@@ -236,8 +269,6 @@ export class OrderedHost implements ShardCopy {
         return changesAfter(model, { range: allKeys, after: request.after, previous: false }, request.spans)
       case 'survey':
         return this.#survey.take(model)
-      case 'middle':
-        return [this.#survey.middleOfLoad(model), middleOfKeys(model)]
       case 'leaseKeys': {
         const isReadable = (key: string): boolean => caller.may(reading({ key }))
         return [...model.keys.leases.keys()].map((lease) => [
@@ -268,11 +299,16 @@ export class OrderedHost implements ShardCopy {
   ): void {
     // A staged value would hold on to the whole frame that it came in.
     const hint = command.type === 'stage' ? undefined : command
-    this.group.propose(shardPackr.pack(wire), hint, (result) => {
-      if (!result.ok) done(result.error, undefined)
-      else if (isAlthingError(result.reply)) done(result.reply, undefined)
-      else done(undefined, result.reply)
-    })
+    const data = shardPackr.pack(wire)
+    const propose = (): void =>
+      this.group.propose(data, hint, (result) => {
+        if (!result.ok) done(result.error, undefined)
+        else if (isAlthingError(result.reply)) done(result.reply, undefined)
+        else done(undefined, result.reply)
+      })
+    if (this.#held.isEmpty && !(this.#disk?.isBehind === true && this.group.isLeaderReady)) return propose()
+    const refused = this.#held.hold(data.byteLength, propose)
+    if (refused !== undefined) done(refused, undefined)
   }
 }
 

@@ -8,6 +8,9 @@ import { shardSnapshot } from '../model/shard-snapshot.ts'
 import { CopyState } from '../../../protocols/convergent/copy-state.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { BlockRestore, ReadAgain, RestoreStart } from '../../../server/backup/block-backup.ts'
+import type { ScratchKeys } from '../../../server/backup/verify-backup.ts'
+import { cacheBytesDefault } from '../../../cluster/state/cache-shares.ts'
+import { KeySpill } from '../../../cluster/state/key-spill.ts'
 import type { GroupBeginning } from '../../../cluster/storage/group-beginning.ts'
 import type { GroupId } from '../../../cluster/replication/group-id.ts'
 import type { NodeStorage } from '../../../cluster/storage/node-storage.ts'
@@ -26,11 +29,15 @@ interface RestoredShards {
   readonly nextSession: number
   /** Otherwise the identity of its files is left out, as for any store. */
   readonly hasFileBytes: boolean
+  /** In all of its shards. */
+  readonly keyCount: number
+  readonly scratch: ScratchKeys | undefined
 }
 
 /** Makes the first state of one shard. */
 interface ShardBuilder {
   add(kv: KeyValue): void
+  makeRoom?(): Promise<unknown>
   snapshot(): Iterable<Uint8Array>
 }
 
@@ -47,12 +54,18 @@ function builderOf(store: RestoredShards, shard: MappedShard): ShardBuilder {
   return isConvergent(shard.replication) ? convergentBuilder(store) : orderedBuilder(store, shard)
 }
 
-function orderedBuilder({ map, revision, nextSession }: RestoredShards, shard: MappedShard): ShardBuilder {
+function orderedBuilder(store: RestoredShards, shard: MappedShard): ShardBuilder {
+  const { map, revision, nextSession, keyCount, scratch } = store
   const { spans, epoch, since } = shard
   const model = new ShardModel({ sessions: new BTree(), nextSession, uses: 0 })
   model.clock = revision
   model.keys = new ShardKeys({ by: map.settings.by, spans, epoch, since, hasStrangers: false }, revision)
+  const { keys } = model
+  const spill = new KeySpill(keys, cacheBytesDefault, async () =>
+    scratch?.((keyCount * keys.versionBytes) / keys.versions.size),
+  )
   return {
+    makeRoom: () => spill.look(),
     add(kv) {
       // Copies that were read without a quorum may disagree on who has a key.
       if (kv.modRevision > (model.keys.get(kv.key)?.modRevision ?? 0)) model.keys.place(kv)
@@ -84,10 +97,17 @@ function convergentBuilder({ map }: RestoredShards): ShardBuilder {
 export function planShards({ backup, own, bumpRevision }: RestoreStart): BlockRestore {
   const { nextSession } = restoredState(own.state, bumpRevision).sessions
   const shards = shardMapsIn(own.state).map((map) => {
-    const saved = backup.shards.find(({ store }) => store === map.settings.name)?.revision ?? 0
-    const revision = Math.max(1, saved, ...map.shards.map(({ since }) => since)) + bumpRevision
+    const saved = backup.shards.find(({ store }) => store === map.settings.name)
+    const revision = Math.max(1, saved?.revision ?? 0, ...map.shards.map(({ since }) => since)) + bumpRevision
     const hasFileBytes = backup.shardFiles.get(map.settings.name)?.hasBytes === true
-    return { map: restoredMap(map, revision), revision, nextSession, hasFileBytes }
+    return {
+      map: restoredMap(map, revision),
+      revision,
+      nextSession,
+      hasFileBytes,
+      keyCount: saved?.keys ?? 0,
+      scratch: backup.scratch,
+    }
   })
   const ids = new Set(shards.flatMap(({ map }) => map.shards.map(({ id }) => id)))
   return {
@@ -102,7 +122,7 @@ export function planShards({ backup, own, bumpRevision }: RestoreStart): BlockRe
   }
 }
 
-/** Holds in memory this node's shards of one store at a time. */
+/** Builds this node's shards of one store at a time: in memory, or large ordered ones in the scratch folder. */
 async function restoreShards(
   storage: NodeStorage,
   shards: readonly RestoredShards[],
@@ -124,6 +144,7 @@ async function restoreShards(
         ({ key }) => keepsIdentity || key !== fileIdentityKey,
       ))
         builders.get(finder.at(positionOf(finder.map.settings.by, kv.key)).id)?.add(kv)
+      for (const builder of builders.values()) await builder.makeRoom?.()
     } else if (finder !== undefined) {
       for (const [id, builder] of builders) {
         const beginning = shardGroups.get(id) as GroupBeginning

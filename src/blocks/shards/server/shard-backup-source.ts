@@ -7,10 +7,9 @@ import { runInSlices } from '../../../cluster/replication/in-slices.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { type ShardCommand, decodeShardRequest } from '../model/shard-requests.ts'
-import { restoreShard, shardPackr, shardSnapshot } from '../model/shard-snapshot.ts'
+import { forkShard, shardPackr } from '../model/shard-snapshot.ts'
 import { keyBlocks, listShards, shardMapsIn } from './backup-shards.ts'
 import { OrderedHost } from './ordered-host.ts'
-import { allKeys } from './shard-changes.ts'
 import { type FrozenKeys, type ShardCopy, convergentModel, isShardCopy, shardModel } from './shard-copy.ts'
 
 export const shardSource: BackupSource = {
@@ -33,16 +32,15 @@ async function beginShard(argument: Plain, backups: OpenBackups): Promise<Plain>
 async function salvageShard(world: World, copy: ShardCopy): Promise<FrozenKeys> {
   const rest = commandsOf(copy)
   if (rest.length === 0 || !(copy instanceof OrderedHost)) return copy.freeze()
-  let { model } = copy
+  const model = forkShard(copy.model)
   function* replay(): Generator<void> {
-    model = yield* restoreShard(shardSnapshot(model))
     for (const data of rest) {
       model.apply(decodeShardRequest(shardPackr.unpack(data)) as ShardCommand)
       yield
     }
   }
   await runInSlices(world, replay(), () => true)
-  return { revision: model.clock, kvs: model.keys.keysIn(allKeys) }
+  return { revision: model.clock, kvs: model.keys.freeze() }
 }
 
 function* shardChunks({ kvs, revision }: FrozenKeys): Generator<Chunk> {

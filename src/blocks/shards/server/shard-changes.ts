@@ -1,10 +1,11 @@
 import type { ByteString } from '../../../core/base/bytes.ts'
-import type { KeyRange, WatchEvent } from '../../../core/contracts/store.ts'
+import type { KeyRange, KeyValue, WatchEvent } from '../../../core/contracts/store.ts'
 import { positionOf } from '../model/division.ts'
 import { bytesOfEvent } from '../model/shard-history.ts'
 import type { ShardModel } from '../model/shard-model.ts'
 import { holds, type Spans } from '../model/spans.ts'
 import { compacted, eventKey, eventRevision, keyValueBytes } from '../../../core/model/key-space.ts'
+import { walkKeys } from '../../../core/model/layered-versions.ts'
 import { decodeWatchEvent, encodeWatchEvent, list, uint } from '../../../core/model/wire.ts'
 
 /** An answer ends with the revision that takes it past this ... */
@@ -64,18 +65,18 @@ export function decodeChanges(wire: unknown): ShardChanges {
 
 /** For the wire: a page of the keys in `spans` as they are now, in the form of changes that hold all up to its revision; and the key to go on from, or `null`. */
 export function scanPage(model: ShardModel, spans: Spans, from: ByteString): unknown {
-  const { tree, ownership } = model.keys
+  const { versions, ownership } = model.keys
   const events: unknown[] = []
   let bytes = 0
   let scanned = 0
   let next: ByteString | null = null
-  tree.scan(from, null, (kv) => {
-    if (bytes > pageBytes || scanned++ === scannedMax) next = kv.key
-    else if (holds(spans, positionOf(ownership.by, kv.key))) {
-      events.push(encodeWatchEvent({ type: 'put', kv }))
-      bytes += keyValueBytes(kv)
-    }
-    return next === null
-  })
+  for (const key of walkKeys(versions, { key: from, end: null })) {
+    if (bytes > pageBytes || scanned++ === scannedMax) next = key
+    if (next !== null) break
+    if (!holds(spans, positionOf(ownership.by, key))) continue
+    const kv = versions.get(key) as KeyValue
+    events.push(encodeWatchEvent({ type: 'put', kv }))
+    bytes += keyValueBytes(kv)
+  }
   return [[ownership.epoch, model.settledRevision(allKeys), next !== null, events], next]
 }

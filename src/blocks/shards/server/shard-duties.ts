@@ -18,11 +18,12 @@ import { shardSource } from './shard-backup-source.ts'
 const insteadOf = { remove: 'merge it, or remove its store', leadFrom: 'set the leaderRegion of its store' }
 
 /** A node's part in sharded stores: it hosts shards, serves their clients, and rebalances while it leads group 1. */
-export function shardPlugin({ options: { world }, home }: PluginNode): NodePlugin {
+export function shardPlugin({ options: { world, store }, home }: PluginNode): NodePlugin {
   let catalog: ShardCatalog | undefined
   const optionsOf = (shard: GroupId): OrderedHostOptions => ({
     world,
     home,
+    cacheBytes: store?.cacheBytes,
     settings: () => catalog?.withShard(shard)?.settings,
     spans: () => catalog?.withShard(shard)?.shards.find(({ id }) => id === shard)?.spans,
   })

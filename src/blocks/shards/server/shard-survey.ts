@@ -1,5 +1,7 @@
 import type { KeyRange } from '../../../core/contracts/store.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
+import { everyKey } from '../../../core/model/key-span.ts'
+import { walkKeys } from '../../../core/model/layered-versions.ts'
 import { positionOf } from '../model/division.ts'
 import { middleOf } from '../model/layout.ts'
 import type { Decision } from '../model/prepared-txns.ts'
@@ -79,16 +81,16 @@ export class ShardSurvey {
   }
 }
 
-/** The position that halves the keys; `null` where there is none. */
-export function middleOfKeys({ keys }: ShardModel): Position | null {
+/** The position that halves the keys; `null` where there is none. In steps. */
+export function* middleOfKeys({ keys }: ShardModel): Generator<void, Position | null, undefined> {
   const { by, spans } = keys.ownership
-  const step = Math.ceil(keys.tree.size / 1_024)
+  const step = Math.ceil(keys.versions.size / 1_024)
   const positions: Position[] = []
   let seen = 0
-  keys.tree.scan('', null, ({ key }) => {
+  for (const key of walkKeys(keys.versions.clone(), everyKey)) {
     if (seen++ % step === 0 && keys.owns(key)) positions.push(positionOf(by, key))
-    return true
-  })
+    if (seen % 4_096 === 0) yield
+  }
   return (
     cutOf(positions.sort(), 2) ?? (by === 'range' || seen > samplesMax ? null : (middleOf(spans) ?? null))
   )

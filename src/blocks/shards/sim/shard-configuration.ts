@@ -28,6 +28,8 @@ export interface ShardSimulationOptions {
   /** Default: drawn, as is `by`. */
   readonly replication?: Replication
   readonly by?: Division
+  /** A larger shard keeps its keys on disk. Default: none does. */
+  readonly cacheBytes?: number
 }
 
 /** Everything that one seed decides beforehand. */
@@ -61,7 +63,7 @@ export function drawShardConfiguration(
   const drawnSeconds = random.pick([5, 8, 12])
   const { seed, faults, seconds = drawnSeconds } = options
   // One node more than copies, so that a shard has somewhere to move.
-  const shape = { ...bareStore, nodes: random.pick([4, 4, 5]) }
+  const shape = { ...bareStore, nodes: random.pick([4, 4, 5]), cacheBytes: options.cacheBytes }
   const cluster = drawConfiguration(random.fork('store'), { seed, faults, seconds, shape })
   const shards = drawShards(random.fork('shards'), options)
   const { settings } = checkNewShards(shards)

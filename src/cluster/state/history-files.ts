@@ -1,0 +1,223 @@
+// The older history of a store, in an engine of its own.
+//
+//     "h" id    a page of events, as in a snapshot, each with its previous version
+//
+// A page is durable before a checkpoint lists it with its checksum, and is removed only after a durable checkpoint has left it out.
+import { crc32 } from 'node:zlib'
+import { assert } from '../../core/base/assert.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { InOrder } from '../../core/base/in-order.ts'
+import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
+import { type AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import type { WatchEvent } from '../../core/contracts/store.ts'
+import type { Disk, EngineView, StorageEngine } from '../../core/contracts/world.ts'
+import type { History, HistoryPage, StoredHistory } from '../../core/model/history.ts'
+import { eventKey, eventRevision, everyKey } from '../../core/model/key-span.ts'
+import { UnreadableKeys } from '../../core/model/layered-versions.ts'
+import { writeEvent } from '../../core/model/snapshot.ts'
+import { readEvent } from '../../core/model/snapshot-reader.ts'
+import { eventBytes, wholeEventBytes } from '../../core/model/store-size.ts'
+import { corruptFile } from '../wal/failure-latch.ts'
+import { cacheShares } from './cache-shares.ts'
+import { removeEngineFolder } from './engine-folders.ts'
+
+interface HistoryFilesOptions {
+  readonly disk: Disk
+  readonly directory: string
+  readonly number: number
+  readonly cacheBytes: number
+  damaged(error: AlthingError): void
+}
+
+const pageBytesMax = 256 * 1024
+/** Pages are removed in groups, whose keys differ in the last digit. */
+const groupPages = 64
+
+/** The engine may have pages from `firstId` up to `nextId`. */
+export interface PageIds {
+  readonly firstId: number
+  readonly nextId: number
+}
+
+/** Has no engine until it has a page. */
+export class HistoryFiles {
+  ids: PageIds = { firstId: 0, nextId: 0 }
+  readonly #options: HistoryFilesOptions
+  readonly #folder: string
+  readonly #steps = new InOrder()
+  #engine: StorageEngine | undefined
+  /** Watchers tend to stand at the same place. */
+  #lastRead: { readonly id: number; readonly events: readonly WatchEvent[] } | undefined
+  #isClosed = false
+
+  constructor(options: HistoryFilesOptions) {
+    this.#options = options
+    this.#folder = `${options.directory}/keys-${options.number}-history`
+  }
+
+  /** Opens the pages that a checkpoint lists. */
+  async open(ids: PageIds, pages: readonly HistoryPage[]): Promise<StoredHistory> {
+    this.ids = ids
+    return this.#storedOf(await this.#use(async (engine) => engine), pages)
+  }
+
+  /** The newest revision whose record is to leave memory, or 0. All large deletes leave, since the flush removes their versions. */
+  dueRevision(history: History): number {
+    const keptBytes = cacheShares.history * this.#options.cacheBytes
+    let [bytes, due] = [0, 0]
+    for (const { revision, events, removals } of history.records().toReversed()) {
+      for (const event of events) bytes += wholeEventBytes(event)
+      if (bytes > keptBytes || removals !== undefined) due ||= revision
+      if (bytes > 2 * keptBytes || removals !== undefined) return due
+    }
+    return 0
+  }
+
+  /** Moves the records up to `revision` into pages, and yields the size of each. Nothing else may change `history` meanwhile. */
+  async *move(history: History, revision: number): AsyncGenerator<number, void> {
+    const pages = [...history.stored.pages]
+    const events = history.after(0).events(everyKey, 0, revision)
+    for (const some of inPages(events, Math.min(pageBytesMax, this.#options.cacheBytes / 8))) {
+      yield await this.#use(async (engine) => {
+        const { page, content } = encodePage(this.ids.nextId, some)
+        this.ids = { ...this.ids, nextId: page.id + 1 }
+        pages.push(page)
+        await engine.write([[pageKey(page.id), content]])
+        return page.bytes
+      })
+    }
+    await this.#use(async (engine) => {
+      await engine.settle()
+      history.moved(revision, this.#storedOf(engine, pages))
+    })
+  }
+
+  /** Removes the pages before `neededId`. Those that a frozen state may still read wait for a later call. */
+  async sweep(neededId: number): Promise<void> {
+    const dropGroup = async (engine: StorageEngine): Promise<boolean> => {
+      const { firstId } = this.ids
+      const end = firstId + groupPages
+      if (end > neededId) return false
+      if (engine.drop === undefined)
+        await engine.write(Array.from({ length: groupPages }, (_, i) => [pageKey(firstId + i), undefined]))
+      await engine.settle()
+      if ((await engine.drop?.(pageKey(firstId).slice(0, -1), 0, end)) === false) return false
+      this.ids = { ...this.ids, firstId: end }
+      return true
+    }
+    while (this.#engine !== undefined && (await this.#use(dropGroup)));
+  }
+
+  /** Idempotent. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#steps.run(async () => {
+      await this.#engine?.close()
+      this.#engine = undefined
+    })
+  }
+
+  /** Rejects with `unavailable` once closed. */
+  #use<T>(work: (engine: StorageEngine) => Promise<T>): Promise<T> {
+    return this.#steps.run(async () => {
+      if (this.#isClosed) throw gone()
+      try {
+        this.#engine ??= await this.#openEngine()
+        return await work(this.#engine)
+      } catch (error) {
+        throw isAlthingError(error, 'corrupt') ? this.#damage(error) : error
+      }
+    })
+  }
+
+  async #openEngine(): Promise<StorageEngine> {
+    const { disk, directory } = this.#options
+    assert(disk.openEngine !== undefined, 'the disk has an engine')
+    const isNew = this.ids.nextId === 0
+    if (isNew) {
+      // A crash may have left one that no checkpoint names.
+      await disk.makeDirectory(this.#folder)
+      await removeEngineFolder(disk, this.#folder)
+      await disk.makeDirectory(this.#folder)
+      await disk.syncDirectory(directory)
+    }
+    return await disk.openEngine(this.#folder, isNew)
+  }
+
+  #storedOf(engine: StorageEngine, pages: readonly HistoryPage[]): StoredHistory {
+    const view = engine.view(pages[0]?.id ?? this.ids.nextId)
+    return { pages, read: (page) => this.#read(view, page) }
+  }
+
+  #read(view: EngineView, { id, checksum }: HistoryPage): readonly WatchEvent[] {
+    if (this.#isClosed) throw gone()
+    if (this.#lastRead?.id === id) return this.#lastRead.events
+    try {
+      const content = view.get(pageKey(id))
+      if (content === undefined || crc32(content) !== checksum)
+        throw new Error(`page ${id} of the history fails its checksum`)
+      const reader = new BinaryReader(content, 'a page of the history')
+      const events: WatchEvent[] = []
+      while (!reader.isAtEnd) events.push(readEvent(reader, (_, previous) => previous))
+      this.#lastRead = { id, events }
+      return events
+    } catch (cause) {
+      const error = isAlthingError(cause, 'disk-failed') ? cause : this.#damage(cause)
+      this.#options.damaged(error)
+      throw new UnreadableKeys(error.code, error.message, { details: error.details })
+    }
+  }
+
+  #damage(cause: unknown): AlthingError {
+    return corruptFile(this.#folder.replace(/history$/, '*'), undefined, errorText(cause))
+  }
+}
+
+function gone(): AlthingError {
+  return new UnreadableKeys('unavailable', 'this state of the store is no longer there')
+}
+
+/** Sorted by id, so that the engine appends. */
+function pageKey(id: number): string {
+  const group = Math.floor(id / groupPages)
+    .toString(16)
+    .padStart(12, '0')
+  return `h${group}${String.fromCharCode(48 + (id % groupPages))}`
+}
+
+function* inPages(events: Iterable<WatchEvent>, bytesMax: number): Generator<WatchEvent[]> {
+  let page: WatchEvent[] = []
+  let bytes = 0
+  for (const event of events) {
+    page.push(event)
+    bytes += wholeEventBytes(event)
+    if (bytes < bytesMax) continue
+    yield page
+    page = []
+    bytes = 0
+  }
+  if (page.length > 0) yield page
+}
+
+function encodePage(id: number, events: readonly WatchEvent[]): { page: HistoryPage; content: Uint8Array } {
+  const writer = new BinaryWriter(384 * events.length)
+  const sums = { created: 0, deleted: 0, bytes: 0 }
+  for (const event of events) {
+    writeEvent(writer, eventRevision(event), event, Infinity)
+    sums.bytes += eventBytes(event.previous)
+    if (event.type === 'delete') sums.deleted++
+    if (event.previous === undefined) sums.created++
+  }
+  const keys = events.map(eventKey)
+  const content = writer.finish()
+  const page = {
+    ...sums,
+    id,
+    checksum: crc32(content),
+    firstRevision: eventRevision(events[0] as WatchEvent),
+    lastRevision: eventRevision(events.at(-1) as WatchEvent),
+    key: keys.reduce((a, b) => (a < b ? a : b)),
+    end: `${keys.reduce((a, b) => (a > b ? a : b))}\u0000`,
+  }
+  return { page, content }
+}

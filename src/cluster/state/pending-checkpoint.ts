@@ -1,0 +1,86 @@
+import { refusal } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { History } from '../../core/model/history.ts'
+import type { KeySums } from '../../core/model/key-sums.ts'
+import type { Changes } from '../../core/model/layered-versions.ts'
+import type { LeasedKeys } from '../../core/model/leased-keys.ts'
+import { plainBytes } from '../../core/model/store-size.ts'
+import type { GroupFiles } from '../storage/group-files.ts'
+import { writeCheckpoint } from './checkpoint.ts'
+import type { KeyFiles } from './key-files.ts'
+import type { StateForm } from './state-form.ts'
+
+/** Lets the writer of the file give up during long work. */
+const nothing = new Uint8Array(0)
+
+/** A frozen state, and the work before it can be a checkpoint: old history moves to disk, and the sums of large deletes are settled. */
+export class PendingCheckpoint {
+  readonly neededPageId: number
+  readonly #files: KeyFiles
+  readonly #changes: Changes
+  readonly #sums: KeySums
+  readonly #leased: LeasedKeys
+  readonly #rest: Iterable<Uint8Array>
+  readonly #history: { readonly live: History; readonly frozen: History; readonly due: number } | undefined
+  readonly #aboutBytes: number
+  #doneBytes = 0
+
+  constructor(form: StateForm, files: KeyFiles, changes: Changes) {
+    const live = form.history?.()
+    this.#files = files
+    this.#changes = changes
+    this.#sums = form.keys().sums.clone()
+    this.#leased = form.keys().leased.clone()
+    this.#history = live && { live, frozen: live.clone(), due: files.history.dueRevision(live) }
+    this.#rest = form.rest(this.#history?.due || live?.movedRevision)
+    this.#aboutBytes = 1 + changes.bytes + (live?.recordBytes ?? 0)
+    this.neededPageId = live?.stored.pages[0]?.id ?? files.history.ids.nextId
+  }
+
+  /** From 0 to 1. */
+  get progress(): number {
+    return Math.min(1, this.#doneBytes / this.#aboutBytes)
+  }
+
+  /** Rejects with `no-space`. A delete that is meant to free the disk must not fill it: its checkpoint waits until it is compacted. */
+  async checkRoom({ disk, directory }: GroupFiles): Promise<void> {
+    let bytes = 0
+    for (const { removals = [] } of this.#history?.frozen.records() ?? [])
+      for (const removal of removals) bytes += 2 * plainBytes(removal.size, removal.bytes)
+    if (bytes > 0 && ((await disk.freeBytes(directory)) ?? bytes) < bytes)
+      throw refusal(
+        'no-space',
+        `the history of a large delete needs ${bytes} bytes: make room, or compact the store`,
+      )
+  }
+
+  /** Call it once the last flush has ended. */
+  async *chunks({ timers }: World): AsyncGenerator<Uint8Array> {
+    const files = this.#files
+    const { live, frozen, due = 0 } = this.#history ?? {}
+    if (frozen !== undefined && due > 0) {
+      for await (const bytes of files.history.move(frozen, due)) {
+        this.#doneBytes += bytes
+        yield nothing
+      }
+      live?.moved(due, frozen.stored)
+    }
+    for (const _ of this.#sums.settle()) {
+      await new Promise<void>((resolve) => timers.immediate(resolve))
+      yield nothing
+    }
+    const header = { number: files.number, flushes: files.flushes + 1, sums: this.#sums }
+    const { ids } = files.history
+    const listed = frozen && { ...ids, compactRevision: frozen.compactRevision, pages: frozen.stored.pages }
+    for (const chunk of writeCheckpoint(
+      header,
+      this.#changes,
+      this.#leased,
+      ids.nextId > 0 ? listed : undefined,
+      this.#rest,
+    )) {
+      this.#doneBytes += chunk.byteLength
+      yield chunk
+    }
+  }
+}

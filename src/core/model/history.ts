@@ -1,0 +1,204 @@
+import type { ByteString } from '../base/bytes.ts'
+import { firstWhere } from '../base/first-where.ts'
+import { merged } from '../base/merged.ts'
+import type { WatchEvent } from '../contracts/store.ts'
+import type { Removal } from './removal.ts'
+import { eventBytes } from './store-size.ts'
+import { eventKey, eventRevision, isEarlier, isInRange, type KeySpan, overlap } from './key-span.ts'
+
+/** The changes of one revision, at most one to a key. */
+export interface RevisionChanges {
+  readonly revision: number
+  /** Ordered by key. */
+  readonly events: readonly WatchEvent[]
+  /** Further deletes. */
+  readonly removals?: readonly Removal[]
+}
+
+interface RevisionRecord extends RevisionChanges {
+  readonly events: WatchEvent[]
+  /** Of the `events` of this record and all before it, also those forgotten. */
+  bytesTotal: number
+}
+
+/** Describes consecutive events on disk. Their keys lie in its span. */
+export interface HistoryPage extends KeySpan {
+  readonly end: ByteString
+  readonly id: number
+  readonly checksum: number
+  readonly firstRevision: number
+  readonly lastRevision: number
+  readonly created: number
+  readonly deleted: number
+  /** Of the events that are not compacted. */
+  readonly bytes: number
+}
+
+export interface StoredHistory {
+  readonly pages: readonly HistoryPage[]
+  /** Throws `UnreadableKeys`. */
+  read(page: HistoryPage): readonly WatchEvent[]
+}
+
+const nothingStored: StoredHistory = { pages: [], read: () => [] }
+
+/**
+ * The events since the last compaction, by revision and key: first pages on disk, then a record in memory for each revision. A revision may
+ * span several pages, and go on in the first record. Sizes follow `store-size.ts`.
+ */
+export class History {
+  #stored = nothingStored
+  #storedBytes = 0
+  /** Only ever appended to, so views share it. The first `#count` belong to this history. */
+  #records: RevisionRecord[] = []
+  #count = 0
+  /** The records with removals. */
+  #large: readonly RevisionRecord[] = []
+  /** `bytesTotal` of the newest record that was dropped. */
+  #droppedBytes = 0
+  /** Pages may still have events up to here. */
+  #compactRevision = 0
+
+  get compactRevision(): number {
+    return this.#compactRevision
+  }
+
+  get stored(): StoredHistory {
+    return this.#stored
+  }
+
+  get bytes(): number {
+    return this.#storedBytes + this.recordBytes
+  }
+
+  get recordBytes(): number {
+    let bytes = this.#bytesTotal - this.#droppedBytes
+    for (const { removals = [] } of this.#large)
+      for (const removal of removals) bytes += removal.bytes + removal.size * eventBytes(undefined)
+    return bytes
+  }
+
+  /** The newest revision that has no record, if there are pages. */
+  get movedRevision(): number | undefined {
+    const last = this.#stored.pages.at(-1)
+    return last && Math.min(last.lastRevision, (this.#records[0]?.revision ?? Infinity) - 1)
+  }
+
+  get needsDisk(): boolean {
+    return this.#stored.pages.length + this.#large.length > 0
+  }
+
+  /** Takes `events` over. */
+  append(revision: number, events: WatchEvent[], removals?: readonly Removal[]): RevisionChanges {
+    let bytesTotal = this.#bytesTotal
+    for (const event of events) bytesTotal += eventBytes(event.previous)
+    const record: RevisionRecord = { revision, events, removals, bytesTotal }
+    if (removals !== undefined) this.#large = [...this.#large, record]
+    // A clone has appended first.
+    if (this.#records.length > this.#count) this.#records = this.#records.slice(0, this.#count)
+    this.#count = this.#records.push(record)
+    return record
+  }
+
+  /** For a history that is being read in, and has no clones yet. */
+  appendEvent(event: WatchEvent): void {
+    const last = this.#records.at(-1)
+    if (last?.revision !== eventRevision(event)) return void this.append(eventRevision(event), [event])
+    last.events.push(event)
+    last.bytesTotal += eventBytes(event.previous)
+  }
+
+  /** In constant time. Later changes of one do not reach the other. */
+  clone(): History {
+    const copy = new History()
+    copy.#compactRevision = this.#compactRevision
+    copy.#stored = this.#stored
+    copy.#storedBytes = this.#storedBytes
+    copy.#records = this.#records
+    copy.#count = this.#count
+    copy.#large = this.#large
+    copy.#droppedBytes = this.#droppedBytes
+    return copy
+  }
+
+  /** Forgets the events up to `revision`. */
+  compact(revision: number): void {
+    this.#compactRevision = revision
+    this.moved(revision, this.#stored)
+  }
+
+  /** Drops the records up to `revision`. `stored` has all earlier events, and may have some that are compacted. */
+  moved(revision: number, stored: StoredHistory): void {
+    const pages = stored.pages.filter(({ lastRevision }) => lastRevision > this.#compactRevision)
+    const [first] = pages
+    if (first !== undefined && first.firstRevision <= this.#compactRevision) {
+      const kept = stored.read(first).filter((event) => eventRevision(event) > this.#compactRevision)
+      pages[0] = { ...first, bytes: kept.reduce((sum, { previous }) => sum + eventBytes(previous), 0) }
+    }
+    this.#stored = first === undefined ? nothingStored : { ...stored, pages }
+    this.#storedBytes = pages.reduce((sum, { bytes }) => sum + bytes, 0)
+    const dropped = this.#placeOf(revision + 1)
+    this.#droppedBytes = this.#records[dropped - 1]?.bytesTotal ?? this.#droppedBytes
+    this.#records = this.#records.slice(dropped, this.#count)
+    this.#count = this.#records.length
+    this.#large = this.#large.filter((record) => record.revision > revision)
+  }
+
+  /** The same records with other pages before them. */
+  after(compactRevision: number, stored = nothingStored): History {
+    const copy = this.clone()
+    copy.#compactRevision = compactRevision
+    copy.moved(0, stored)
+    return copy
+  }
+
+  records(from = 0, to = Infinity): readonly RevisionChanges[] {
+    return this.#records.slice(this.#placeOf(from), this.#placeOf(to + 1))
+  }
+
+  /** Those that may have events of these keys and revisions. */
+  *pages(span: KeySpan, from: number, to = Infinity): Generator<HistoryPage> {
+    const { pages } = this.#stored
+    for (let i = firstWhere(pages.length, (at) => (pages[at] as HistoryPage).lastRevision >= from); ; i++) {
+      const page = pages[i]
+      if (page === undefined || page.firstRevision > to) return
+      if (overlap(page, span) !== undefined) yield page
+    }
+  }
+
+  /** The history must not change meanwhile: iterate over a clone. */
+  *events(span: KeySpan, from: number, to: number, wantsPrevious = true): Generator<WatchEvent> {
+    const isWanted = (event: WatchEvent): boolean => isInRange(eventKey(event), span.key, span.end)
+    for (const page of this.pages(span, from, to))
+      for (const event of this.#stored.read(page))
+        if (eventRevision(event) >= from && eventRevision(event) <= to && isWanted(event)) yield event
+    for (const { revision, events, removals } of this.records(from, to)) {
+      if (removals !== undefined)
+        yield* merged(
+          [events.filter(isWanted), ...removals.map((each) => each.events(span, revision, wantsPrevious))],
+          isEarlier,
+        )
+      else for (const event of events) if (isWanted(event)) yield event
+    }
+  }
+
+  /** The next revisions whose events in the span are on disk: a page of them, and the rest of its last revision. */
+  nextOnDisk(span: KeySpan, from: number): { readonly from: number; readonly to: number } | undefined {
+    const [page] = this.pages(span, from)
+    if (page !== undefined) return { from, to: page.lastRevision }
+    const large = this.#large.find(
+      ({ revision, removals = [] }) => revision >= from && removals.some((each) => each.count(span) > 0),
+    )
+    return large && { from: large.revision, to: large.revision }
+  }
+
+  get #bytesTotal(): number {
+    return this.#count === 0
+      ? this.#droppedBytes
+      : (this.#records[this.#count - 1] as RevisionRecord).bytesTotal
+  }
+
+  #placeOf(revision: number): number {
+    return Math.min(this.#count, Math.max(0, revision - (this.#records[0]?.revision ?? 0)))
+  }
+}

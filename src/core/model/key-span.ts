@@ -1,0 +1,49 @@
+import type { ByteString } from '../base/bytes.ts'
+import type { KeyRange, KeyValue, WatchEvent } from '../contracts/store.ts'
+
+/** A range whose end is spelled out. */
+export interface KeySpan {
+  readonly key: ByteString
+  readonly end: ByteString | null
+}
+
+export const everyKey: KeySpan = { key: '', end: null }
+
+export function spanOf(range: KeyRange): KeySpan {
+  return { key: range.key, end: rangeEnd(range) }
+}
+
+/** `undefined` when it is empty. */
+export function overlap(a: KeySpan, b: KeySpan): KeySpan | undefined {
+  const key = a.key > b.key ? a.key : b.key
+  const end = a.end === null || (b.end !== null && b.end < a.end) ? b.end : a.end
+  return end === null || key < end ? { key, end } : undefined
+}
+
+/** Counted against the bound on a reply's bytes: key, value, and the numbers about as they go over the wire. */
+export function keyValueBytes(kv: KeyValue): number {
+  return kv.key.length + kv.value.byteLength + 32
+}
+
+export function eventRevision(event: WatchEvent): number {
+  return event.type === 'put' ? event.kv.modRevision : event.modRevision
+}
+
+export function eventKey(event: WatchEvent): ByteString {
+  return event.type === 'put' ? event.kv.key : event.key
+}
+
+/** The end of a range as a bound: the successor of the key itself when the range is one key. */
+export function rangeEnd(range: KeyRange): ByteString | null {
+  return range.end === undefined ? `${range.key}\u0000` : range.end
+}
+
+export function isInRange(key: ByteString, from: ByteString, end: ByteString | null): boolean {
+  return key >= from && (end === null || key < end)
+}
+
+/** The order of a history. */
+export function isEarlier(a: WatchEvent, b: WatchEvent): boolean {
+  const later = eventRevision(b) - eventRevision(a)
+  return later === 0 ? eventKey(a) < eventKey(b) : later > 0
+}

@@ -1,0 +1,78 @@
+import { BTree } from '../base/btree.ts'
+import type { ByteString } from '../base/bytes.ts'
+import type { LeaseId } from '../contracts/store.ts'
+import { isInRange, type KeySpan } from './key-span.ts'
+
+type KeyTree = BTree<ByteString, true>
+
+/** The names of the keys on each lease, in order. */
+export class LeasedKeys {
+  /** Most leases have one key, and need no tree. A lease without keys has no entry. */
+  readonly #keys = new Map<LeaseId, ByteString | KeyTree>()
+
+  get leases(): ReadonlyMap<LeaseId, unknown> {
+    return this.#keys
+  }
+
+  count(lease: LeaseId): number {
+    const keys = this.#keys.get(lease)
+    return typeof keys === 'string' ? 1 : (keys?.size ?? 0)
+  }
+
+  of(lease: LeaseId): ByteString[] {
+    const keys = this.#keys.get(lease)
+    return typeof keys === 'string' ? [keys] : (keys?.keys('', null) ?? [])
+  }
+
+  /** Forgets the keys of a lease, and returns them. */
+  take(lease: LeaseId): KeyTree {
+    const keys = treeOf(this.#keys.get(lease))
+    this.#keys.delete(lease)
+    return keys
+  }
+
+  /** A key's lease has changed; 0 stands for none. */
+  move(key: ByteString, from: LeaseId, to: LeaseId): void {
+    if (from === to) return
+    const left = this.#keys.get(from)
+    if (left === key || (typeof left === 'object' && left.delete(key) && left.size === 0))
+      this.#keys.delete(from)
+    if (to === 0) return
+    const others = this.#keys.get(to)
+    const tree = others === undefined ? undefined : treeOf(others)
+    tree?.set(key, true)
+    this.#keys.set(to, tree ?? key)
+  }
+
+  /** The keys of a span were deleted. */
+  clear({ key: from, end }: KeySpan): void {
+    for (const [lease, keys] of this.#keys) {
+      if (typeof keys === 'string' ? isInRange(keys, from, end) : keys.count(from, end) === keys.size)
+        this.#keys.delete(lease)
+      else if (typeof keys !== 'string') for (const key of keys.keys(from, end)) keys.delete(key)
+    }
+  }
+
+  /** Takes time in proportion to the leases, not to their keys. */
+  clone(): LeasedKeys {
+    const copy = new LeasedKeys()
+    for (const [lease, keys] of this.#keys)
+      copy.#keys.set(lease, typeof keys === 'string' ? keys : keys.clone())
+    return copy
+  }
+
+  /** Iterate over a clone. */
+  *entries(): Generator<readonly [ByteString, LeaseId]> {
+    for (const [lease, keys] of this.#keys) {
+      if (typeof keys === 'string') yield [keys, lease]
+      else for (const [key] of keys.entries()) yield [key, lease]
+    }
+  }
+}
+
+function treeOf(keys: ByteString | KeyTree | undefined): KeyTree {
+  if (typeof keys === 'object') return keys
+  const tree: KeyTree = new BTree()
+  if (keys !== undefined) tree.set(keys, true)
+  return tree
+}

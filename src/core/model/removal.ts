@@ -1,0 +1,81 @@
+import type { BTree } from '../base/btree.ts'
+import type { ByteString } from '../base/bytes.ts'
+import type { KeyValue, WatchEvent } from '../contracts/store.ts'
+import { type LayeredVersions, walkKeys } from './layered-versions.ts'
+import { StateDigest } from './state-digest.ts'
+import { versionBytes } from './store-size.ts'
+import { type KeySpan, overlap } from './key-span.ts'
+
+const stepBytes = 64 * 1024
+
+/** Many keys on disk that one revision has deleted without reading them. They are read on demand, from a view of the store before the delete. */
+export class Removal {
+  readonly size: number
+  /** Whole once {@link sumUp} has returned true. */
+  readonly digest = new StateDigest()
+  readonly #before: LayeredVersions
+  readonly #span: KeySpan
+  /** Absent: all keys of the span. */
+  readonly #keys: BTree<ByteString, true> | undefined
+  readonly #bytesEach: number
+  readonly #summed = { count: 0, bytes: 0, next: '' }
+
+  /** `bytesEach` is a guess. */
+  constructor(before: LayeredVersions, span: KeySpan, bytesEach: number, keys?: BTree<ByteString, true>) {
+    this.#before = before
+    this.#span = span
+    this.#keys = keys
+    this.#bytesEach = bytesEach
+    this.size = this.count(span)
+  }
+
+  /** Of the versions. An estimate, until {@link sumUp} has returned true. */
+  get bytes(): number {
+    return this.#summed.bytes + (this.size - this.#summed.count) * this.#bytesEach
+  }
+
+  count(within: KeySpan): number {
+    const span = overlap(this.#span, within)
+    return span === undefined ? 0 : (this.#keys ?? this.#before).count(span.key, span.end)
+  }
+
+  versions(within: KeySpan, isDescending = false): Iterable<KeyValue> {
+    const span = overlap(this.#span, within)
+    return span === undefined ? [] : this.#before.walk(span, isDescending, this.#keys)
+  }
+
+  /** Without `wantsPrevious` it reads only names. */
+  *events(within: KeySpan, modRevision: number, wantsPrevious: boolean): Generator<WatchEvent> {
+    const span = overlap(this.#span, within)
+    if (span === undefined) return
+    if (wantsPrevious)
+      for (const previous of this.#summing(within))
+        yield { type: 'delete', key: previous.key, modRevision, previous }
+    else
+      for (const key of walkKeys(this.#keys ?? this.#before, span)) yield { type: 'delete', key, modRevision }
+  }
+
+  /** Reads some more versions for the sums. Returns whether all are read. */
+  sumUp(): boolean {
+    const summed = this.#summed
+    if (summed.count === this.size) return true
+    const until = summed.bytes + stepBytes
+    for (const _ of this.#summing({ key: summed.next, end: null })) if (summed.bytes >= until) return false
+    return true
+  }
+
+  /** Any walk that passes the first version missing from the sums adds it, which saves reading it again. */
+  *#summing(within: KeySpan): Generator<KeyValue> {
+    const summed = this.#summed
+    const leavesNoGap = within.key <= summed.next
+    for (const kv of this.versions(within)) {
+      if (leavesNoGap && kv.key >= summed.next) {
+        this.digest.addVersion(kv)
+        summed.count++
+        summed.bytes += versionBytes(kv)
+        summed.next = `${kv.key}\u0000`
+      }
+      yield kv
+    }
+  }
+}
