@@ -1,21 +1,29 @@
 // V8 starts a full garbage collection when the heap and its buffers have grown by a share of the heap. A server has a small heap and
 // passes many buffers through it, so that happened every 15 MiB, and took half of its processor time.
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks'
-import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 const roomBytes = 64 * 1024 * 1024
 
-/** The growth in percent that gives a heap of this size its room. 0 leaves the choice to V8: a large heap has room enough. */
+/** The growth in percent that gives a heap of this size its room. V8 would let a busy one grow fourfold; 0 leaves a large heap to it. */
 export function growthPercent(heapBytes: number): number {
-  return heapBytes > 2 * roomBytes ? 0 : Math.round((100 * roomBytes) / heapBytes)
+  return heapBytes > 4 * roomBytes ? 0 : Math.max(40, Math.round((100 * roomBytes) / heapBytes))
 }
 
 /** Lets a small heap grow by 64 MiB between full collections. It changes the whole process, so it is for our own commands only. */
 export function leaveRoomForBuffers(): void {
   if (process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag))) return
+  let liveBytes = 0
+  let percent = 0
   new PerformanceObserver((list) => {
     const collections = list.getEntries() as { detail?: NodeGCPerformanceDetail }[]
-    if (!collections.some(({ detail }) => detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR)) return
-    setFlagsFromString(`--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size)}`)
+    if (collections.some(({ detail }) => detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR))
+      liveBytes = getHeapStatistics().used_heap_size
+    if (liveBytes === 0) return
+    // V8 applies the flag to what the next full collection leaves, which is much more while a store loads.
+    const old = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'old_space')
+    const wanted = growthPercent(Math.max(liveBytes, 0.75 * (old?.space_used_size ?? 0)))
+    if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${wanted}`)
+    percent = wanted
   }).observe({ entryTypes: ['gc'] })
 }

@@ -29,6 +29,8 @@ const settings = {
   blockRestartInterval: 8,
 } as const
 
+const chainedRecordsMin = 128
+
 /** Behind every key of a store. */
 const noKey = Buffer.from('}')
 /** Behind that too, so no file covers it. */
@@ -69,7 +71,7 @@ export class LevelEngine implements StorageEngine {
   /** A snapshot would not do: LevelDB would keep the records in its last level, which it never compacts again. */
   async drop(prefix: string, from: number, end: number): Promise<boolean> {
     for (const { epoch } of this.#epochs) if (from <= epoch && epoch < end) return false
-    const [gte, lt] = [Buffer.from(prefix, 'latin1'), Buffer.from(prefixEnd(prefix) ?? '}', 'latin1')]
+    const [gte, lt] = [bytesOf(prefix), bytesOf(prefixEnd(prefix) ?? '}')]
     await this.#inTurn(async () => {
       await this.#level.clear({ gte, lt })
       await this.#compact(gte, lt)
@@ -79,14 +81,7 @@ export class LevelEngine implements StorageEngine {
 
   write(records: readonly EngineRecord[]): Promise<void> {
     if (records.length === 0) return setImmediate()
-    return this.#inTurn(() => {
-      const batch = this.#level.batch()
-      for (const [key, value] of records) {
-        if (value === undefined) batch.del(Buffer.from(key, 'latin1'))
-        else batch.put(Buffer.from(key, 'latin1'), value)
-      }
-      return batch.write()
-    })
+    return this.#inTurn(() => writeBatch(this.#level, records))
   }
 
   settle(): Promise<void> {
@@ -110,13 +105,36 @@ export class LevelEngine implements StorageEngine {
   }
 }
 
+/** A chained batch takes less time for each record, but keeps its native memory until a full garbage collection. */
+function writeBatch(level: Level, records: readonly EngineRecord[]): Promise<void> {
+  if (records.length < chainedRecordsMin)
+    return level.batch(
+      records.map(([name, value]) =>
+        value === undefined
+          ? { type: 'del', key: bytesOf(name) }
+          : { type: 'put', key: bytesOf(name), value },
+      ),
+    )
+  const batch = level.batch()
+  for (const [name, value] of records) {
+    if (value === undefined) batch.del(bytesOf(name))
+    else batch.put(bytesOf(name), value)
+  }
+  return batch.write()
+}
+
+/** For short keys, a loop is faster than `Buffer.from`. */
+function bytesOf(key: string): Buffer {
+  const bytes = Buffer.allocUnsafe(key.length)
+  for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i)
+  return bytes
+}
+
 function viewOf(level: Level, options: GetOptions<Buffer, Uint8Array>): EngineView {
   return {
     get(key) {
-      const bytes = Buffer.allocUnsafe(key.length)
-      for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i)
       try {
-        return level.getSync(bytes, options)
+        return level.getSync(bytesOf(key), options)
       } catch (error) {
         throw engineError(error)
       }

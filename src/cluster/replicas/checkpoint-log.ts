@@ -18,8 +18,8 @@ const checkpointsMax = 16
 /** Between two steps of a computation, so that the loop is free for other work half of the time at least. */
 const pauseMs = 2
 
-/** A scrub reads about 6,000 keys a second from disk, so ten million take half of the hour between two comparisons. */
-const scrub = { keysPerStep: 128, pauseMs: 20 } as const
+/** A scrub reads about 6,000 keys a second from disk, so ten million take half an hour. A store that takes more than 100 writes a second gets a fifth of that. */
+const scrub = { keysPerStep: 128, pauseMs: 20, busyPauseMs: 100, busyWritesPerMs: 0.1 } as const
 
 /** Remembers the hashes of one group's copy at the last checkpoints of its log. */
 export class CheckpointLog {
@@ -41,10 +41,14 @@ export class CheckpointLog {
         return
       }
       this.#remember(known)
-      this.#run(host.model.recomputeStateHash(), pauseMs, (recomputed) => {
-        if (recomputed !== undefined && this.#hashes.has(index))
-          this.#hashes.set(index, { ...known, recomputed })
-      })
+      this.#run(
+        host.model.recomputeStateHash(),
+        () => pauseMs,
+        (recomputed) => {
+          if (recomputed !== undefined && this.#hashes.has(index))
+            this.#hashes.set(index, { ...known, recomputed })
+        },
+      )
     })
   }
 
@@ -69,14 +73,26 @@ export class CheckpointLog {
   #scrub(host: StoreHost, hash: string): void {
     if (this.#isScrubbing) return
     this.#isScrubbing = true
-    this.#run(host.model.recomputeStateHash(scrub.keysPerStep), scrub.pauseMs, (recomputed) => {
+    let { revision } = host.model
+    let restMs: number = scrub.pauseMs
+    const nextRestMs = (): number => {
+      restMs =
+        host.model.revision - revision > scrub.busyWritesPerMs * restMs ? scrub.busyPauseMs : scrub.pauseMs
+      revision = host.model.revision
+      return restMs
+    }
+    this.#run(host.model.recomputeStateHash(scrub.keysPerStep), nextRestMs, (recomputed) => {
       this.#isScrubbing = false
       if (recomputed !== undefined) this.#wrongHash = recomputed === hash ? undefined : recomputed
     })
   }
 
   /** The first step is made at once, while the state is still that of the checkpoint. */
-  #run(steps: Iterator<void, StateHash, undefined>, restMs: number, done: (hash?: string) => void): void {
+  #run(
+    steps: Iterator<void, StateHash, undefined>,
+    restMs: () => number,
+    done: (hash?: string) => void,
+  ): void {
     let step: IteratorResult<void, StateHash>
     try {
       step = steps.next()
@@ -87,6 +103,6 @@ export class CheckpointLog {
     }
     if (step.done === true) done(step.value.hash)
     else if (!this.#isClosed)
-      this.#timer = this.#world.timers.after(restMs, () => this.#run(steps, restMs, done))
+      this.#timer = this.#world.timers.after(restMs(), () => this.#run(steps, restMs, done))
   }
 }

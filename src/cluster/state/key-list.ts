@@ -53,28 +53,35 @@ export class KeyList {
     return Math.max(0, this.#firstFrom(key, 1) - 1)
   }
 
-  #firstFrom(key: ByteString, difference: 0 | 1): number {
+  /** Neighbours share long prefixes. The bytes that `key` shares with both bounds are not compared again. */
+  #firstFrom(key: ByteString, differenceMin: 0 | 1): number {
+    const { record } = this
     let low = 0
-    for (let high = this.count; low < high; ) {
+    for (let high = this.count, lowShared = 0, highShared = 0; low < high; ) {
       const middle = (low + high) >>> 1
-      if (this.#compare(middle, key) >= difference) high = middle
-      else low = middle + 1
+      const start = this.#offset(middle)
+      const length = this.#offset(middle + 1) - start
+      const end = Math.min(length, key.length)
+      let i = Math.min(lowShared, highShared)
+      while (i < end && record[start + i] === key.charCodeAt(i)) i++
+      const difference = i < end ? (record[start + i] as number) - key.charCodeAt(i) : length - key.length
+      if (difference >= differenceMin) {
+        high = middle
+        highShared = i
+      } else {
+        low = middle + 1
+        lowShared = i
+      }
     }
     return low
   }
 
-  #compare(index: number, key: ByteString): number {
-    const { record } = this
-    const start = this.#offset(index)
-    const length = this.#offset(index + 1) - start
-    for (let i = 0, shared = Math.min(length, key.length); i < shared; i++) {
-      const difference = (record[start + i] as number) - key.charCodeAt(i)
-      if (difference !== 0) return difference
-    }
-    return length - key.length
-  }
-
   #offset(index: number): number {
-    return this.record.readUInt32LE(4 * index)
+    return wordAt(this.record, 4 * index) | (wordAt(this.record, 4 * index + 2) << 16)
   }
+}
+
+/** `readUInt16LE` without its checks. */
+export function wordAt(bytes: Buffer, at: number): number {
+  return (bytes[at] as number) | ((bytes[at + 1] as number) << 8)
 }

@@ -1,6 +1,6 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { mixBits } from '../../core/base/mix-bits.ts'
-import { KeyList } from './key-list.ts'
+import { KeyList, wordAt } from './key-list.ts'
 import { type Address, addressBytes, fingerprintMask } from './key-segments.ts'
 
 /** A page of keys, as its section knows it. */
@@ -63,7 +63,7 @@ export class Section {
   }
 
   firstRow(page: number): number {
-    return page === 0 ? 0 : this.record.readUInt16LE(this.#pagesAt + (page - 1) * pairBytes)
+    return page === 0 ? 0 : wordAt(this.record, this.#pagesAt + (page - 1) * pairBytes)
   }
 
   pageAddress(page: number): Address {
@@ -117,8 +117,4 @@ export function readAddress(bytes: Buffer, at: number): Address {
 export function writePair(bytes: Buffer, at: number, row: number, address: Address): void {
   bytes.writeUInt16LE(row, at)
   bytes.writeUIntLE(address, at + 2, addressBytes)
-}
-
-function wordAt(bytes: Buffer, at: number): number {
-  return (bytes[at] as number) | ((bytes[at + 1] as number) << 8)
 }

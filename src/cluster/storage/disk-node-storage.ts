@@ -290,11 +290,15 @@ function isFresh({ image, segments }: RecoveredLog): boolean {
   return segments.length === 1 && groups.size === 0 && removed.runs.length === 0 && retired.size === 0
 }
 
+/** Before the snapshot, for followers that are a little behind. A segment can hold twenty times as many. */
+const keptEntriesMax = 10_000
+
 function restoredState(
   { log, initialConfiguration }: GroupImage,
   snapshot: SnapshotMeta | undefined,
   kept: RetiredGroup | undefined,
 ): RestoredCopy {
-  const { hardState, entries } = log
-  return { hardState, entries, initialConfiguration, snapshot, votingFloor: kept?.last }
+  const isRaft = (initialConfiguration.protocol ?? 'raft') === 'raft'
+  const entries = isRaft ? log.entriesFrom((snapshot?.index ?? 0) - keptEntriesMax) : log.entries
+  return { hardState: log.hardState, entries, initialConfiguration, snapshot, votingFloor: kept?.last }
 }

@@ -641,3 +641,17 @@ test('what a group holds is known after a restart, also when the segment that it
   expect(again.groups.get(3)?.restored.initialConfiguration).toEqual({ voters: [], model: 'journal' })
   await again.close()
 })
+
+test('a start keeps neither the entries long before the snapshot nor their segment in memory', async () => {
+  const disk = new FaultDisk()
+  const options = { segmentBytes: 2 ** 20 }
+  const node = await open(disk, options)
+  const { storage } = await node.createGroup(1, initial)
+  await storage.append({ entries: Array.from({ length: 15_000 }, (_, i) => entry(i + 1, 1)) })
+  await snapshot(node, 1, 14_000)
+  await node.close()
+  const entries = (await open(disk, options)).groups.get(1)?.restored.entries ?? []
+  expect(entries).toHaveLength(11_001)
+  expect(entries.every(({ index, data }, i) => index === 4_000 + i && data[0] === index % 256)).toBe(true)
+  expect(entries[0]?.data.buffer.byteLength).toBeLessThan(100_000)
+})

@@ -23,6 +23,7 @@ import { runInSlices } from '../replication/in-slices.ts'
 import type { CopyStart, ReplicatedGroup } from '../replication/replicated-group.ts'
 import { DiskState } from '../state/disk-state.ts'
 import { storeForm } from '../state/state-form.ts'
+import { ReadAhead } from '../state/read-ahead.ts'
 import type { Callback, GroupCopy } from './group-copy.ts'
 import { HeldWrites } from './held-writes.ts'
 import { HistoryKeeper } from './history-keeper.ts'
@@ -75,6 +76,7 @@ export class StoreHost implements GroupCopy {
   readonly #disk: DiskState | undefined
   readonly #held = new HeldWrites()
   readonly #admission: StoreAdmission
+  readonly #readAhead: ReadAhead
   readonly #leases: LeaseClock
   readonly #history: HistoryKeeper
   readonly #spaceWarning: SpaceWarning
@@ -108,6 +110,7 @@ export class StoreHost implements GroupCopy {
     this.reserveShare = options.bounds?.reserveShare ?? withoutBlocks
     this.#admission = new StoreAdmission(model, options.bounds, () => disk?.hasEngine === true)
     this.requestLimits = requestLimits(options.bounds?.request ?? {})
+    this.#readAhead = new ReadAhead(world.timers, (key) => model.get(key))
     this.#spaceWarning = new SpaceWarning(world.logger)
     this.group = start.replicate(this.#groupModel(), {
       leaderReady: () => {
@@ -249,6 +252,7 @@ export class StoreHost implements GroupCopy {
       if (result.ok) done(undefined, result.reply as StoreReply)
       else done(result.error, undefined)
     })
+    if (command.type === 'txn' && this.isOnDisk) this.#readAhead.add(command)
   }
 
   range(request: RangeRequest, consistency: Consistency, done: Callback<RangeReply>): void {

@@ -28,6 +28,14 @@ export class LogImage {
     return this.#entries
   }
 
+  /** Copies where that frees much: one view would keep its whole segment in memory. */
+  entriesFrom(index: number): readonly Entry[] {
+    const skipped = Math.max(0, index - this.firstIndex)
+    const entries = this.#entries.slice(skipped)
+    if (skipped <= entries.length / 4) return entries
+    return entries.map((entry) => ({ ...entry, data: Buffer.from(entry.data) }))
+  }
+
   get nextIndex(): number {
     return this.#nextIndex
   }
