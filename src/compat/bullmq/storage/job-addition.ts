@@ -2,7 +2,7 @@ import { jobErrors } from '../errors.ts'
 import type { Edit } from './edit.ts'
 import type { Entry } from './entry.ts'
 import { deduplicate } from './job-duplicates.ts'
-import { adopt, familyOf, parentOf, releaseIfReady, settleAndRelease } from './job-family.ts'
+import { adopt, awaitAgain, familyOf, parentOf, releaseIfReady, settleAndRelease } from './job-family.ts'
 import { jobKey, type JobPlace, queueOf } from './job-place.ts'
 import { newEntry, type NewJob } from './new-job.ts'
 import type { QueueData } from './queue-data.ts'
@@ -50,6 +50,7 @@ async function add(edit: Edit, job: NewJob, nowMs: number): Promise<JobPlace> {
   const entry = edit.include(newEntry(job, nowMs))
   if (job.children) familyOf(edit, entry).expected = job.children
   if (parent !== undefined) adopt(edit, parent, entry)
+  if (parent !== undefined && job.id !== '') await awaitAgain(edit, parent, entry)
   return entry
 }
 

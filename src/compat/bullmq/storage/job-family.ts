@@ -93,6 +93,15 @@ export async function reopen(edit: Edit, child: Entry): Promise<void> {
   adopt(edit, parent, child)
 }
 
+/** A flow that is added twice brings back children that have completed and were removed. A parent that started before them would fail. */
+export async function awaitAgain(edit: Edit, parent: Entry, child: Entry): Promise<void> {
+  if (parent.state !== 'waiting' && parent.state !== 'delayed') return
+  const key = outcomeKey(parent, 'processed', child)
+  if ((await edit.read(key)) === undefined) return
+  edit.write(key, undefined)
+  parent.set({ state: 'blocked' }).tell('waiting-children')
+}
+
 export async function releaseIfReady(edit: Edit, parent: Entry): Promise<void> {
   if (parent.state === 'blocked' && (await pendingCount(edit, parent)) === 0) release(edit, parent)
 }
