@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Althing } from '../../src/blocks/althing.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
-import { prefixRange } from '../../src/core/base/bytes.ts'
+import { type KeySpan, prefixRange } from '../../src/core/base/bytes.ts'
 import { putJson } from '../../src/core/block/key-operations.ts'
 import type { JobStore } from '../../src/core/contracts/job-store.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
@@ -81,6 +81,50 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     expect(await play(s, false)).toEqual(general)
     // The first add creates the queue, on the general path.
     expect(await server.command('info', 'commandstats')).toContain('cmdstat_hsetnx:calls=3,')
+  })
+
+  test('the short path of a claim leaves what the general one does', async () => {
+    const { server, s } = await start()
+    const play = async (scene: Scene, unlessKeysIn?: KeySpan) => {
+      const seen: unknown[] = []
+      const claim = async () => {
+        const commands = [{ type: 'claim', queue: scene.queue, worker: 'w', most: 5 } as const]
+        seen.push(await scene.step({ commands, unlessKeysIn }), await scene.status())
+        seen.push(await scene.listed('active'), await scene.listed('active', { worker: 'w' }))
+      }
+      const kinds = [
+        { body: 'é', note: 'ü' },
+        { body: '', place: 'front' },
+        { priority: 1 },
+        { attempts: 2 },
+      ] as const
+      for (const [i, fields] of kinds.entries()) {
+        await scene.add({ id: `j${i}`, ...fields })
+        await claim()
+      }
+      await claim()
+      await scene.add('held')
+      for (const change of [
+        { isPaused: true },
+        { isPaused: false, holdMs: hourMs },
+        { holdMs: 0, limits: { concurrency: 1 } },
+      ]) {
+        await scene.configure(change)
+        await claim()
+      }
+      seen.push(
+        await scene.change({ id: 'j0', state: 'removed', ifDelivery: (await scene.get('j0'))?.delivery }),
+      )
+      await claim()
+      // These follow the clock, the store's revision or the queue's name.
+      return JSON.stringify(
+        seen,
+        (name, value) => (/Ms$|version|delivery|oken|fence/.test(name) ? Boolean(value) : value),
+        1,
+      )
+    }
+    expect(await play(s)).toBe(await play(new Scene(s.store, s.jobs, 'other'), prefixRange('none/')))
+    expect(await server.command('info', 'commandstats')).toContain('cmdstat_zpopmin:calls=3,')
   })
 
   test('a delivery from before a loss of data cannot end a new job of its id', async () => {

@@ -1,5 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
+import type { KeySpan } from '../../core/base/bytes.ts'
+import { flattened } from '../../core/base/flattened.ts'
 import { deleteKey, isAbsent } from '../../core/block/key-operations.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStep } from '../../core/contracts/job-store.ts'
@@ -29,6 +31,7 @@ export class JobIntake {
   /** Set once this process's role has turned out to allow no more than that. */
   oldProducer: OldProducer | undefined
   readonly #link: QueueLink
+  readonly #inbox: KeySpan
   readonly #batcher: Batcher<Adding>
   #roleCheck: Promise<void> | undefined
 
@@ -40,6 +43,7 @@ export class JobIntake {
 
   private constructor(link: QueueLink) {
     this.#link = link
+    this.#inbox = link.keys.range('inbox')
     this.#batcher = new Batcher({
       lanes: 1,
       bytesMax: stepBytesMax,
@@ -190,16 +194,17 @@ export class JobIntake {
     options: WriteOptions,
   ): Promise<readonly (string | undefined)[] | undefined> {
     const link = this.#link
-    const then = additions.filter((each) => each.then.length > 0).flatMap((each) => each.then)
+    const then = flattened(additions, (each) => each.then)
     const step: JobStep = {
       commands: [{ queue: link.queue, type: 'add', jobs: additions.map(({ job }) => job) }],
       txn: then.length === 0 ? undefined : { compare: [], then },
+      unlessKeysIn: this.#inbox,
     }
-    let outcome = await link.run({ ...step, unlessKeysIn: link.keys.range('inbox') }, options)
+    let outcome = await link.run(step, options)
     if (outcome.refused === 'keys') {
       await emptyInbox(link, { signal: options.signal, timeoutMs: options.timeoutMs })
       if (additions.some(hasOwnId)) return undefined
-      outcome = await link.run(step, options)
+      outcome = await link.run({ commands: step.commands, txn: step.txn }, options)
     }
     const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
     return reply?.type === 'add' ? reply.ids : []

@@ -168,7 +168,8 @@ export function configure(queue: QueueState, given: QueueChange): void {
   const { limits = head.limits, isPaused = head.isPaused, holdMs, lastNumber = 0 } = given
   if (JSON.stringify(limits.perKey) !== JSON.stringify(head.limits.perKey)) head.epoch += 1
   if (limits !== head.limits || isPaused !== head.isPaused || holdMs !== undefined) queue.notify('work')
-  head.limits = limits
+  // The head outlives this commit, so it must hold what a reader of the store would get.
+  head.limits = JSON.parse(JSON.stringify(limits)) as typeof limits
   head.isPaused = isPaused
   head.lastNumber = Math.max(head.lastNumber, lastNumber)
   if (holdMs !== undefined) head.heldUntilMs = holdMs === 0 ? 0 : wholeMs(queue.time.steadyMs + holdMs)

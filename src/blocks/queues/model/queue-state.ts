@@ -29,6 +29,13 @@ export interface QueueTime {
 
 export type ReadTime = (queue: string, stored: StoredClock | undefined) => QueueTime
 
+/** Records of a commit, which the next one need not read and decode. They hold while the head is unchanged, and serve one evaluation. */
+export interface Carried {
+  readonly head: Head
+  readonly headText: string
+  readonly started: Map<string, Job>
+}
+
 const inlineCharsMax = 512
 const eventPartChars = 64 * 1024
 
@@ -47,13 +54,22 @@ export class QueueState {
   isDropped = false
   readonly #headBefore: string
   readonly #tickBefore: number
+  readonly #started = new Map<string, Job>()
+  readonly #startedBefore: Map<string, Job> | undefined
   readonly #events: string[] = []
   readonly #notices = new Set<QueueNotice>()
 
-  constructor(map: OrderedMap, queue: string, readTime: ReadTime, room: Room = { writes: 0, chars: 0 }) {
+  constructor(
+    map: OrderedMap,
+    queue: string,
+    readTime: ReadTime,
+    room: Room = { writes: 0, chars: 0 },
+    carried?: Carried,
+  ) {
     const prefix = prefixOf(queue)
-    const text = map.get(`${prefix}head`)
-    const stored = text === undefined ? undefined : (JSON.parse(text) as Head)
+    const text = carried?.headText ?? map.get(`${prefix}head`)
+    const stored = carried?.head ?? (text === undefined ? undefined : (JSON.parse(text) as Head))
+    this.#startedBefore = carried?.started
     this.draft = new Draft(stored?.deferred ? afterWrites(map, prefix, stored.deferred) : map, prefix, room)
     this.time = readTime(queue, stored?.clock)
     this.head = stored ?? newHead(this.time.nowMs)
@@ -74,7 +90,15 @@ export class QueueState {
     return JSON.parse(this.draft.get('meta') ?? '{}') as Record<string, string>
   }
 
+  /** After {@link finish}, if that has written the head. */
+  get carried(): Carried | undefined {
+    const headText = this.draft.writes.get('head')
+    return headText === undefined ? undefined : { head: this.head, headText, started: this.#started }
+  }
+
   job(id: string): Job | undefined {
+    const started = this.#startedBefore?.get(id)
+    if (started !== undefined) return started
     const job = this.unclaimed(id)
     const claim = this.draft.get(heldKey(id))
     if (claim === undefined || job?.state !== 'waiting') return job
@@ -117,7 +141,12 @@ export class QueueState {
     this.#storeText('body', id, before?.body, after)
     this.#storeText('note', id, before?.note, after)
     const isClaim = before?.state === 'waiting' && after?.state === 'active'
-    if (!isClaim) this.draft.set(`job/${id}`, after && encodeJob(after))
+    if (isClaim) this.#started.set(id, after)
+    else {
+      this.#started.delete(id)
+      this.#startedBefore?.delete(id)
+      this.draft.set(`job/${id}`, after && encodeJob(after))
+    }
     if (key !== '' && (isInLane(before) || isInLane(after)))
       this.lanes.update(key, (lane) => {
         if (before !== undefined) this.#countInLane(lane, before, -1)

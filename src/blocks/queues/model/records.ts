@@ -182,6 +182,8 @@ export function decodeEvents(text: string): JobEvent[] {
 }
 
 const zeroCode = '0'.charCodeAt(0)
+const minusCode = '-'.charCodeAt(0)
+const slashCode = '/'.charCodeAt(0)
 
 /** Reads fields that end with a slash. Texts follow their length, so they need no escaping and keep their size. */
 class Fields {
@@ -204,12 +206,13 @@ class Fields {
   }
 
   integer(): number {
-    const sign = this.#text[this.#at] === '-' ? -1 : 1
+    const text = this.#text
+    const sign = text.charCodeAt(this.#at) === minusCode ? -1 : 1
     let value = 0
     for (let at = sign < 0 ? this.#at + 1 : this.#at; ; at++) {
-      const digit = this.#text.charCodeAt(at) - zeroCode
+      const digit = text.charCodeAt(at) - zeroCode
       if (digit >= 0 && digit <= 9) value = 10 * value + digit
-      else if (this.#text[at] === '/') {
+      else if (digit === slashCode - zeroCode) {
         this.#at = at + 1
         return sign * value
       } else throw new SyntaxError('a record of the queue has a malformed number')

@@ -55,16 +55,18 @@ export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgume
   }
   return [
     json,
-    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlainAdd(step) ? 'p' : ''}`,
+    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlain(step) ? 'p' : ''}`,
     ...(unlessKeysIn === undefined ? [] : boundArgs(unlessKeysIn)),
     ...(txn === undefined ? [] : txnArgs(txn)),
   ]
 }
 
-/** See `scripts/plain-add.ts`. */
-function isPlainAdd({ commands: [command, ...others] }: JobStep): boolean {
+/** See `scripts/plain-calls.ts`. */
+function isPlain({ commands, unlessKeysIn }: JobStep): boolean {
+  const command = commands.length === 1 ? commands[0] : undefined
+  if (unlessKeysIn === undefined) return command?.type === 'claim' && command.most >= 1
   const job = command?.type === 'add' && command.jobs.length === 1 ? command.jobs[0] : undefined
-  return job !== undefined && others.length === 0 && job.body !== '' && isPlainJob(job)
+  return job !== undefined && job.body !== '' && isPlainJob(job)
 }
 
 function sentForm(command: JobCommand): object {

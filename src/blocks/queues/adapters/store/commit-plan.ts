@@ -7,9 +7,9 @@ import { evaluateCompares } from '../../../../core/model/txn.ts'
 import { add, change, configure, drop, expectedJob, mayAdd, trim } from '../../model/changes.ts'
 import { claim } from '../../model/claim.ts'
 import type { OrderedMap } from '../../model/draft.ts'
-import { modelKinds } from '../../model/layout.ts'
+import { modelKinds, prefixOf } from '../../model/layout.ts'
 import type { Room } from '../../model/line.ts'
-import { QueueState, type ReadTime } from '../../model/queue-state.ts'
+import { type Carried, QueueState, type ReadTime } from '../../model/queue-state.ts'
 import { type CommitLimits, type Effects, type KeyView, mapOf } from './backend.ts'
 import type { CheckedStep } from './checked-step.ts'
 import { deferring } from './deferred-writes.ts'
@@ -19,6 +19,12 @@ export interface Progress {
   readonly steps: JobStepReply[]
   readonly commands: JobReply[]
   readonly jobs: (string | number | undefined)[]
+}
+
+/** The last commit, by queue. */
+export interface LastCommit {
+  readonly revision: number
+  readonly queues: Map<string, Carried | undefined>
 }
 
 /** The most keys that one job's change writes. */
@@ -36,6 +42,7 @@ export class CommitPlan {
   readonly #map: OrderedMap
   readonly #readTime: ReadTime
   readonly #stepsMax: number
+  readonly #last: LastCommit | undefined
   readonly #operationsMax: number
   readonly #size: Room
   readonly #room: Room
@@ -47,7 +54,8 @@ export class CommitPlan {
   #isEmpty = true
   #isClosed = false
 
-  constructor(view: KeyView, readTime: ReadTime, limits: CommitLimits, stepsMax: number) {
+  constructor(view: KeyView, readTime: ReadTime, limits: CommitLimits, stepsMax: number, last?: LastCommit) {
+    this.#last = last
     this.#view = view
     this.#map = mapOf(view)
     this.#readTime = readTime
@@ -101,15 +109,30 @@ export class CommitPlan {
       : effects
   }
 
-  committed(revision: number): void {
+  committed(revision: number): LastCommit {
     for (const { fences } of this.#queues.values()) for (const fence of fences) fence.token = revision
+    const queues: LastCommit['queues'] = new Map()
+    for (const [name, { carried }] of this.#queues) queues.set(name, carried)
+    return { revision, queues }
   }
 
   #queue(name: string): QueueState {
     let queue = this.#queues.get(name)
     if (queue === undefined)
-      this.#queues.set(name, (queue = new QueueState(this.#map, name, this.#readTime, this.#room)))
+      this.#queues.set(
+        name,
+        (queue = new QueueState(this.#map, name, this.#readTime, this.#room, this.#takeCarried(name))),
+      )
     return queue
+  }
+
+  /** An evaluation changes these records, and may never commit. So only one gets them. */
+  #takeCarried(name: string): Carried | undefined {
+    const carried = this.#last?.queues.get(name)
+    this.#last?.queues.delete(name)
+    return carried && this.#view.get(`${prefixOf(name)}head`)?.modRevision === this.#last?.revision
+      ? carried
+      : undefined
   }
 
   #fits(writes: number, chars: number): boolean {

@@ -6,7 +6,7 @@ import type { CallOptions, Compare, Operation } from '../../../../core/contracts
 import type { ReadTime } from '../../model/queue-state.ts'
 import type { Backend, Effects, KeyView, JobWorld } from './backend.ts'
 import type { CheckedStep } from './checked-step.ts'
-import { CommitPlan, type Progress } from './commit-plan.ts'
+import { CommitPlan, type LastCommit, type Progress } from './commit-plan.ts'
 import { deferredWrites } from './deferred-writes.ts'
 import { encodeReceipt, progressIn, receiptsPrefix, type Stamp } from './receipts.ts'
 import { type QueueClock, SteadyClock } from './steady-clock.ts'
@@ -52,6 +52,7 @@ export class StepRunner {
   /** The calls of the last evaluation, and its plan. */
   #inFlight = new Map<Call, Progress>()
   #plan: CommitPlan | undefined
+  #last: LastCommit | undefined
   /** Halved after a refusal, until the step that causes it is alone. */
   #stepsMax = Infinity
   #isRunning = false
@@ -102,8 +103,10 @@ export class StepRunner {
         const { result, revision } = await this.#backend.commit((view) => this.#evaluate(view, calls), {
           timeoutMs,
         })
-        result.plan?.committed(revision)
+        const last = result.plan?.committed(revision)
         const { defersIn } = result
+        // An outside server can lose writes, and then repeats their revisions.
+        this.#last = this.#isEngine && defersIn === undefined ? last : undefined
         // If this fails, the next call of any process makes them.
         if (defersIn !== undefined)
           await this.#backend.commit((view) => deferredWrites(view, defersIn), { timeoutMs }).catch(() => {})
@@ -125,7 +128,7 @@ export class StepRunner {
 
   #evaluate(view: KeyView, calls: readonly Call[]): Round {
     const readTime = this.clock.reader(this.#isEngine || calls.some(({ steps }) => steps.some(hasClaim)))
-    const plan = new CommitPlan(view, readTime, this.#backend.limits, this.#stepsMax)
+    const plan = new CommitPlan(view, readTime, this.#backend.limits, this.#stepsMax, this.#last)
     const callers = new Set<string>()
     const reached = new Map<Call, Progress>()
     this.#plan = plan

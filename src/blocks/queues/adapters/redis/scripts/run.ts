@@ -5,7 +5,7 @@ import { room, sessionMs, writing } from '../../../../../engines/redis/scripts/w
 import { claiming } from './claiming.ts'
 import { commands, upkeep } from './commands.ts'
 import { eventBytesMax, layout } from './layout.ts'
-import { plainAdd } from './plain-add.ts'
+import { plainCalls } from './plain-calls.ts'
 import { rates, turns } from './turns.ts'
 
 const begin = String.raw`
@@ -145,7 +145,7 @@ export const runScript = script(
   timekeeping,
   room,
   begin,
-  plainAdd,
+  plainCalls,
   layout,
   rates,
   turns,
