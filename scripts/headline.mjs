@@ -13,6 +13,7 @@ const rivals = {
 
 function rivalsOf(args) {
   if (args.includes('--help') || args.includes('--pages')) return []
+  if (args.includes('--overhead')) return ['wrk']
   const name = args.find((each) => each !== '--write' && each !== '--json')
   return name === undefined || name.startsWith('-') ? Object.values(rivals).flat() : (rivals[name] ?? [])
 }

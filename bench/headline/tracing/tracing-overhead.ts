@@ -7,7 +7,8 @@ import { atMost, type Comparison, percent, type Row } from '../headline.ts'
 import type { TracedProgramCalls, Tracing } from './traced-program.ts'
 
 const share = 0.01
-const warmUpRounds = 4
+/** The code of sampled requests runs rarely, so V8 takes long to optimize it. */
+const warmUpRounds = 10
 const rounds = 12
 const roundMs = 1_000
 const connections = 32

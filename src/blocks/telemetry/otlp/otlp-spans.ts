@@ -36,7 +36,6 @@ function toOtlpSpan(span: Span): SentSpan {
   return {
     traceId,
     spanId,
-    ...(parentId === undefined ? {} : { parentSpanId: parentId }),
     name,
     // 0: unspecified.
     kind: kinds.indexOf(kind) + 1,
@@ -44,6 +43,7 @@ function toOtlpSpan(span: Span): SentSpan {
     endTimeUnixNano: toNanos(startMs + durationMs),
     attributes: toOtlpAttributes(attributes),
     links,
+    ...(parentId === undefined ? {} : { parentSpanId: parentId }),
     ...(error === undefined ? {} : { status: { code: failed, message: error } }),
   }
 }

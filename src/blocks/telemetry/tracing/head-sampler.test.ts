@@ -10,6 +10,7 @@ import type { Timers } from '../../../core/contracts/world.ts'
 import { handleTraced } from '../../../core/messages/traced-handler.ts'
 import { frameworks } from '../../../frameworks/web-servers.test-support.ts'
 import { SeededRandom } from '../../../testing/world/seeded-random.ts'
+import { HeadSampler } from './head-sampler.ts'
 import type { Span } from './span.ts'
 import { baggage, trace } from './trace.ts'
 import { Tracer } from './tracer.ts'
@@ -73,6 +74,24 @@ test.each([
   start(share)
   beginServed({ method: 'GET', target: '/', headers: { traceparent } })?.end('succeeded')
   expect(kept).toHaveLength(Number(isSampled))
+})
+
+test('samples in runs while it is busy, and singly afterwards, at the same share', () => {
+  let nowMs = 0
+  const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs }
+  const sampler = new HeadSampler(
+    { clock, timers: althing.world.timers, random: new SeededRandom(7) },
+    0.01,
+    () => {},
+  )
+  const runsAt = (gapMs: number): number => {
+    let marks = ''
+    for (let i = 0; i < 200_000; i++, nowMs += gapMs) marks += sampler.samples(undefined) ? 'x' : ' '
+    expect(Math.abs(marks.replaceAll(' ', '').length - 2_000)).toBeLessThan(150)
+    return marks.split(/x+/).length
+  }
+  expect(runsAt(0.05)).toBeLessThan(150)
+  expect(runsAt(100)).toBeGreaterThan(1_700)
 })
 
 test('a sampled request has all of its own calls, and none of its neighbours', async () => {

@@ -182,19 +182,20 @@ export class Tracer implements TraceHome {
     const { name, kind = 'internal', cause, remote, error } = operation
     const { trace, spanId, above, startedMs, durationMs } = operation.context as Place
     const parentId = (above ?? remote)?.spanId
+    // On Node.js 20, fields after a spread are many times slower.
     return {
       traceId: trace.id,
       spanId,
-      ...(parentId === undefined ? {} : { parentId }),
       name,
       kind,
       service: this.#options.service,
       instance: this.#options.instance,
       startMs: this.#originMs + startedMs,
       durationMs,
-      ...(operation.outcome === 'failed' ? { error: textOf(error) } : {}),
       attributes: this.#attributesOf(operation),
       links: linksOf(operation, above === undefined ? cause?.context : undefined),
+      ...(parentId !== undefined && { parentId }),
+      ...(operation.outcome === 'failed' && { error: textOf(error) }),
     }
   }
 
