@@ -101,12 +101,10 @@ const worker = await WorkerServer.start({
   host,
   port: Number(port),
   // Before Node.js 24, every promise of the process costs more while a request is in the middleware.
-  middleware: (context, next) => {
-    const has = (name: string): boolean => context.req.header(name) !== undefined
-    // A gateway has sampled already, and marks its choice with `traceparent`.
-    const mayBeTraced = share !== undefined && (has('traceparent') || !has('x-forwarded-for'))
-    return mayBeTraced || has('althing-deadline-ms') ? guard(context, next) : next()
-  },
+  middleware: (context, next) =>
+    share === undefined && context.req.header('althing-deadline-ms') === undefined
+      ? next()
+      : guard(context, next),
   online: () => onlineOnAll(workers.current.instances),
   logError: (error) => process.stderr.write(`${JSON.stringify({ event: 'error', error: String(error) })}\n`),
 })
