@@ -43,7 +43,10 @@ export async function benchQueueSize(options: BenchOptions, print: Print): Promi
     setup: {
       ours:
         minutes === undefined ? 'a new worker process on the large backlog' : 'the last quarter of the run',
-      peer: minutes === undefined ? `the same on ${sample} jobs, or the bound` : 'its first quarter',
+      peer:
+        minutes === undefined
+          ? `the same on ${sample} jobs, or the bound`
+          : 'its first quarter, or the new server',
       figures: figures.map(reportOf),
       notMet: figures.filter((figure) => verdictOf(figure) === 'no').map(({ name }) => name),
     },
@@ -104,31 +107,61 @@ async function roundOf(crew: Crew): Promise<Round> {
   return { rate: rateOf([report]), inspectMs, openMs, firstJobMs, workerMebibytes: report.peakMebibytes }
 }
 
-/** One worker at full speed, while a producer keeps the backlog level. */
+/** The end of a long run beside its start. A machine's speed drifts too, so the aged server then takes turns with a new one. */
 async function decay(crew: Crew, engine: EngineName, minutes: number, print: Print): Promise<Figure[]> {
-  const [parts, refill, producer] = [20, 2_000, engine === 'file' ? 0 : 1]
+  const parts = 20
+  const partMs = (60_000 * minutes) / parts
+  const aged = await steadyLoad(crew, engine)
   const rates: number[] = []
-  await crew.fill(sample, producer)
-  await crew.work()
-  for (let added = 0; rates.length < parts; ) {
-    const [before, beganMs] = [await crew.done(), performance.now()]
-    for (; performance.now() - beganMs < (60_000 * minutes) / parts; added += refill) {
-      await crew.untilDone(added)
-      await crew.fill(refill, producer)
-    }
-    rates.push(Math.round((1_000 * ((await crew.done()) - before)) / (performance.now() - beganMs)))
+  while (rates.length < parts) {
+    rates.push(await aged(partMs))
     print(`${engine}, part ${rates.length} of ${parts}: ${rates.at(-1)} jobs/s`)
   }
   await crew.stopAfter(0)
+  const rate = { unit: 'jobs/s', better: 'more', goal: { must: 0.9 } } as const
   const [peer, ours] = [rates.slice(0, parts / 4), rates.slice(-parts / 4)]
   return [
-    {
-      name: `added and done for ${minutes} min`,
-      unit: 'jobs/s',
-      better: 'more',
-      ours,
-      peer,
-      goal: { must: 0.9 },
-    },
+    { ...rate, name: `added and done for ${minutes} min`, ours, peer },
+    { ...rate, name: 'afterwards, in turns with a new server', ...(await besideNew(crew, engine)) },
   ]
+}
+
+/** One worker at full speed, while a producer keeps the backlog level. The result runs that for a time, and gives the rate. */
+async function steadyLoad(crew: Crew, engine: EngineName): Promise<(ms: number) => Promise<number>> {
+  const refill = 2_000
+  let added = 0
+  await crew.fill(sample, producerOf(engine))
+  await crew.work()
+  return async (ms) => {
+    const [before, beganMs] = [await crew.done(), performance.now()]
+    for (; performance.now() - beganMs < ms; added += refill) {
+      await crew.untilDone(added)
+      await crew.fill(refill, producerOf(engine))
+    }
+    return Math.round((1_000 * ((await crew.done()) - before)) / (performance.now() - beganMs))
+  }
+}
+
+const producerOf = (engine: EngineName): number => (engine === 'file' ? 0 : 1)
+
+/** The aged side keeps its processes, so that their decay would show too. */
+async function besideNew(aged: Crew, engine: EngineName): Promise<Pick<Figure, 'ours' | 'peer'>> {
+  const [warmUps, turns, jobs] = [2, 12, 10_000]
+  const server = await engineTable[engine].start()
+  const fresh = new Crew({ kind: 'althing', url: server.url, name: 'size' })
+  const [ours, peer]: [number[], number[]] = [[], []]
+  try {
+    await fresh.fill(sample, producerOf(engine))
+    for (let turn = -warmUps; turn < turns; turn++)
+      for (const crew of turn % 2 === 0 ? [aged, fresh] : [fresh, aged]) {
+        await crew.work()
+        await crew.fill(jobs, producerOf(engine))
+        const rates = crew === aged ? ours : peer
+        rates.push(rateOf(await crew.stopAfter(jobs)))
+      }
+    return { ours: ours.slice(warmUps), peer: peer.slice(warmUps) }
+  } finally {
+    await fresh.close()
+    await server.stop()
+  }
 }
