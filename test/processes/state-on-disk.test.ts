@@ -172,8 +172,8 @@ describe('a cluster with its keys on disk', { tags: 'long' }, () => {
     for (const file of engineFiles(damaged.storeFolder).filter((each) => /values.*ldb$/.test(each)))
       writeFileSync(file, readFileSync(file, 'latin1').replaceAll('xxxx', 'xxyx'), 'latin1')
     const child = damaged.start({ args })
-    await damaged.ready()
-    await expect(ownCopy(damaged, 'filled/')).rejects.toThrow()
+    // Replaying the log may already read a damaged value.
+    await expect(damaged.ready().then(() => ownCopy(damaged, 'filled/'))).rejects.toThrow()
     expect((await child.ending()).code).not.toBe(0)
     expect(child.errors).toContain('althing member replace')
 
