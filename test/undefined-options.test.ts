@@ -125,6 +125,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
     await changes.return?.()
     await store.delete('a', none('DeleteOptions'))
     expect((await raw.leases(none('CallOptions'))).length).toBe(0)
+    expect((await raw.txn({ then: [{ op: 'range', key: 'a' }] }, none('TxnOptions'))).succeeded).toBe(true)
     await using traced = await open('memory:', { logs: true, traces: none('TraceOptions') })
     await traced.store.put('a', 1)
   })
