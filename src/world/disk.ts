@@ -1,9 +1,9 @@
 import { constants } from 'node:fs/promises'
 import * as fs from 'node:fs/promises'
 import path from 'node:path'
-import { InOrder } from '../core/base/in-order.ts'
 import { AlthingError, invalidArgument } from '../core/contracts/errors.ts'
 import type { Disk, DiskFile, StorageEngine } from '../core/contracts/world.ts'
+import { EngineThreads } from './engine-threads.ts'
 import { NodeFile } from './file.ts'
 import { renameEntry, syncFolder } from './folder-entries.ts'
 import { lockDirectory } from './folder-lock.ts'
@@ -16,7 +16,7 @@ import { fileReason } from './system-errors.ts'
 export class NodeDisk implements Disk {
   readonly pinsOpenFiles?: boolean = process.platform === 'win32'
   readonly #root: string
-  readonly #engineWrites = new InOrder()
+  readonly #engineThreads = new EngineThreads()
 
   constructor(dataFolder: string) {
     this.#root = path.resolve(expandHome(dataFolder))
@@ -77,7 +77,7 @@ export class NodeDisk implements Disk {
   }
 
   async openEngine(directory: string, isNew: boolean): Promise<StorageEngine> {
-    const engine = await LevelEngine.open(this.#resolve(directory), isNew, this.#engineWrites)
+    const engine = await LevelEngine.open(this.#resolve(directory), isNew, this.#engineThreads)
     // LevelDB renames a file at each opening, and does not sync the folder.
     await this.syncDirectory(directory).catch(async (error: unknown) => {
       await engine.close()

@@ -6,9 +6,9 @@ import { setImmediate } from 'node:timers/promises'
 import type { ClassicLevel, GetOptions } from 'classic-level'
 import { prefixEnd } from '../core/base/bytes.ts'
 import { errorText } from '../core/base/error-text.ts'
-import type { InOrder } from '../core/base/in-order.ts'
 import { AlthingError } from '../core/contracts/errors.ts'
 import type { EngineRecord, EngineView, StorageEngine } from '../core/contracts/world.ts'
+import type { EngineThreads, RecordReader } from './engine-threads.ts'
 
 type Level = ClassicLevel<Buffer, Uint8Array>
 
@@ -38,30 +38,29 @@ const noFile = Buffer.from('~')
 
 export class LevelEngine implements StorageEngine {
   readonly #level: Level
-  readonly #writes: InOrder
+  readonly #threads: EngineThreads
   /** Nobody closes a view: frozen states are dropped like any object. */
   readonly #views = new FinalizationRegistry<() => unknown>((release) => void release())
   readonly #epochs = new Set<{ readonly epoch: number }>()
 
-  /** A write can wait long for a compaction, on one of the four threads that also sync the log. So all engines of a disk take turns in `writes`. */
-  static async open(folder: string, isNew: boolean, writes: InOrder): Promise<LevelEngine> {
+  static async open(folder: string, isNew: boolean, threads: EngineThreads): Promise<LevelEngine> {
     const level: Level = new (loadLevel())(folder, {
       ...settings,
       createIfMissing: isNew,
       errorIfExists: isNew,
     })
     await translated(() => level.open())
-    return new LevelEngine(level, writes)
+    return new LevelEngine(level, threads)
   }
 
-  private constructor(level: Level, writes: InOrder) {
+  private constructor(level: Level, threads: EngineThreads) {
     this.#level = level
-    this.#writes = writes
+    this.#threads = threads
   }
 
   view(epoch?: number): EngineView {
     const snapshot = epoch === undefined ? this.#level.snapshot() : undefined
-    const view = viewOf(this.#level, { ...encodings, snapshot })
+    const view = viewOf(this.#level, this.#threads, { ...encodings, snapshot })
     const held = { epoch: epoch ?? Number.POSITIVE_INFINITY }
     this.#epochs.add(held)
     this.#views.register(view, () => this.#epochs.delete(held) && snapshot?.close().catch(() => {}))
@@ -101,7 +100,7 @@ export class LevelEngine implements StorageEngine {
   }
 
   #inTurn(work: () => Promise<void>): Promise<void> {
-    return this.#writes.run(() => translated(work))
+    return this.#threads.writes.run(() => translated(work))
   }
 }
 
@@ -130,16 +129,18 @@ function bytesOf(key: string): Buffer {
   return bytes
 }
 
-function viewOf(level: Level, options: GetOptions<Buffer, Uint8Array>): EngineView {
-  return {
-    get(key) {
+function viewOf(level: Level, threads: EngineThreads, options: GetOptions<Buffer, Uint8Array>): EngineView {
+  const reader: RecordReader = {
+    now(key) {
       try {
         return level.getSync(bytesOf(key), options)
       } catch (error) {
         throw engineError(error)
       }
     },
+    later: (keys) => translated(() => level.getMany(keys.map(bytesOf), options)),
   }
+  return { get: reader.now, getMany: (keys) => threads.read(keys, reader) }
 }
 
 async function areLogsEmpty(folder: string): Promise<boolean> {
@@ -160,9 +161,9 @@ function loadLevel(): typeof ClassicLevel {
   }
 }
 
-async function translated(work: () => Promise<void>): Promise<void> {
+async function translated<T>(work: () => Promise<T>): Promise<T> {
   try {
-    await work()
+    return await work()
   } catch (error) {
     throw engineError(error)
   }

@@ -18,8 +18,8 @@ const checkpointsMax = 16
 /** Between two steps of a computation, so that the loop is free for other work half of the time at least. */
 const pauseMs = 2
 
-/** A scrub reads about 6,000 keys a second from disk, so ten million take half an hour. A store that takes more than 100 writes a second gets a fifth of that. */
-const scrub = { keysPerStep: 128, pauseMs: 20, busyPauseMs: 100, busyWritesPerMs: 0.1 } as const
+/** A scrub reads about 6,000 keys a second from disk, so ten million take half an hour. Under load it pauses a millisecond for each write a second, up to a bound. */
+const scrub = { keysPerStep: 128, pauseMs: 20, busyPauseMs: 400 } as const
 
 /** Remembers the hashes of one group's copy at the last checkpoints of its log. */
 export class CheckpointLog {
@@ -76,8 +76,8 @@ export class CheckpointLog {
     let { revision } = host.model
     let restMs: number = scrub.pauseMs
     const nextRestMs = (): number => {
-      restMs =
-        host.model.revision - revision > scrub.busyWritesPerMs * restMs ? scrub.busyPauseMs : scrub.pauseMs
+      const writesPerSecond = (1_000 * (host.model.revision - revision)) / restMs
+      restMs = Math.max(scrub.pauseMs, Math.min(scrub.busyPauseMs, writesPerSecond))
       revision = host.model.revision
       return restMs
     }

@@ -3,6 +3,7 @@ import type { World } from '../../core/contracts/world.ts'
 import type { Entry, SnapshotMeta } from '../../protocols/raft/types.ts'
 import type { GroupModel, SnapshotChunks } from './group-model.ts'
 import { runInSlices } from './in-slices.ts'
+import { type Batch, PrefetchQueue } from './prefetch-queue.ts'
 import type { Proposals } from './proposals.ts'
 
 export interface ApplierOptions {
@@ -13,6 +14,8 @@ export interface ApplierOptions {
   readonly restoredFrom: SnapshotMeta | undefined
   /** Entries up to here are applied in slices, with a turn of the event loop after each. */
   readonly slicedUpTo: number
+  /** Absent where the protocol needs entries to be applied at once. */
+  readonly prefetch?: GroupModel['prefetch']
   isServing(): boolean
   /** An entry has been applied, and its proposer answered. */
   appliedOne(entry: Entry): void
@@ -31,6 +34,13 @@ export class Applier {
   #isRestoring = false
   /** Committed while the model was being restored, or the log replayed. */
   #waiting: (readonly Entry[])[] = []
+  readonly #prefetching = new PrefetchQueue((batch) => {
+    try {
+      this.#applyAll(batch)
+    } catch (cause) {
+      this.#options.fail(cause)
+    }
+  })
 
   constructor(options: ApplierOptions) {
     this.#options = options
@@ -60,29 +70,54 @@ export class Applier {
     if (this.#isSliced(entries)) {
       this.#waiting = slicesOf(entries)
       this.#replay()
-    } else this.#applyAll(entries)
+    } else if (this.#options.prefetch === undefined) this.#applyAll({ entries })
+    else this.#prefetching.add(this.#prefetched(entries))
+  }
+
+  /** Applies the entries that only wait for the model's reads. */
+  flush(): void {
+    this.#prefetching.flush()
+  }
+
+  #prefetched(entries: readonly Entry[]): Batch {
+    const { prefetch, fail } = this.#options
+    if (prefetch === undefined || entries.some(({ kind }) => kind !== 'command')) return { entries }
+    const hints = entries.map((entry) => this.#hintOf(entry))
+    return { entries, hints, ready: prefetch(entries, hints)?.catch(fail) }
+  }
+
+  #hintOf(entry: Entry): unknown {
+    const proposal = this.#options.proposals.at(entry)
+    return proposal?.term === entry.term ? proposal.hint : undefined
   }
 
   #isSliced([first]: readonly Entry[]): boolean {
     return first !== undefined && first.index <= this.#options.slicedUpTo
   }
 
-  #replay(): void {
+  /** The reads of each slice run while the one before is applied. */
+  #replay(prefetched?: Batch): void {
     const [slice] = this.#waiting
     if (slice === undefined || this.#isRestoring || !this.#options.isServing()) return
     if (!this.#isSliced(slice)) return this.applyWaiting()
     this.#waiting.shift()
-    this.#applyAll(slice)
-    if (this.#waiting.length > 0) this.#options.world.timers.immediate(() => this.#replay())
+    const [following = []] = this.#waiting
+    const next = this.#isSliced(following) ? this.#prefetched(following) : undefined
+    this.#applyAll(prefetched?.entries === slice ? prefetched : { entries: slice })
+    const goOn = (): unknown => this.#options.world.timers.immediate(() => this.#replay(next))
+    if (next?.ready !== undefined) void next.ready.then(goOn)
+    else if (this.#waiting.length > 0) goOn()
   }
 
-  #applyAll(entries: readonly Entry[]): void {
+  #applyAll({ entries, hints }: Batch): void {
+    if (!this.#options.isServing()) return
+    let at = 0
     for (const entry of entries) {
       assert(entry.index === this.#index + 1, 'entries are applied in order', {
         index: entry.index,
         applied: this.#index,
       })
-      if (!this.#applyOne(entry)) return
+      if (!this.#applyOne(entry, hints === undefined ? this.#hintOf(entry) : hints[at++])) return
     }
     this.#options.applied(this.#index)
   }
@@ -115,13 +150,13 @@ export class Applier {
   }
 
   /** Returns whether the node goes on. */
-  #applyOne(entry: Entry): boolean {
+  #applyOne(entry: Entry, hint: unknown): boolean {
     const { model, proposals } = this.#options
     const proposal = proposals.at(entry)
     let reply: unknown
     if (entry.kind === 'command') {
       try {
-        reply = model.apply(entry, proposal?.term === entry.term ? proposal.hint : undefined)
+        reply = model.apply(entry, hint)
       } catch (cause) {
         this.#options.fail(cause)
         return false

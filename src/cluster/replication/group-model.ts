@@ -10,6 +10,13 @@ export type SnapshotChunks = readonly Uint8Array[] | AsyncIterable<Uint8Array>
 export interface GroupModel {
   /** Applies a committed command, synchronously. `hint` is what `propose` was given for this entry, on the node that proposed it. */
   apply(entry: CommittedCommand, hint: unknown): unknown
+  /**
+   * Starts to read what these commands need from disk, and resolves when they can be applied without waiting for it. They may be applied sooner.
+   * `hints` has a place for each entry; the model may fill the empty ones.
+   */
+  readonly prefetch?:
+    | ((entries: readonly CommittedCommand[], hints: unknown[]) => Promise<unknown> | undefined)
+    | undefined
   /** The state as it is now, frozen. */
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array>
   /** The last {@link snapshot} is durable. */

@@ -72,6 +72,6 @@ export interface GroupShellOptions {
   readonly unwrittenBytesMax?: number
   /** Readers waiting past which more are refused (default 100 000). */
   readonly readersMax?: number
-  /** Replays the restored log in slices, so the node answers peers and probes meanwhile. Not for a machine that expects its entries applied at once. */
+  /** Replays the restored log in slices, so the node answers peers and probes meanwhile, and waits for the model's `prefetch`. Not for a machine that expects its entries applied at once. */
   readonly slicesReplay?: boolean
 }

@@ -271,6 +271,7 @@ export class GroupShell {
       proposals: this.#calls.proposals,
       restoredFrom: restored.snapshot,
       slicedUpTo: slicesReplay === true ? (restored.entries.at(-1)?.index ?? 0) : 0,
+      prefetch: slicesReplay === true ? model.prefetch : undefined,
       isServing: () => this.#isServing,
       appliedOne: (entry) => this.#appliedOne(entry),
       applied: (index) => this.#applied(index),
@@ -347,6 +348,8 @@ export class GroupShell {
       case 'readDropped':
         return this.#calls.readers.dropped(effect.id)
       case 'stateChanged':
+        // What is committed gets its answer, before the rest is given up.
+        this.#applier.flush()
         return this.#stateChanged(effect.role, effect.term, effect.leader)
       case 'sendSnapshot':
         return this.#snapshots.outbox.start(effect.to)

@@ -133,6 +133,7 @@ export class SnapshotFlow {
     snapshot: SnapshotMeta,
     chunks: SnapshotChunks,
   ): Promise<void> {
+    this.#shell.applier.flush()
     if (!this.#shell.isServing()) return
     if (snapshot.index > this.#shell.applier.index) {
       if (!(await this.#shell.applier.restore(snapshot, chunks))) return

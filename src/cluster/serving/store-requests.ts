@@ -1,3 +1,4 @@
+import type { ValuesAre } from '../../core/contracts/binary.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { WatchBatch } from '../../core/contracts/store.ts'
 import { decodeClientCommand, decodeCommand, encodeCommand } from '../../core/model/codec.ts'
@@ -27,6 +28,8 @@ export class StoreRequests {
   readonly #gate: RequestDispatcher
   readonly #replies: ReplyChannel
   readonly #route: GroupRoute
+  /** As of the last command. The next may be for a copy on another node. */
+  #valuesAre: ValuesAre = 'copies'
 
   constructor({ access, gate, replies }: ServedSession, route: GroupRoute) {
     this.#access = access
@@ -38,12 +41,13 @@ export class StoreRequests {
   mutate(request: OwnedRequest): void {
     const { body, ref } = request
     if (!(body instanceof Uint8Array)) throw malformed('command')
-    const asked = decodeClientCommand(body)
+    const asked = decodeClientCommand(body, this.#valuesAre)
     const command = this.#access.clientCommand(asked, ref)
     if (isMutation(command)) validateMutation(command)
     const data = command === asked ? body : encodeCommand(command)
     const run = (): void => {
       const host = this.#gate.host
+      this.#valuesAre = host.valuesAre
       // A repeat must get its first reply, whatever this leader knows of the members.
       if (command.type === 'txn' && command.numberings !== undefined && !host.model.isRepeat(command))
         this.#gate.assertAllSpeak(widePeerVersion)

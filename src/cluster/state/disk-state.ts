@@ -1,3 +1,4 @@
+import type { ByteString } from '../../core/base/bytes.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { InOrder } from '../../core/base/in-order.ts'
 import { runToEnd } from '../../core/base/run-to-end.ts'
@@ -162,6 +163,11 @@ export class DiskState {
   start(events: DiskStateEvents): void {
     this.#events = events
     this.#goOn([])
+  }
+
+  /** As `FixedVersions.prefetch`. */
+  prefetch(keys: readonly ByteString[]): Promise<void> | undefined {
+    return this.#form.keys().versions.prefetch?.(keys)
   }
 
   /** To be called after changes. */

@@ -30,7 +30,7 @@ class MemoryEngines extends MemoryFiles {
     const view = engine.view.bind(engine)
     engine.view = () => {
       const records = view()
-      return { get: (key) => (this.reads++, records.get(key)) }
+      return { ...records, get: (key) => (this.reads++, records.get(key)) }
     }
     const write = engine.write.bind(engine)
     engine.write = async (records) => {
@@ -138,6 +138,13 @@ class Twins {
     }
   }
 
+  /** Changes and flushes go on while the keys are read. */
+  async prefetch(): Promise<void> {
+    const keys = Array.from({ length: 20 }, () => this.#key())
+    await this.layered.prefetch(keys)
+    for (const key of keys) expect(text(this.layered.get(key))).toBe(text(this.tree.get(key)))
+  }
+
   #key(number = this.#random.integer(0, 2_300)): string {
     return (
       String(number).padStart(4, '0') +
@@ -167,8 +174,9 @@ describe.each([
           sealed = twins.layered.seal()
         }
         const flushing = files.flush(sealed)
+        const prefetching = twins.prefetch()
         twins.work(6)
-        await flushing
+        await Promise.all([flushing, prefetching])
         twins.work(2)
         await files.flush(twins.layered.seal())
         for (let i = 0; i < 5; i++) twins.compare(...frozen)
@@ -213,6 +221,19 @@ describe('keys on disk', () => {
     for (let i = 0; i < 10_000; i += 10) layered.set(keyOf(i), versionOf(keyOf(i), Buffer.from('second')))
     await files.flush(layered.seal())
     expect(disk.reads).toBeLessThan(1_100)
+  })
+
+  test('keys that were prefetched take no read on the loop, also right after a start', async () => {
+    const { disk, files } = await filled(10_000)
+    await files.close()
+    const { stored } = await openFiles(disk, false, undefined, 64 * 1024 * 1024)
+    const keys = Array.from({ length: 500 }, (_, i) => keyOf(20 * i))
+    disk.reads = 0
+    await stored.prefetch(keys)
+    expect(keys.map((key) => text(stored.get(key)))).toEqual(
+      keys.map((key) => text(versionOf(key, Buffer.from('first')))),
+    )
+    expect(disk.reads).toBe(0)
   })
 
   test('no record is left of a store that was emptied', async () => {
@@ -296,6 +317,7 @@ describe('keys on disk', () => {
       layered.delete('large')
       await files.flush(layered.seal())
       const damage = /keys-1-\* is damaged: a record (is missing|fails its checksum)/
+      await layered.prefetch([keyOf(3)])
       expect(() => layered.get(keyOf(3))).toThrow(damage)
       expect(reports).toBe(1)
       await expect(flushLarge()).rejects.toThrow(damage)

@@ -11,7 +11,7 @@
 // and damage cannot uncover an older value. `index` is read only at a start. Each record ends in a CRC-32 whose seed says which record it is.
 import { crc32 } from 'node:zlib'
 import type { ByteString } from '../../core/base/bytes.ts'
-import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
+import { BinaryReader, BinaryWriter, type ValuesAre } from '../../core/contracts/binary.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { writeKeyValue } from '../../core/model/reply-codec.ts'
@@ -41,14 +41,14 @@ export function checked(record: Uint8Array | undefined, seed: number): Uint8Arra
   return record
 }
 
-export function readerOf(record: Uint8Array): BinaryReader {
-  const reader = new BinaryReader(record, 'a record')
+export function readerOf(record: Uint8Array, values: ValuesAre = 'views'): BinaryReader {
+  const reader = new BinaryReader(record, 'a record', values)
   reader.narrow(0, record.length - checksumBytes)
   return reader
 }
 
 export function encodeVersion(kv: KeyValue): Buffer {
-  const writer = new BinaryWriter(48 + kv.key.length + kv.value.byteLength)
+  const writer = new BinaryWriter(48 + kv.key.length + kv.value.length)
   writeKeyValue(writer, kv)
   return recordOf(writer)
 }
@@ -59,13 +59,13 @@ export function lostVersion(key: ByteString): KeyValue {
 }
 
 /** `undefined` when the record is another key's. Throws `corrupt`. */
-export function decodeVersion(key: ByteString, record: Uint8Array): KeyValue | undefined {
-  const reader = readerOf(record)
+export function decodeVersion(key: ByteString, record: Uint8Array, values?: ValuesAre): KeyValue | undefined {
+  const reader = readerOf(record, values)
   if (reader.uint() !== key.length) return undefined
   for (let i = 0; i < key.length; i++) if (reader.byte() !== key.charCodeAt(i)) return undefined
   const kv = {
     key,
-    value: reader.bytes(),
+    value: reader.value(),
     createRevision: reader.uint(),
     modRevision: reader.uint(),
     version: reader.uint(),

@@ -1,5 +1,5 @@
 import type { ByteString } from '../../core/base/bytes.ts'
-import { mixBits } from '../../core/base/mix-bits.ts'
+import { hashOf } from '../../core/model/changed-keys.ts'
 import { KeyList, wordAt } from './key-list.ts'
 import { type Address, addressBytes, fingerprintMask } from './key-segments.ts'
 
@@ -17,11 +17,8 @@ export const pairBytes = 2 + addressBytes
 export const noRow = -1
 export const severalRows = -2
 
-/** FNV-1a. It is part of the format. */
 export function fingerprintOf(key: ByteString): number {
-  let hash = 0x811c9dc5 | 0
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
-  return mixBits(hash) & fingerprintMask
+  return hashOf(key) & fingerprintMask
 }
 
 /**
@@ -73,8 +70,14 @@ export class Section {
   /** The only row of the page with this fingerprint, or `noRow` or `severalRows`. */
   find(page: number, fingerprint: number): number {
     let found = noRow
-    for (let row = this.firstRow(page), end = this.firstRow(page + 1); row < end; row++) {
-      if ((wordAt(this.record, this.#rowsAt + row * addressBytes) & fingerprintMask) !== fingerprint) continue
+    const { record } = this
+    const [low, end] = [fingerprint & 0xff, this.firstRow(page + 1)]
+    for (
+      let row = this.firstRow(page), at = this.#rowsAt + row * addressBytes;
+      row < end;
+      row++, at += addressBytes
+    ) {
+      if (record[at] !== low || (wordAt(record, at) & fingerprintMask) !== fingerprint) continue
       if (found !== noRow) return severalRows
       found = row
     }
@@ -83,7 +86,7 @@ export class Section {
 
   address(row: number, patches: Buffer): Address {
     for (let at = patches.length - pairBytes; at >= 0; at -= pairBytes)
-      if (wordAt(patches, at) === row) return readAddress(patches, at + 2)
+      if (patches[at] === (row & 0xff) && wordAt(patches, at) === row) return readAddress(patches, at + 2)
     return readAddress(this.record, this.#rowsAt + row * addressBytes)
   }
 

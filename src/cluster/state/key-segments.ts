@@ -41,7 +41,7 @@ export interface DeadSegment extends Pick<Segment, 'serial' | 'records' | 'from'
 
 export const slotOf = (address: Address): number => Math.floor(address / 2 ** 32)
 const numberOf = (address: Address): number => address >>> 16
-const bytesOf = (address: Address): number => classBytes[(address >>> fingerprintBits) & 31] as number
+export const bytesOf = (address: Address): number => classBytes[(address >>> fingerprintBits) & 31] as number
 
 export function segmentPrefix(serial: number): string {
   return `w${serial.toString(36).padStart(7, '0')}`
@@ -99,9 +99,16 @@ export class Segments {
 
   /** Throws `corrupt`, or as the view does. */
   get(view: EngineView, address: Address): Buffer {
-    const { serial, prefix } = this.#segmentAt(address)
-    const number = numberOf(address)
-    return asBuffer(checked(view.get(recordName(prefix, number)), seedOf(serial, number)))
+    return this.checked(address, view.get(this.nameOf(address)))
+  }
+
+  nameOf(address: Address): string {
+    return recordName(this.#segmentAt(address).prefix, numberOf(address))
+  }
+
+  /** Throws `corrupt` unless `record` is the one at `address`. */
+  checked(address: Address, record: Uint8Array | undefined): Buffer {
+    return asBuffer(checked(record, seedOf(this.#segmentAt(address).serial, numberOf(address))))
   }
 
   /** Takes `record` over, and seals it. */

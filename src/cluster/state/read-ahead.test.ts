@@ -1,35 +1,51 @@
 import { expect, test } from 'vitest'
-import { UnreadableKeys } from '../../core/model/layered-versions.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import { decodeCommand, encodeCommand } from '../../core/model/codec.ts'
+import type { StoreCommand } from '../../core/model/types.ts'
 import { ReadAhead } from './read-ahead.ts'
 
-test.each([
-  ['small values', () => 10, 64],
-  ['large values', () => 100_000, 3],
-  [
-    'damage',
-    (): number => {
-      throw new UnreadableKeys('corrupt', 'damaged')
-    },
-    1,
-  ],
-])('reading ahead does bounded work in a later turn: %s', (_, valueBytes, expected) => {
+const deleting = (key: string): StoreCommand => ({
+  ...{ type: 'txn', session: 0, sequence: 0, acknowledged: 0 },
+  ...{ compare: [], then: [{ op: 'delete', key }], else: [] },
+})
+const entryOf = (command: StoreCommand) => ({ index: 1, data: encodeCommand(command) })
+
+function setUp() {
   const turns: (() => void)[] = []
-  let reads = 0
-  const readAhead = new ReadAhead({ immediate: (turn) => void turns.push(turn) }, (key) => {
-    reads++
-    return {
-      key,
-      value: new Uint8Array(valueBytes()),
-      createRevision: 1,
-      modRevision: 1,
-      version: 1,
-      lease: 0,
-    }
+  const reads: { keys: readonly string[]; promise: Promise<void>; resolve(): void }[] = []
+  const readAhead = new ReadAhead({
+    timers: { immediate: (turn) => void turns.push(turn) },
+    decode: ({ data }) => decodeCommand(data),
+    prefetch: (keys) => reads[reads.push({ keys, ...createDeferred<void>() }) - 1]?.promise,
   })
-  for (const round of [1, 2]) {
-    for (let i = 0; i < 100; i++) readAhead.add({ then: [{ op: 'delete', key: `key-${i}` }] })
-    expect(turns).toHaveLength(1)
+  return { turns, reads, readAhead }
+}
+
+test('a proposal waits for its own read, and not for a later one', async () => {
+  const { turns, reads, readAhead } = setUp()
+  const first = deleting('a')
+  for (const command of [first, deleting('b')]) {
+    readAhead.proposed(command)
     turns.pop()?.()
-    expect(reads).toBe(round * expected)
   }
+  expect(reads.map(({ keys }) => keys)).toEqual([['a'], ['b']])
+  expect(readAhead.committed([entryOf(first)], [first])).toBe(reads[0]?.promise)
+  reads[0]?.resolve()
+  await reads[0]?.promise
+  expect(readAhead.committed([entryOf(first)], [first])).toBeUndefined()
+})
+
+test("another member's commands are decoded once, up to a damaged one", () => {
+  const { reads, readAhead } = setUp()
+  const hints = [undefined, undefined]
+  void readAhead.committed([entryOf(deleting('a')), { index: 2, data: Uint8Array.of(255) }], hints)
+  expect(hints).toMatchObject([deleting('a'), undefined])
+  expect(reads.map(({ keys }) => keys)).toEqual([['a']])
+})
+
+test('one turn reads a bounded number of keys', () => {
+  const { turns, reads, readAhead } = setUp()
+  for (let i = 0; i < 2_000; i++) readAhead.proposed(deleting(`key-${i}`))
+  for (const turn of turns) turn()
+  expect(reads.map(({ keys }) => keys.length)).toEqual([1_024])
 })

@@ -1,42 +1,70 @@
 import type { ByteString } from '../../core/base/bytes.ts'
-import type { KeyValue } from '../../core/contracts/store.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Timers } from '../../core/contracts/world.ts'
-import { UnreadableKeys } from '../../core/model/layered-versions.ts'
-import type { TxnMutation } from '../../core/model/txn.ts'
+import type { StoreCommand } from '../../core/model/types.ts'
+import type { CommittedCommand } from '../replication/group-model.ts'
 
-/** In one turn of the loop. More would take longer than a sync, or leave the cache before it is used. */
-const keysMax = 64
-const bytesMax = 256 * 1024
+export interface ReadAheadOptions {
+  readonly timers: Pick<Timers, 'immediate'>
+  /** As `FixedVersions.prefetch`. */
+  prefetch(keys: readonly ByteString[]): Promise<void> | undefined
+  /** Throws for bytes that are no command. */
+  decode(entry: CommittedCommand): StoreCommand
+}
 
-/** Reads the keys of proposed transactions while the log syncs and the loop would be idle. Applying them then finds the keys in the cache. */
+/** More would leave the cache before they are used. */
+const keysMax = 1_024
+
+/** Reads the keys of transactions from disk before they are applied, so that the event loop does not wait for them. A leader reads while its log syncs. */
 export class ReadAhead {
-  readonly #timers: Pick<Timers, 'immediate'>
-  readonly #get: (key: ByteString) => KeyValue | undefined
-  readonly #keys: ByteString[] = []
+  readonly #options: ReadAheadOptions
+  readonly #proposed: StoreCommand[] = []
+  /** Proposals whose keys are being read, a batch at a time. */
+  readonly #reading = new Map<Promise<void>, ReadonlySet<unknown>>()
 
-  constructor(timers: Pick<Timers, 'immediate'>, get: (key: ByteString) => KeyValue | undefined) {
-    this.#timers = timers
-    this.#get = get
+  constructor(options: ReadAheadOptions) {
+    this.#options = options
   }
 
   /** Call it after proposing, so that the write to the log starts first. */
-  add({ then }: Pick<TxnMutation, 'then'>): void {
-    for (const { key } of then) {
-      if (this.#keys.length === keysMax) return
-      if (this.#keys.push(key) === 1) this.#timers.immediate(() => this.#read())
-    }
+  proposed(command: StoreCommand): void {
+    if (this.#proposed.push(command) === 1) this.#options.timers.immediate(() => this.#readProposed())
   }
 
-  #read(): void {
-    let bytes = 0
+  /** As `GroupModel.prefetch`. */
+  committed(entries: readonly CommittedCommand[], hints: unknown[]): Promise<unknown> | undefined {
+    const reads: Promise<void>[] = []
+    for (const [read, commands] of this.#reading)
+      if (hints.some((hint) => commands.has(hint))) reads.push(read)
+    const decoded: StoreCommand[] = []
     try {
-      for (const key of this.#keys.splice(0)) {
-        bytes += this.#get(key)?.value.length ?? 0
-        if (bytes > bytesMax) return
+      for (const [i, entry] of entries.entries()) {
+        if (hints[i] !== undefined) continue
+        decoded.push(this.#options.decode(entry))
+        hints[i] = decoded.at(-1)
       }
     } catch (error) {
-      // The files have reported their damage, or were closed.
-      if (!(error instanceof UnreadableKeys)) throw error
+      // Applying the entry reports it, at its place in the log.
+      if (!isAlthingError(error)) throw error
     }
+    const read = this.#read(decoded)
+    if (read !== undefined) reads.push(read)
+    return reads.length > 1 ? Promise.all(reads) : reads[0]
+  }
+
+  #readProposed(): void {
+    const commands = this.#proposed.splice(0)
+    const read = this.#read(commands)
+    if (read === undefined) return
+    this.#reading.set(read, new Set(commands))
+    void read.then(() => this.#reading.delete(read))
+  }
+
+  #read(commands: readonly StoreCommand[]): Promise<void> | undefined {
+    const keys: ByteString[] = []
+    for (const command of commands)
+      if (command.type === 'txn')
+        for (const { key } of command.then) if (keys.length < keysMax) keys.push(key)
+    return keys.length === 0 ? undefined : this.#options.prefetch(keys)
   }
 }

@@ -1,15 +1,15 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { firstWhere } from '../../core/base/first-where.ts'
-import type { AlthingError } from '../../core/contracts/errors.ts'
+import { type AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
-import type { EngineView } from '../../core/contracts/world.ts'
+import type { EngineView, FoundRecords } from '../../core/contracts/world.ts'
 import type { FixedVersions } from '../../core/model/layered-versions.ts'
 import { versionBytes } from '../../core/model/store-size.ts'
 import type { KeyDirectory, SectionCache, SectionHandle } from './key-directory.ts'
 import { KeyList } from './key-list.ts'
 import { decodeVersion } from './key-records.ts'
 import { fingerprintOf, noRow, Section, severalRows } from './key-section.ts'
-import type { Address } from './key-segments.ts'
+import { type Address, bytesOf } from './key-segments.ts'
 import { RecentCache } from './recent-cache.ts'
 
 export interface StoredVersionsOptions {
@@ -21,6 +21,16 @@ export interface StoredVersionsOptions {
   /** Reports a read that failed, and returns the error to throw. */
   unreadable(cause: unknown): AlthingError
 }
+
+interface MissingRecord {
+  readonly address: Address
+  readonly isVersion: boolean
+  /** Puts it into its cache. */
+  keep(record: Buffer): void
+}
+
+/** A section, a page and a version. */
+const lookupDepth = 3
 
 /** The versions in the engines, as one flush has left them. With its section in memory, a key nearly always takes one read, and an absent key none. */
 export class StoredVersions implements FixedVersions {
@@ -46,6 +56,14 @@ export class StoredVersions implements FixedVersions {
     if (kv === undefined) this.#absentKey = key
     else this.#versions.add(key, kv)
     return kv
+  }
+
+  prefetch(keys: readonly ByteString[]): Promise<void> | undefined {
+    try {
+      return this.#prefetch(keys, lookupDepth)?.catch(leaveToGet)
+    } catch (error) {
+      return leaveToGet(error)
+    }
   }
 
   rank(key: ByteString): number {
@@ -91,6 +109,57 @@ export class StoredVersions implements FixedVersions {
     return decodeVersion(key, this.record(section.address(row, directory.patches[at] as Buffer)))
   }
 
+  /** Reads the next record that each key lacks, and goes on with the keys for which that was not the version. */
+  #prefetch(keys: readonly ByteString[], depth: number): Promise<void> | undefined {
+    const { values, directory, cacheBytes } = this.options
+    const reads = new Map<Address, MissingRecord>()
+    const unfinished: ByteString[] = []
+    let room = cacheBytes / 8
+    for (const key of keys) {
+      const missing = room > 0 ? this.#missing(key) : undefined
+      if (missing === undefined) continue
+      reads.set(missing.address, missing)
+      if (missing.isVersion) room -= bytesOf(missing.address)
+      else unfinished.push(key)
+    }
+    if (reads.size === 0) return undefined
+    const all = [...reads.values()]
+    const names = all.map(({ address }) => directory.segments.nameOf(address))
+    const goOn = (records: FoundRecords): Promise<void> | undefined => {
+      for (const [i, { address, keep }] of all.entries())
+        keep(directory.segments.checked(address, records[i]))
+      return depth > 1 ? this.#prefetch(unfinished, depth - 1) : undefined
+    }
+    const records = values.getMany?.(names) ?? names.map((name) => values.get(name))
+    return 'then' in records ? records.then(goOn) : goOn(records)
+  }
+
+  #missing(key: ByteString): MissingRecord | undefined {
+    const { directory, sections } = this.options
+    const at = this.#versions.get(key) === undefined ? directory.sectionOf(key) : -1
+    if (at < 0) return undefined
+    const handle = directory.sections[at] as SectionHandle
+    const section = handle.cached
+    if (section === undefined) {
+      const keep = (record: Buffer): unknown => handle.cached ?? sections.add(handle, new Section(record))
+      return { address: handle.address, isVersion: false, keep }
+    }
+    const page = section.firstKeys.floor(key)
+    let row = section.find(page, fingerprintOf(key))
+    if (row === noRow) return undefined
+    if (row === severalRows) {
+      const address = section.pageAddress(page)
+      if (this.#pages.get(address) === undefined)
+        return { address, isVersion: false, keep: (record) => this.#pages.add(address, new KeyList(record)) }
+      row = this.rowOf(section, key)
+    }
+    const keep = (record: Buffer): void => {
+      const kv = decodeVersion(key, record, 'pooled')
+      if (kv !== undefined) this.#versions.add(key, kv)
+    }
+    return { address: section.address(row, directory.patches[at] as Buffer), isVersion: true, keep }
+  }
+
   #rankIn(section: Section, key: ByteString): number {
     const page = section.firstKeys.floor(key)
     return section.firstRow(page) + this.#page(section.pageAddress(page)).rank(key)
@@ -127,4 +196,9 @@ export class StoredVersions implements FixedVersions {
       throw this.options.unreadable(cause)
     }
   }
+}
+
+/** The read that needs the record will meet the same failure, and report it. */
+function leaveToGet(error: unknown): undefined {
+  if (!isAlthingError(error)) throw error
 }

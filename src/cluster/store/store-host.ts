@@ -1,4 +1,5 @@
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { ValuesAre } from '../../core/contracts/binary.ts'
 import { mayHaveLiars } from '../../protocols/consensus.ts'
 import type {
   LeaseGrant,
@@ -110,7 +111,11 @@ export class StoreHost implements GroupCopy {
     this.reserveShare = options.bounds?.reserveShare ?? withoutBlocks
     this.#admission = new StoreAdmission(model, options.bounds, () => disk?.hasEngine === true)
     this.requestLimits = requestLimits(options.bounds?.request ?? {})
-    this.#readAhead = new ReadAhead(world.timers, (key) => model.get(key))
+    this.#readAhead = new ReadAhead({
+      timers: world.timers,
+      prefetch: (keys) => disk?.prefetch(keys),
+      decode: (entry) => this.#commandOf(entry),
+    })
     this.#spaceWarning = new SpaceWarning(world.logger)
     this.group = start.replicate(this.#groupModel(), {
       leaderReady: () => {
@@ -190,6 +195,11 @@ export class StoreHost implements GroupCopy {
     return this.#disk?.isOnDisk === true
   }
 
+  /** How to decode the commands for this store. */
+  get valuesAre(): ValuesAre {
+    return this.isOnDisk ? 'pooled' : 'copies'
+  }
+
   /** How full the store is, by the bounds of this member. */
   get space(): StoreSpace {
     return this.#admission.space
@@ -252,7 +262,7 @@ export class StoreHost implements GroupCopy {
       if (result.ok) done(undefined, result.reply as StoreReply)
       else done(result.error, undefined)
     })
-    if (command.type === 'txn' && this.isOnDisk) this.#readAhead.add(command)
+    if (command.type === 'txn' && this.isOnDisk) this.#readAhead.proposed(command)
   }
 
   range(request: RangeRequest, consistency: Consistency, done: Callback<RangeReply>): void {
@@ -337,6 +347,8 @@ export class StoreHost implements GroupCopy {
     const disk = this.#disk
     return {
       apply: (entry, hint) => this.#apply(entry, hint as StoreCommand | undefined),
+      prefetch:
+        disk && ((entries, hints) => (disk.isOnDisk ? this.#readAhead.committed(entries, hints) : undefined)),
       snapshot: () => model.snapshot(),
       ...disk?.snapshots,
       // A checkpoint holds only the recent changes.
@@ -398,14 +410,18 @@ export class StoreHost implements GroupCopy {
     for (const listener of this.#systemListeners) listener(events)
   }
 
+  #commandOf({ index, data }: CommittedCommand): StoreCommand {
+    const decode = this.mayHaveLiars ? decodeClientCommand : decodeLoggedCommand
+    return decode(data, index <= this.#replayedIndex ? 'views' : this.valuesAre)
+  }
+
   /** Bytes that are no command mean damage, and stop the node. Where a liar may have ordered them, all members pass them over alike. */
-  #decode({ index, data }: CommittedCommand): StoreCommand | AlthingError {
+  #decode(entry: CommittedCommand): StoreCommand | AlthingError {
     try {
-      const decode = this.mayHaveLiars ? decodeClientCommand : decodeLoggedCommand
-      return decode(data, index <= this.#replayedIndex ? 'views' : 'copies')
+      return this.#commandOf(entry)
     } catch (error) {
       if (!this.mayHaveLiars || !isAlthingError(error)) throw error
-      this.#world.logger.log('warn', 'a member ordered bytes that are no command', { index })
+      this.#world.logger.log('warn', 'a member ordered bytes that are no command', { index: entry.index })
       return error
     }
   }

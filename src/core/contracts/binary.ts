@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.ts'
-import type { ByteString } from '../base/bytes.ts'
+import { asBuffer, type ByteString } from '../base/bytes.ts'
+import { pooledCopy } from '../base/pooled-bytes.ts'
 import { AlthingError } from './errors.ts'
 
 /** An array of up to so many bytes lies within V8's own heap: a memory block of its own would cost more than the copy. */
@@ -7,9 +8,9 @@ const copiedInLoopMax = 64
 
 /**
  * What a reader gives for the values of keys. Copies hold on to nothing else. Views of the input are made in a quarter of the time and take half the memory, but all of
- * the input stays in memory while one of them is in use: they are for what is read once, at a start.
+ * the input stays in memory while one of them is in use: they are for what is read once, at a start. Pooled copies are for a store on disk, which keeps no value in memory for long.
  */
-export type ValuesAre = 'copies' | 'views'
+export type ValuesAre = 'copies' | 'views' | 'pooled'
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
@@ -76,15 +77,15 @@ export class BinaryWriter {
   }
 
   bytes(value: Uint8Array): void {
-    this.uint(value.byteLength)
+    this.uint(value.length)
     this.raw(value)
   }
 
   /** Without a length. */
   raw(value: Uint8Array): void {
-    this.#reserve(value.byteLength)
+    this.#reserve(value.length)
     this.#buffer.set(value, this.#length)
-    this.#length += value.byteLength
+    this.#length += value.length
   }
 
   /** Leaves room for a length of four bytes, and returns its place for {@link BinaryWriter.endFrame}. */
@@ -132,10 +133,10 @@ export class BinaryReader {
 
   /** `what` names the input in errors. */
   constructor(bytes: Uint8Array, what: string, values: ValuesAre = 'copies') {
-    this.#buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    this.#buffer = asBuffer(bytes)
     this.#what = what
     this.#values = values
-    this.#end = bytes.byteLength
+    this.#end = bytes.length
   }
 
   get isAtEnd(): boolean {
@@ -227,6 +228,7 @@ export class BinaryReader {
     this.#at += length
     if (length > copiedInLoopMax) {
       const from = this.#buffer.byteOffset + start
+      if (this.#values === 'pooled') return pooledCopy(new Uint8Array(this.#buffer.buffer, from, length))
       return new Uint8Array(this.#buffer.buffer.slice(from, from + length) as ArrayBuffer)
     }
     const copy = new Uint8Array(length)

@@ -263,7 +263,11 @@ export type EngineRecord = readonly [key: string, value: Uint8Array | undefined]
 export interface EngineView {
   /** Waits for the disk if it has to. Throws `corrupt` or `disk-failed`. */
   get(key: string): Uint8Array | undefined
+  /** The same for many keys. It returns a promise rather than wait long for the disk. */
+  getMany?(keys: readonly string[]): FoundRecords | Promise<FoundRecords>
 }
+
+export type FoundRecords = readonly (Uint8Array | undefined)[]
 
 export interface DiskFile {
   size(): Promise<number>

@@ -4,6 +4,7 @@ import { firstWhere } from '../base/first-where.ts'
 import { merged } from '../base/merged.ts'
 import { AlthingError } from '../contracts/errors.ts'
 import type { KeyValue } from '../contracts/store.ts'
+import { ChangedKeys } from './changed-keys.ts'
 import { everyKey, isInRange, type KeySpan, overlap } from './key-span.ts'
 import { versionBytes } from './store-size.ts'
 import type { VersionMap, VersionVisitor } from './version-map.ts'
@@ -15,6 +16,8 @@ export class UnreadableKeys extends AlthingError {}
 export interface FixedVersions {
   readonly size: number
   get(key: ByteString): KeyValue | undefined
+  /** Reads keys into the cache, for a later {@link get}. `undefined` when there is nothing to wait for. It never fails: that is left to `get`. */
+  prefetch?(keys: readonly ByteString[]): Promise<void> | undefined
   /** The number of smaller keys. */
   rank(key: ByteString): number
   /** The first `limit` keys with `from <= key < end`. */
@@ -60,10 +63,14 @@ const listedMax = 512
 export class LayeredVersions implements VersionMap, FixedVersions {
   #below: Below
   #changes: Changes
+  /** Has every key of `added` and `updated`. Absent where those were filled elsewhere. */
+  #written: ChangedKeys | undefined
 
-  constructor(below: Below, changes: Changes = noChanges()) {
+  constructor(below: Below, changes: Changes = noChanges(), written?: ChangedKeys) {
     this.#below = below
     this.#changes = changes
+    this.#written =
+      written ?? (changes.added.size + changes.updated.size === 0 ? new ChangedKeys() : undefined)
   }
 
   get changes(): Readonly<Changes> {
@@ -85,17 +92,19 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   }
 
   get(key: ByteString): KeyValue | undefined {
-    const { added, updated } = this.#changes
-    return (
-      updated.get(key) ?? added.get(key) ?? (this.#hides(key) ? undefined : this.#below.versions.get(key))
-    )
+    return this.#own(key) ?? (this.#hides(key) ? undefined : this.#below.versions.get(key))
+  }
+
+  prefetch(keys: readonly ByteString[]): Promise<void> | undefined {
+    return this.#below.versions.prefetch?.(keys.filter((key) => this.#own(key) === undefined))
   }
 
   set(key: ByteString, kv: KeyValue): KeyValue | undefined {
     const changes = this.#changes
     changes.bytes += versionBytes(kv)
-    if (changes.added.has(key)) return this.#released(changes.added.set(key, kv))
-    if (changes.updated.has(key)) return this.#released(changes.updated.set(key, kv))
+    if (this.#written?.mayHave(key) === false) this.#written.add(key)
+    else if (changes.added.has(key)) return this.#released(changes.added.set(key, kv))
+    else if (changes.updated.has(key)) return this.#released(changes.updated.set(key, kv))
     if (changes.removed.delete(key) === true) {
       changes.bytes -= key.length + removalBytes
       return changes.updated.set(key, kv)
@@ -155,14 +164,15 @@ export class LayeredVersions implements VersionMap, FixedVersions {
       cleared,
       bytes,
     }
-    return new LayeredVersions(this.#below, changes)
+    return new LayeredVersions(this.#below, changes, this.#written)
   }
 
   /** Moves the changes so far into a layer of their own, to be flushed. The content stays the same. */
   seal(): SealedLayer {
-    const layer = new LayeredVersions(this.#below, this.#changes)
+    const layer = new LayeredVersions(this.#below, this.#changes, this.#written)
     this.#below = { versions: layer }
     this.#changes = noChanges()
+    this.#written = new ChangedKeys()
     return { layer, place: this.#below }
   }
 
@@ -175,6 +185,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     for (const tree of [added, updated]) for (const kv of tree.values()) both.set(kv.key, kv)
     this.#below = both.#below
     this.#changes = both.#changes
+    this.#written = both.#written
   }
 
   rank(key: ByteString): number {
@@ -221,6 +232,11 @@ export class LayeredVersions implements VersionMap, FixedVersions {
       if (kv === undefined) throw new UnreadableKeys('corrupt', 'a key in the index on disk has no value')
       yield kv
     }
+  }
+
+  #own(key: ByteString): KeyValue | undefined {
+    if (this.#written?.mayHave(key) === false) return undefined
+    return this.#changes.updated.get(key) ?? this.#changes.added.get(key)
   }
 
   /** The key exists. */

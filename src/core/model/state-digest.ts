@@ -90,7 +90,7 @@ function hashVersion({ key, value, createRevision, modRevision, version, lease }
     high = Math.imul(rotate5(high) ^ word, highFactor)
     low = Math.imul(rotate13(low) ^ word, lowFactor)
   }
-  const bytes = value.byteLength
+  const bytes = value.length
   const whole = bytes & ~3
   let i = 0
   for (; i < whole; i += 4) {

@@ -15,7 +15,7 @@ const eventOverheadBytes = 160
 export const leaseBytes = 200
 
 export function versionBytes(kv: Pick<KeyValue, 'key' | 'value'>): number {
-  return kv.key.length + kv.value.byteLength + versionOverheadBytes
+  return kv.key.length + kv.value.length + versionOverheadBytes
 }
 
 /** Of many keys, given the `bytes` of their keys and values. */

@@ -5,6 +5,7 @@ import type { KeyValue } from '../contracts/store.ts'
 export interface VersionMap {
   readonly size: number
   get(key: ByteString): KeyValue | undefined
+  prefetch?(keys: readonly ByteString[]): Promise<void> | undefined
   set(key: ByteString, kv: KeyValue): KeyValue | undefined
   delete(key: ByteString): KeyValue | undefined
   clone(): VersionMap

@@ -29,7 +29,12 @@ export class SimulatedEngine implements StorageEngine {
   }
 
   view(): EngineView {
-    return this.#records.clone()
+    const records = this.#records.clone()
+    return {
+      get: (key) => records.get(key),
+      // The read only takes its time, or fails.
+      getMany: (keys) => this.#file.read(0, 1).then(() => keys.map((key) => records.get(key))),
+    }
   }
 
   async write(records: readonly EngineRecord[]): Promise<void> {

@@ -1,0 +1,35 @@
+import type { ByteString } from '../base/bytes.ts'
+import { mixBits } from '../base/mix-bits.ts'
+
+/** With the 40,000 keys of a usual layer, about one answer in thirty is a false yes. */
+const words = 2 ** 14
+
+/** A Bloom filter of the keys that a layer has written. It spares most reads the search of the layer's trees. It only grows, so clones share it. */
+export class ChangedKeys {
+  readonly #words = new Int32Array(words)
+
+  add(key: ByteString): void {
+    const hash = hashOf(key)
+    this.#words[hash & (words - 1)] = this.#wordOf(hash) | bitsOf(hash)
+  }
+
+  mayHave(key: ByteString): boolean {
+    const hash = hashOf(key)
+    return (this.#wordOf(hash) & bitsOf(hash)) === bitsOf(hash)
+  }
+
+  #wordOf(hash: number): number {
+    return this.#words[hash & (words - 1)] as number
+  }
+}
+
+function bitsOf(hash: number): number {
+  return (1 << (hash >>> 27)) | (1 << (hash >>> 22))
+}
+
+/** FNV-1a. It is part of the format of the keys on disk. */
+export function hashOf(key: ByteString): number {
+  let hash = 0x811c9dc5 | 0
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
+  return mixBits(hash) | 0
+}

@@ -1,0 +1,58 @@
+import { InOrder } from '../core/base/in-order.ts'
+import type { FoundRecords } from '../core/contracts/world.ts'
+
+export interface RecordReader {
+  /** On the event loop. */
+  readonly now: (key: string) => Uint8Array | undefined
+  /** On another thread. */
+  readonly later: (keys: readonly string[]) => Promise<FoundRecords>
+}
+
+/** A read from the page cache takes less. Handing it to a thread would cost more than it saves. */
+const cachedReadMs = 0.04
+/** Reads may hold the loop for this much longer, before threads take over for `threadsForMs`. */
+const overrunMsMax = 4
+const threadsForMs = 100
+/** So many keys are split between two threads. */
+const splitKeysMin = 8
+
+/** The engines of a disk share the four threads that also sync the log. They take turns, and so leave one free. */
+export class EngineThreads {
+  /** A write can wait long for a compaction. */
+  readonly writes = new InOrder()
+  readonly #reads: [InOrder, InOrder] = [new InOrder(), new InOrder()]
+  readonly #nowMs: () => number
+  #overrunMs = 0
+  #threadsUntilMs = 0
+
+  constructor(nowMs: () => number = () => performance.now()) {
+    this.#nowMs = nowMs
+  }
+
+  /** Reads on the loop while that is quick, and on threads while it waits for the disk. */
+  read(keys: readonly string[], reader: RecordReader): FoundRecords | Promise<FoundRecords> {
+    const records: (Uint8Array | undefined)[] = []
+    let startMs = this.#nowMs()
+    for (const key of keys) {
+      if (startMs < this.#threadsUntilMs) return this.#readRest(records, keys.slice(records.length), reader)
+      records.push(reader.now(key))
+      const endMs = this.#nowMs()
+      this.#overrunMs = Math.max(0, this.#overrunMs + endMs - startMs - cachedReadMs)
+      startMs = endMs
+      if (this.#overrunMs <= overrunMsMax) continue
+      this.#overrunMs = 0
+      this.#threadsUntilMs = endMs + threadsForMs
+    }
+    return records
+  }
+
+  async #readRest(first: FoundRecords, keys: readonly string[], reader: RecordReader): Promise<FoundRecords> {
+    const half = keys.length >> 1
+    const parts = keys.length < splitKeysMin ? [keys] : [keys.slice(0, half), keys.slice(half)]
+    const reads = parts.map((part) => {
+      this.#reads.reverse()
+      return this.#reads[0].run(() => reader.later(part))
+    })
+    return first.concat(...(await Promise.all(reads)))
+  }
+}
