@@ -5,6 +5,7 @@ import { runClosedLoop } from '../load/closed-loop.ts'
 import { parseOptions } from '../options.ts'
 import { etcd } from './etcd-cluster.ts'
 import { EtcdDriver } from './etcd-driver.ts'
+import { LeanEtcdDriver } from './etcd-puts.ts'
 
 const absent = {
   unavailable: () => 'not asked for',
@@ -41,6 +42,15 @@ describe.skipIf(etcd.unavailable() !== undefined)('a real etcd as a peer', () =>
     expect(report.p99Ms).toBeGreaterThanOrEqual(report.p50Ms)
     expect(await driver.get('bench/7/0', 5_000)).toBe(256)
     await expect(driver.get('bench/8/0', 5_000)).rejects.toThrow('no key')
+    await driver.close()
+  })
+
+  test('the lean client stores what it acknowledges, and tells of a refusal', async () => {
+    const { addresses } = await cluster.target()
+    const driver = new LeanEtcdDriver(Number(addresses[0]?.split(':').at(-1)))
+    await Promise.all([1, 200, 300].map((bytes) => driver.put(`lean/${bytes}`, Buffer.alloc(bytes))))
+    for (const bytes of [1, 200, 300]) expect(await driver.get(`lean/${bytes}`, 5_000)).toBe(bytes)
+    await expect(driver.put('', Buffer.alloc(1))).rejects.toThrow('refused')
     await driver.close()
   })
 

@@ -6,7 +6,7 @@ import type { PreviousRelease } from '../../test/processes/support/previous-rele
 import type { StoreDriver } from '../cluster.ts'
 import { millisecondsOf } from '../milliseconds-of.ts'
 import { OurDriver } from '../our-driver.ts'
-import { EtcdDriver } from '../peers/etcd-driver.ts'
+import { LeanEtcdDriver } from '../peers/etcd-puts.ts'
 import { connect } from 'node:net'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -65,7 +65,7 @@ export class SingleServer {
       'auto-compaction-retention': 25_000,
       'log-level': 'error',
     }).map(([name, value]) => `--${name}=${value}`)
-    const driver = async (): Promise<FillingDriver> => new EtcdDriver(`127.0.0.1:${port}`)
+    const driver = async (): Promise<FillingDriver> => new LeanEtcdDriver(port)
     return new SingleServer(`etcd ${installedEtcdVersion()}`, new ServerProcess('etcd', flags), port, driver)
   }
 
