@@ -102,7 +102,7 @@ export interface AgoraOptions {
   readonly dataFolder: string | undefined
 }
 
-const storeSizeParts = ['sizes', 'release', 'member'] as const
+const storeSizeParts = ['sizes', 'turns', 'release', 'member'] as const
 
 export interface StoreSizeWork {
   readonly parts: readonly (typeof storeSizeParts)[number][]
@@ -210,7 +210,7 @@ Options of agora and agora-size
   --profile          of agora: write a CPU profile of each process to .cache/agora-profiles
 
 Options of store-size
-  --operation NAME[,NAME]  sizes; release: the smallest store beside the last release; member: two nodes join the middle one (default all)
+  --operation NAME[,NAME]  sizes; turns: the smallest and the largest store in turns; release: the smallest store beside the last release; member: two nodes join the middle one (default all)
   --keys N[,N]       default 100000,1000000,10000000
   --seconds N        of puts at each size (default 300); --minutes N overrides it for our largest store
   --rounds N         of our restarts of each kind (default 3; etcd restarts once, after SIGKILL)

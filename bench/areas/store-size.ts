@@ -8,6 +8,7 @@ import { type AreaResult, formatNumber, formatTable } from '../report.ts'
 import { SingleServer } from '../scale/single-server.ts'
 import { rounded } from '../statistics.ts'
 import { besideRelease, release } from '../store-size/beside-release.ts'
+import { largeOverSmall } from '../store-size/in-turns.ts'
 import { addMembers } from '../store-size/new-members.ts'
 import { figureNames, measureSize, type SizeFigures } from '../store-size/one-size.ts'
 import { clients } from '../store-size/random-keys.ts'
@@ -25,7 +26,7 @@ interface Column {
 
 /** One node and one etcd at each size, a small store beside the last release, and new members. */
 export async function benchStoreSize(options: BenchOptions, print: Print): Promise<AreaResult> {
-  const { parts, keys } = options.storeSize as StoreSizeWork
+  const { parts, keys, dataFolder } = options.storeSize as StoreSizeWork
   const scratch = temporaryFolder('store-size')
   try {
     const has = (part: (typeof parts)[number]): boolean => parts.includes(part) && options.only !== 'peer'
@@ -33,6 +34,7 @@ export async function benchStoreSize(options: BenchOptions, print: Print): Promi
     const ours = has('sizes') ? await measureSide('ours', scratch.path, options, print) : []
     const goals = [
       ...sizeGoals(ours.map(({ figures }) => figures)),
+      ...(has('turns') && keys.length > 1 ? await turnGoals(dataFolder ?? scratch.path, keys) : []),
       ...(has('release') ? await releaseGoals(scratch.path, keys[0] as number, print) : []),
       ...(has('member') ? await memberGoals(scratch.path, keys[keys.length >> 1] as number, print) : []),
     ]
@@ -98,6 +100,14 @@ function sizeGoals(all: readonly SizeFigures[]): Goal[] {
     ['largest over smallest: p99', large.p99 / small.p99, 'at most', 2],
     ['largest over smallest: start', large.SIGTERM / small.SIGTERM, 'at most', 2],
     ['largest over smallest: start after SIGKILL', large.SIGKILL / small.SIGKILL, 'at most', 2],
+  ]
+}
+
+async function turnGoals(folder: string, keys: readonly number[]): Promise<Goal[]> {
+  const { rate, p99 } = await largeOverSmall(folder, [Math.min(...keys), Math.max(...keys)])
+  return [
+    ['largest over smallest, in turns: rate', rate, 'at least', 0.7],
+    ['largest over smallest, in turns: p99', p99, 'at most', 2],
   ]
 }
 

@@ -1,10 +1,8 @@
-import { existsSync, writeFileSync } from 'node:fs'
-import path from 'node:path'
 import { processorSeconds } from '../processor-time.ts'
 import { memoryOf, writtenBytes } from '../scale/server-usage.ts'
 import type { SingleServer } from '../scale/single-server.ts'
 import { spreadOf } from '../statistics.ts'
-import { atRandom, fill, keyOf, start } from './random-keys.ts'
+import { atRandom, fillOnce, keyOf, start } from './random-keys.ts'
 
 export const figureNames = {
   rate: 'random puts/s',
@@ -31,7 +29,6 @@ export interface SizeWork {
 /** Memory counts from the first start to the last. */
 export async function measureSize(server: SingleServer, work: SizeWork): Promise<SizeFigures> {
   const { folder, keys, seconds } = work
-  const filled = path.join(folder, 'filled')
   const peak = { anonymous: 0, mapped: 0 }
   const sampling = setInterval(() => {
     if (!server.isRunning) return
@@ -40,8 +37,7 @@ export async function measureSize(server: SingleServer, work: SizeWork): Promise
   }, 200)
   try {
     await start(server)
-    if (!existsSync(filled)) await fill(server, keys)
-    writeFileSync(filled, '')
+    await fillOnce(server, folder, keys)
     const { pid } = server
     const before = { cpu: processorSeconds([pid]), written: writtenBytes(pid) }
     const puts = await atRandom(server, keys, { warmupMs: 3_000, measuredMs: 1_000 * seconds })

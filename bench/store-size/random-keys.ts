@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto'
+import { existsSync, writeFileSync } from 'node:fs'
+import path from 'node:path'
 import { valueBytes } from '../areas/rates.ts'
 import { forEachAtOnce } from '../load/at-once.ts'
 import { runClients } from '../load/closed-loop.ts'
@@ -36,6 +38,13 @@ export async function fill(server: SingleServer, keys: number): Promise<void> {
       return driver.putMany(names, newValue, deadlineMs)
     }),
   )
+}
+
+/** A mark in `folder` lets a later run skip it. */
+export async function fillOnce(server: SingleServer, folder: string, keys: number): Promise<void> {
+  const filled = path.join(folder, 'filled')
+  if (!existsSync(filled)) await fill(server, keys)
+  writeFileSync(filled, '')
 }
 
 export interface RandomLoad {
