@@ -49,6 +49,11 @@ export class SyncCore extends Core {
       super.send(this.leader, body, claimedIndex)
   }
 
+  /** In a chain, the last answer may have gone to another predecessor. */
+  override repeatsAnswer(): boolean {
+    return false
+  }
+
   /** Only the leader of an epoch makes its entries: a log that ends in one is a prefix of that leader's. */
   get isPrefixOfLeader(): boolean {
     return this.log.lastTerm === this.term

@@ -57,6 +57,9 @@ function acknowledge(core: Core, message: AppendEntries, matchIndex: number): vo
   // A heartbeat is answered at once, with what is durable by now: the proof that the leader leads must not wait for this disk.
   const claimed =
     message.entries.length === 0 ? Math.min(matchIndex, core.durability.persistedIndex) : matchIndex
+  // The announcement of a commit needs no answer. If the last answer was lost, the next round makes up for it.
+  const isRepeat = core.repeatsAnswer(message.round, claimed)
+  if (isRepeat && message.entries.length === 0 && message.leaderCommit > core.commitIndex) return
   core.send(
     message.from,
     {

@@ -35,6 +35,7 @@ export class Core extends MemberCore {
   #heardRound = 0
   /** The leader's process is known to have ended, and no candidate has been heard of since. */
   #hasLeaderGone = false
+  #answered = { term: 0, round: 0, matchIndex: 0 }
   #electionTimeoutMs = 0
   #electionDeadlineMs: number
 
@@ -215,6 +216,13 @@ export class Core extends MemberCore {
     this.#heardRound = Math.max(this.#heardRound, round)
     this.#leaderContactMs = this.nowMs
     this.#electionDeadlineMs = this.nowMs + this.#electionTimeoutMs
+  }
+
+  /** Notes an acknowledgement, and returns whether the leader was sent the same just before. */
+  repeatsAnswer(round: number, matchIndex: number): boolean {
+    const last = this.#answered
+    this.#answered = { term: this.#term, round, matchIndex }
+    return last.term === this.#term && last.round === round && last.matchIndex === matchIndex
   }
 
   /**
