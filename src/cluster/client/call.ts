@@ -34,6 +34,8 @@ export interface CallRequest<T> {
 
 /** An attempt without an answer for this long is made again, elsewhere. */
 const attemptTimeoutMs = 2_000
+/** A shorter silence says nothing of the node. */
+const silenceMsMin = 100
 const backoff = { minMs: 10, maxMs: 500 }
 /** A node is not believed when it asks to be left alone for longer. */
 const retryAfterMsMax = 30_000
@@ -164,9 +166,13 @@ class Call<T> {
     let id = 0
     let isAnswered = false
     this.#isUnderWay = true
+    const { framesReceived } = connection
+    // One caller's short deadline must not cost all others their connection.
+    const isHasty = (): boolean =>
+      remainingMs < (connection.framesReceived > framesReceived ? attemptTimeoutMs : silenceMsMin)
     const unanswered = (): void => {
       // Reconnecting would send every call in flight to a busy node again.
-      if (connection.isBusy) {
+      if (connection.isBusy || isHasty()) {
         this.#timer = this.#world.timers.after(attemptTimeoutMs, unanswered)
         return
       }

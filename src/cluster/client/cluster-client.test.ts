@@ -50,6 +50,32 @@ describe('a call', () => {
     })
   })
 
+  test.each([
+    ['keeps the connection after a short silence', 20, false, 1],
+    ['keeps the connection while others are answered', 500, true, 1],
+    ['drops a connection that stays silent', 500, false, 0],
+  ])('with a short deadline %s', async (_, timeoutMs, isOtherAnswered, connections) => {
+    await withScriptedNodes(1, async (world, [node]) => {
+      if (node === undefined) return
+      const answer = commandAnswers()
+      node.answer = (request, command) => (command === undefined ? undefined : answer(request, command))
+      // On a real clock, the attempt's timer is due just before the call's.
+      const timers = Object.create(world.timers) as World['timers']
+      timers.after = (ms, work, isAwaited) => world.timers.after(isAwaited ? ms + 0.01 : ms, work)
+      timers.immediate = (work) => world.timers.immediate(work)
+      const store = open({ ...world, timers }, 1)
+      await write(store)
+      const reading = expect(store.range({ key: 'k' }, { timeoutMs })).rejects.toMatchObject({
+        code: 'timeout',
+      })
+      if (isOtherAnswered) await write(store)
+      await reading
+      await new Promise<void>((resolve) => world.timers.after(100, resolve))
+      expect(node.open.size).toBe(connections)
+      await store.close()
+    })
+  })
+
   test('passes over an endpoint that swallows everything', async () => {
     await withScriptedNodes(3, async (world, nodes, simulation) => {
       for (const node of nodes) node.answer = commandAnswers()

@@ -59,6 +59,7 @@ export class RpcConnection {
   #pingTimer: Timer | undefined
   #unansweredPings = 0
   #hasReceived = false
+  framesReceived = 0
   #isClosed = false
   #busyAtMs = -Infinity
 
@@ -193,6 +194,7 @@ export class RpcConnection {
 
   #receive(frame: Uint8Array): void {
     this.#hasReceived = true
+    this.framesReceived++
     let reply: ReturnType<typeof decodeReply>
     try {
       reply = decodeReply(frame)
