@@ -157,10 +157,10 @@ export class NodeConnection implements Connection {
     this.#writtenBytes += bytes
     const pieces = joinFrames(frames)
     const last = pieces.pop()
-    this.#socket.cork()
+    if (pieces.length > 0) this.#socket.cork()
     for (const piece of pieces) this.#socket.write(piece)
     this.#socket.write(last as Buffer, () => this.#written(bytes))
-    this.#socket.uncork()
+    if (pieces.length > 0) this.#socket.uncork()
   }
 
   #written(bytes: number): void {

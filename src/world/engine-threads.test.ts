@@ -22,10 +22,10 @@ test('reads leave the loop while the disk is slow, on two threads at most, and c
     expect(found.map(String)).toEqual(keys)
   }
   await read()
-  expect([onLoop, threadsMost]).toEqual([1_000, 0])
+  expect([onLoop, threadsMost, threads.isSlow]).toEqual([1_000, 0, false])
   readMs = 1
   await Promise.all([read(), read(), read()])
-  expect([onLoop, threadsMost]).toEqual([1_005, 2])
+  expect([onLoop, threadsMost, threads.isSlow]).toEqual([1_005, 2, true])
   nowMs += 100
   readMs = 0.01
   await read()

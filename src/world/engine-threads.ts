@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks'
 import { InOrder } from '../core/base/in-order.ts'
 import type { FoundRecords } from '../core/contracts/world.ts'
 
@@ -9,10 +10,11 @@ export interface RecordReader {
 }
 
 /** A read from the page cache takes less. Handing it to a thread would cost more than it saves. */
-const cachedReadMs = 0.04
-/** Reads may hold the loop for this much longer, before threads take over for `threadsForMs`. */
+const cachedReadMs = 0.06
+/** Reads may hold the loop for this much longer, before threads take over for `threadsForMs`. One long read is not enough: the process may have been preempted. */
 const overrunMsMax = 4
 const threadsForMs = 100
+const slowForMs = 2_000
 /** So many keys are split between two threads. */
 const splitKeysMin = 8
 
@@ -23,25 +25,38 @@ export class EngineThreads {
   readonly #reads: [InOrder, InOrder] = [new InOrder(), new InOrder()]
   readonly #nowMs: () => number
   #overrunMs = 0
-  #threadsUntilMs = 0
+  #slowAtMs = Number.NEGATIVE_INFINITY
 
   constructor(nowMs: () => number = () => performance.now()) {
     this.#nowMs = nowMs
   }
 
+  get isSlow(): boolean {
+    return this.#nowMs() < this.#slowAtMs + slowForMs
+  }
+
+  readOne(key: string, reader: RecordReader): Uint8Array | undefined {
+    const startMs = this.#nowMs()
+    const record = reader.now(key)
+    const endMs = this.#nowMs()
+    this.#overrunMs = Math.max(
+      0,
+      this.#overrunMs + Math.min(overrunMsMax / 3, endMs - startMs) - cachedReadMs,
+    )
+    if (this.#overrunMs > overrunMsMax) {
+      this.#overrunMs = 0
+      this.#slowAtMs = endMs
+    }
+    return record
+  }
+
   /** Reads on the loop while that is quick, and on threads while it waits for the disk. */
   read(keys: readonly string[], reader: RecordReader): FoundRecords | Promise<FoundRecords> {
     const records: (Uint8Array | undefined)[] = []
-    let startMs = this.#nowMs()
     for (const key of keys) {
-      if (startMs < this.#threadsUntilMs) return this.#readRest(records, keys.slice(records.length), reader)
-      records.push(reader.now(key))
-      const endMs = this.#nowMs()
-      this.#overrunMs = Math.max(0, this.#overrunMs + endMs - startMs - cachedReadMs)
-      startMs = endMs
-      if (this.#overrunMs <= overrunMsMax) continue
-      this.#overrunMs = 0
-      this.#threadsUntilMs = endMs + threadsForMs
+      if (this.#nowMs() < this.#slowAtMs + threadsForMs)
+        return this.#readRest(records, keys.slice(records.length), reader)
+      records.push(this.readOne(key, reader))
     }
     return records
   }

@@ -58,6 +58,10 @@ export class LevelEngine implements StorageEngine {
     this.#threads = threads
   }
 
+  get isSlow(): boolean {
+    return this.#threads.isSlow
+  }
+
   view(epoch?: number): EngineView {
     const snapshot = epoch === undefined ? this.#level.snapshot() : undefined
     const view = viewOf(this.#level, this.#threads, { ...encodings, snapshot })
@@ -140,7 +144,7 @@ function viewOf(level: Level, threads: EngineThreads, options: GetOptions<Buffer
     },
     later: (keys) => translated(() => level.getMany(keys.map(bytesOf), options)),
   }
-  return { get: reader.now, getMany: (keys) => threads.read(keys, reader) }
+  return { get: (key) => threads.readOne(key, reader), getMany: (keys) => threads.read(keys, reader) }
 }
 
 async function areLogsEmpty(folder: string): Promise<boolean> {

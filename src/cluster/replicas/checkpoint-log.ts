@@ -18,7 +18,7 @@ const checkpointsMax = 16
 /** Between two steps of a computation, so that the loop is free for other work half of the time at least. */
 const pauseMs = 2
 
-/** A scrub reads about 6,000 keys a second from disk, so ten million take half an hour. Under load it pauses a millisecond for each write a second, up to a bound. */
+/** A scrub reads about 6,000 keys a second from disk, so ten million take half an hour. Under load it pauses 10 ms for each write a second, up to a bound. */
 const scrub = { keysPerStep: 128, pauseMs: 20, busyPauseMs: 400 } as const
 
 /** Remembers the hashes of one group's copy at the last checkpoints of its log. */
@@ -77,7 +77,7 @@ export class CheckpointLog {
     let restMs: number = scrub.pauseMs
     const nextRestMs = (): number => {
       const writesPerSecond = (1_000 * (host.model.revision - revision)) / restMs
-      restMs = Math.max(scrub.pauseMs, Math.min(scrub.busyPauseMs, writesPerSecond))
+      restMs = Math.max(scrub.pauseMs, Math.min(scrub.busyPauseMs, 10 * writesPerSecond))
       revision = host.model.revision
       return restMs
     }

@@ -2,6 +2,7 @@ import type { ByteString } from '../../core/base/bytes.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { InOrder } from '../../core/base/in-order.ts'
 import { runToEnd } from '../../core/base/run-to-end.ts'
+import type { ValuesAre } from '../../core/contracts/binary.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { LayeredVersions, type SealedLayer } from '../../core/model/layered-versions.ts'
@@ -100,6 +101,11 @@ export class DiskState {
     return this.#files !== undefined
   }
 
+  /** Reads have lately waited for the disk. */
+  get isSlow(): boolean {
+    return this.#files?.isSlow === true
+  }
+
   /** The last {@link load} has moved the keys to disk, or back into memory. */
   get hasMoved(): boolean {
     return this.#hasMoved
@@ -166,8 +172,8 @@ export class DiskState {
   }
 
   /** As `FixedVersions.prefetch`. */
-  prefetch(keys: readonly ByteString[]): Promise<void> | undefined {
-    return this.#form.keys().versions.prefetch?.(keys)
+  prefetch(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined {
+    return this.#form.keys().versions.prefetch?.(keys, values)
   }
 
   /** To be called after changes. */

@@ -94,6 +94,10 @@ export class KeyFiles {
     return this.#stored.options.directory.flushes
   }
 
+  get isSlow(): boolean {
+    return this.#values.isSlow === true
+  }
+
   get isClosed(): boolean {
     return this.#closing !== undefined
   }

@@ -1,5 +1,6 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { firstWhere } from '../../core/base/first-where.ts'
+import type { ValuesAre } from '../../core/contracts/binary.ts'
 import { type AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import type { EngineView, FoundRecords } from '../../core/contracts/world.ts'
@@ -58,9 +59,9 @@ export class StoredVersions implements FixedVersions {
     return kv
   }
 
-  prefetch(keys: readonly ByteString[]): Promise<void> | undefined {
+  prefetch(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined {
     try {
-      return this.#prefetch(keys, lookupDepth)?.catch(leaveToGet)
+      return this.#prefetch(keys, values, lookupDepth)?.catch(leaveToGet)
     } catch (error) {
       return leaveToGet(error)
     }
@@ -110,13 +111,17 @@ export class StoredVersions implements FixedVersions {
   }
 
   /** Reads the next record that each key lacks, and goes on with the keys for which that was not the version. */
-  #prefetch(keys: readonly ByteString[], depth: number): Promise<void> | undefined {
+  #prefetch(
+    keys: readonly ByteString[],
+    valuesAre: ValuesAre | undefined,
+    depth: number,
+  ): Promise<void> | undefined {
     const { values, directory, cacheBytes } = this.options
     const reads = new Map<Address, MissingRecord>()
     const unfinished: ByteString[] = []
     let room = cacheBytes / 8
     for (const key of keys) {
-      const missing = room > 0 ? this.#missing(key) : undefined
+      const missing = room > 0 ? this.#missing(key, valuesAre) : undefined
       if (missing === undefined) continue
       reads.set(missing.address, missing)
       if (missing.isVersion) room -= bytesOf(missing.address)
@@ -128,13 +133,13 @@ export class StoredVersions implements FixedVersions {
     const goOn = (records: FoundRecords): Promise<void> | undefined => {
       for (const [i, { address, keep }] of all.entries())
         keep(directory.segments.checked(address, records[i]))
-      return depth > 1 ? this.#prefetch(unfinished, depth - 1) : undefined
+      return depth > 1 ? this.#prefetch(unfinished, valuesAre, depth - 1) : undefined
     }
     const records = values.getMany?.(names) ?? names.map((name) => values.get(name))
     return 'then' in records ? records.then(goOn) : goOn(records)
   }
 
-  #missing(key: ByteString): MissingRecord | undefined {
+  #missing(key: ByteString, valuesAre: ValuesAre | undefined): MissingRecord | undefined {
     const { directory, sections } = this.options
     const at = this.#versions.get(key) === undefined ? directory.sectionOf(key) : -1
     if (at < 0) return undefined
@@ -154,7 +159,7 @@ export class StoredVersions implements FixedVersions {
       row = this.rowOf(section, key)
     }
     const keep = (record: Buffer): void => {
-      const kv = decodeVersion(key, record, 'pooled')
+      const kv = decodeVersion(key, record, valuesAre)
       if (kv !== undefined) this.#versions.add(key, kv)
     }
     return { address: section.address(row, directory.patches[at] as Buffer), isVersion: true, keep }

@@ -2,6 +2,7 @@ import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../cor
 import type { ValuesAre } from '../../core/contracts/binary.ts'
 import { mayHaveLiars } from '../../protocols/consensus.ts'
 import type {
+  KeyRange,
   LeaseGrant,
   LeaseId,
   RangeReply,
@@ -113,7 +114,7 @@ export class StoreHost implements GroupCopy {
     this.requestLimits = requestLimits(options.bounds?.request ?? {})
     this.#readAhead = new ReadAhead({
       timers: world.timers,
-      prefetch: (keys) => disk?.prefetch(keys),
+      prefetch: (keys) => disk?.prefetch(keys, 'pooled'),
       decode: (entry) => this.#commandOf(entry),
     })
     this.#spaceWarning = new SpaceWarning(world.logger)
@@ -266,12 +267,12 @@ export class StoreHost implements GroupCopy {
   }
 
   range(request: RangeRequest, consistency: Consistency, done: Callback<RangeReply>): void {
-    this.#read(consistency, () => this.model.range(request), done)
+    this.#read(consistency, () => this.model.range(request), done, [request])
   }
 
   /** A transaction without `put` and `delete`, at any member, without an entry in the log. `invalid-argument` for another. */
   readTxn(txn: TxnMutation, consistency: Consistency, done: Callback<TxnReply>): void {
-    this.#read(consistency, () => this.model.readTxn(txn), done)
+    this.#read(consistency, () => this.model.readTxn(txn), done, txn.then)
   }
 
   leases(request: LeasePageRequest, consistency: Consistency, done: Callback<LeasePage>): void {
@@ -370,7 +371,7 @@ export class StoreHost implements GroupCopy {
 
   /** The reply is the one the log would have given, but that it is kept for no repeat: a repeated read does no harm. */
   #readInstead(txn: TxnMutation, done: MutationCallback): void {
-    this.group.readBarrier((error) => {
+    this.#whenReadable('linearizable', txn.then, (error) => {
       if (error !== undefined) {
         done(error, undefined)
         return
@@ -386,7 +387,12 @@ export class StoreHost implements GroupCopy {
     })
   }
 
-  #read<T>(consistency: Consistency, read: () => T, done: Callback<T>): void {
+  #read<T>(
+    consistency: Consistency,
+    read: () => T,
+    done: Callback<T>,
+    ranges: readonly KeyRange[] = [],
+  ): void {
     const serve = (error?: AlthingError): void => {
       if (error !== undefined) {
         done(error, undefined)
@@ -402,7 +408,24 @@ export class StoreHost implements GroupCopy {
       }
       done(undefined, value)
     }
-    if (consistency === 'serializable') serve(this.group.failure)
+    this.#whenReadable(consistency, ranges, serve)
+  }
+
+  /** On a slow disk, the first key of each range is read beforehand, while the loop goes on. */
+  #whenReadable(
+    consistency: Consistency,
+    ranges: readonly KeyRange[],
+    serve: (error?: AlthingError) => void,
+  ): void {
+    const disk = this.#disk
+    const reading =
+      ranges.length > 0 && disk?.isSlow === true ? disk.prefetch(ranges.map(({ key }) => key)) : undefined
+    if (reading !== undefined)
+      reading.then(
+        () => this.#whenReadable(consistency, [], serve),
+        (cause: unknown) => serve(asAlthingError(cause)),
+      )
+    else if (consistency === 'serializable') serve(this.group.failure)
     else this.group.readBarrier(serve)
   }
 

@@ -151,7 +151,9 @@ function lowerBound<K>(keys: readonly K[], key: K): number {
   let high = keys.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if ((keys[middle] as K) < key) low = middle + 1
+    const found = keys[middle] as K
+    // Two comparisons, so that V8 sees one type at each.
+    if (typeof key === 'string' ? (found as string) < key : found < key) low = middle + 1
     else high = middle
   }
   return low

@@ -241,6 +241,8 @@ export interface Disk {
 
 /** An embedded key-value engine. A key has one byte in each character, and begins with a letter. The engine need not detect damage: its user keeps checksums. */
 export interface StorageEngine {
+  /** Reads have lately waited for the disk. */
+  readonly isSlow?: boolean
   /**
    * The records as they are now, whatever is written later. Readable until the engine closes.
    * A view with an `epoch` is for records that are written once: it may show later writes, and holds back only {@link drop}.

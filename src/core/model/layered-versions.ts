@@ -2,6 +2,7 @@ import { BTree } from '../base/btree.ts'
 import type { ByteString } from '../base/bytes.ts'
 import { firstWhere } from '../base/first-where.ts'
 import { merged } from '../base/merged.ts'
+import type { ValuesAre } from '../contracts/binary.ts'
 import { AlthingError } from '../contracts/errors.ts'
 import type { KeyValue } from '../contracts/store.ts'
 import { ChangedKeys } from './changed-keys.ts'
@@ -17,7 +18,7 @@ export interface FixedVersions {
   readonly size: number
   get(key: ByteString): KeyValue | undefined
   /** Reads keys into the cache, for a later {@link get}. `undefined` when there is nothing to wait for. It never fails: that is left to `get`. */
-  prefetch?(keys: readonly ByteString[]): Promise<void> | undefined
+  prefetch?(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined
   /** The number of smaller keys. */
   rank(key: ByteString): number
   /** The first `limit` keys with `from <= key < end`. */
@@ -95,8 +96,11 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     return this.#own(key) ?? (this.#hides(key) ? undefined : this.#below.versions.get(key))
   }
 
-  prefetch(keys: readonly ByteString[]): Promise<void> | undefined {
-    return this.#below.versions.prefetch?.(keys.filter((key) => this.#own(key) === undefined))
+  prefetch(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined {
+    return this.#below.versions.prefetch?.(
+      keys.filter((key) => this.#own(key) === undefined),
+      values,
+    )
   }
 
   set(key: ByteString, kv: KeyValue): KeyValue | undefined {

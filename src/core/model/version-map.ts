@@ -1,11 +1,12 @@
 import type { ByteString } from '../base/bytes.ts'
+import type { ValuesAre } from '../contracts/binary.ts'
 import type { KeyValue } from '../contracts/store.ts'
 
 /** The newest version of each key, in key order. `BTree` is the one in memory and describes the members. `LayeredVersions` reads from disk. */
 export interface VersionMap {
   readonly size: number
   get(key: ByteString): KeyValue | undefined
-  prefetch?(keys: readonly ByteString[]): Promise<void> | undefined
+  prefetch?(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined
   set(key: ByteString, kv: KeyValue): KeyValue | undefined
   delete(key: ByteString): KeyValue | undefined
   clone(): VersionMap

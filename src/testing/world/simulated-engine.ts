@@ -28,6 +28,11 @@ export class SimulatedEngine implements StorageEngine {
     this.#file = file
   }
 
+  /** About half of the time. */
+  get isSlow(): boolean {
+    return this.#end % 2 === 0
+  }
+
   view(): EngineView {
     const records = this.#records.clone()
     return {
