@@ -9,6 +9,7 @@ import { Run } from '../agora/run.ts'
 import { resultText, whole } from '../agora/run-text.ts'
 import type { AgoraOptions } from '../options.ts'
 import { type AreaResult, formatNumber, formatTable } from '../report.ts'
+import { watchStolenTime } from '../stolen-time.ts'
 import { ownResult } from './ours-only.ts'
 
 type Print = (text: string) => void
@@ -21,6 +22,7 @@ const mebibyte = 2 ** 20
 export async function benchAgora(options: AgoraOptions, print: Print): Promise<AreaResult> {
   const { agents, rate } = options
   const profileFolder = options.hasProfiles ? path.resolve('.cache/agora-profiles') : undefined
+  const stolen = watchStolenTime()
   const { filled, measured, store } = await inFolder(options.dataFolder, (folder) =>
     Field.with(folder, options.isSingle, async (field) => ({
       filled: await fill(field, agents, print),
@@ -34,6 +36,7 @@ export async function benchAgora(options: AgoraOptions, print: Print): Promise<A
   const goals = goalsOf(figures, rate)
   const { awake, awakeBytes, ramp, counted, faults, usage } = measured
   print(resultText(measured, figures))
+  print(`the machine's host stole ${formatNumber(100 * stolen())} % of the processor time`)
   print(
     `store: ${whole(store.keys)} keys, ${whole(store.bytes / mebibyte)} MiB; before the load ${whole(filled.keys)} keys, ${whole(filled.bytes / mebibyte)} MiB`,
   )

@@ -1,4 +1,5 @@
 import { fileURLToPath } from 'node:url'
+import { watchStolenTime } from '../stolen-time.ts'
 import { type Command, parseCommand, usage } from './command.ts'
 import { renewed } from './figures.ts'
 import { headlines } from './headlines.ts'
@@ -33,6 +34,7 @@ if (command.steps.length === 0) save(root, headlines, readFigures(root))
 const isMet = await runSteps(command, {
   measure: ({ name, args, limitMs }) => measureApart(program, [name, ...args], limitMs),
   busyShare: busyShareNow,
+  watchStolenTime,
   save: (name, outcome) => save(root, headlines, renewed(readFigures(root), name, outcome)),
   print: (text) => process.stdout.write(text),
 })

@@ -18,7 +18,7 @@ Each benchmark runs Althing and its rivals on the same workload. Servers and cli
     npm run headline -- cache --write     # runs one; without --write, it only prints
     npm run headline -- --help            # options, durations and exit codes
 
-A machine is marked busy if other programs use 15 % of its CPU just before or after a run, and overloaded from 90 %. There are [more benchmarks](../bench/README.md).`
+A machine is marked busy if other programs use 15 % of its CPU just before or after a run, or its host steals as much during it. From 90 % it is marked overloaded. There are [more benchmarks](../bench/README.md).`
 
 export function readFigures(root: string): Figures {
   const file = path.join(root, figuresFile)

@@ -8,6 +8,8 @@ export interface Means {
   measure(step: Step): Promise<Comparison>
   /** Of the machine's processors, now. */
   busyShare(): Promise<number>
+  /** As `watchStolenTime`. */
+  watchStolenTime?(): () => number
   save(name: string, outcome: Entry): void
   print(text: string): void
 }
@@ -33,10 +35,11 @@ export async function runSteps({ steps, writes, json }: Command, means: Means): 
 async function runStep(step: Step, means: Means): Promise<{ outcome: Entry; more?: Comparison['json'] }> {
   const date = new Date().toISOString().slice(0, 10)
   const before = await means.busyShare()
+  const stolen = means.watchStolenTime?.()
   try {
     const { json: more, ...comparison } = await means.measure(step)
     means.print(textOf(comparison))
-    const load = loadOf([before, await means.busyShare()])
+    const load = loadOf([before, stolen?.() ?? 0, await means.busyShare()])
     // The folder of a run means nothing to a reader.
     const args = step.args.map((each, at) =>
       step.args[at - 1] === '--data' ? 'FOLDER' : each.replace(/^--data=.*/, '--data=FOLDER'),
