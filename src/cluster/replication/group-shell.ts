@@ -387,7 +387,11 @@ export class GroupShell {
     this.#observer.applied?.(index)
     this.#calls.readers.serve(index)
     this.#noticeLeaderReady()
-    if (!this.#applier.isRestoring) this.#snapshots.own.takeWhenDue(index)
+    this.takeSnapshotIfDue()
+  }
+
+  takeSnapshotIfDue(): void {
+    if (!this.#applier.isRestoring) this.#snapshots.own.takeWhenDue(this.#applier.index)
   }
 
   #configurationApplied({ index, data }: Entry): void {

@@ -34,6 +34,8 @@ export interface ReplicatedGroup {
   readonly term?: GroupShell['term']
   readonly unapplied?: GroupShell['unapplied']
   readonly takeSnapshot?: GroupShell['takeSnapshot']
+  /** For a model whose `isSnapshotDue` has changed without a command. */
+  takeSnapshotIfDue?(): void
   start(): void
   propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void
   readBarrier(done: ReadCallback): void

@@ -144,23 +144,25 @@ describe('a store that outgrows its cache', () => {
     },
   )
 
-  test('moves to disk, and back into memory once it is small', () =>
-    simulate(async (world) => {
-      const store = await openStore(world, { snapshotEntries: 50 })
-      await fill(store, 20)
-      expect(await engines(world)).toEqual([])
-      await fill(store, 200)
-      expect(await engines(world)).toEqual(['keys-1-index', 'keys-1-values'])
-      const { revision } = await store.txn({ then: [{ op: 'delete', key: keyOf(1), end: null }] })
-      await sleep(world, 1_000)
-      await store.compact(revision)
-      await store.host.group.takeSnapshot?.()
-      await sleep(world, 1_000)
-      expect(await engines(world)).toEqual([])
-      await store.close()
-      const inMemory = await openStore(world, { cacheBytes: undefined })
-      expect((await inMemory.range(everything)).count).toBe(1)
-    }))
+  test.each([0, 5, 1_000])(
+    'moves to disk, and frees its files when compacted %i ms after it was emptied',
+    (ms) =>
+      simulate(async (world) => {
+        const store = await openStore(world, { snapshotEntries: 50 })
+        await fill(store, 20)
+        expect(await engines(world)).toEqual([])
+        await fill(store, 200)
+        expect(await engines(world)).toEqual(['keys-1-index', 'keys-1-values'])
+        const { revision } = await store.txn({ then: [{ op: 'delete', key: keyOf(1), end: null }] })
+        await sleep(world, ms)
+        await store.compact(revision)
+        await sleep(world, 1_000)
+        expect(await engines(world)).toEqual([])
+        await store.close()
+        const inMemory = await openStore(world, { cacheBytes: undefined })
+        expect((await inMemory.range(everything)).count).toBe(1)
+      }),
+  )
 
   test('returns to memory when it starts with a large cache', () =>
     simulate(async (world) => {

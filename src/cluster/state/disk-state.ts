@@ -25,6 +25,8 @@ export interface DiskStateEvents {
   failed(cause: unknown): void
   /** Writing has got further, and is not behind. */
   caughtUp(): void
+  /** A snapshot would free the files. */
+  emptied(): void
 }
 
 /** The part of the work on a layer that its checkpoint is taken to be. */
@@ -126,7 +128,9 @@ export class DiskState {
   get isSnapshotDue(): boolean {
     if (this.#isFlushing) return false
     if (this.isOnDisk && (this.#form.history?.().recordBytes ?? 0) > this.cacheBytes) return true
-    return this.#needsSnapshot || this.#changedBytes > cacheShares.flush * this.cacheBytes
+    return (
+      this.#needsSnapshot || this.#mayLeaveDisk || this.#changedBytes > cacheShares.flush * this.cacheBytes
+    )
   }
 
   /** Changes come faster than they are flushed. */
@@ -186,6 +190,10 @@ export class DiskState {
         if (this.isOnDisk || this.#isClosed) return
         this.#files = await this.#create()
         this.#needsSnapshot ||= this.isOnDisk
+        if (this.isOnDisk)
+          this.#world.logger.log('info', 'a store has outgrown its cache, and moves its keys to disk', {
+            cacheBytes: this.cacheBytes,
+          })
       })
       .catch((cause: unknown) =>
         this.#world.logger.log('warn', 'the keys of a store stay in memory for now', {
@@ -198,12 +206,7 @@ export class DiskState {
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
     const model = this.#form.keys()
     this.#needsSnapshot = false
-    if (
-      this.isOnDisk &&
-      model.sums.isSettled &&
-      this.#form.history?.().needsDisk !== true &&
-      model.versionBytes < Math.min(cacheShares.small * this.cacheBytes, copiedAtOnceBytesMax)
-    ) {
+    if (this.#mayLeaveDisk) {
       model.versions = runToEnd(copyToMemory(model.versions))
       this.#retire()
     }
@@ -246,9 +249,25 @@ export class DiskState {
       () => {
         this.#isSettling = false
         if (!this.#isClosed) this.#settle()
+        this.#tellIfEmptied()
       },
       (cause: unknown) => this.#failUnlessGone(cause),
     )
+  }
+
+  get #mayLeaveDisk(): boolean {
+    const { sums, versionBytes } = this.#form.keys()
+    return (
+      this.isOnDisk &&
+      sums.isSettled &&
+      versionBytes < Math.min(cacheShares.small * this.cacheBytes, copiedAtOnceBytesMax) &&
+      this.#form.history?.().needsDisk !== true
+    )
+  }
+
+  /** After work in the background. An emptied store must free its files even if no write follows. */
+  #tellIfEmptied(): void {
+    if (!this.#isClosed && !this.#isFlushing && this.#mayLeaveDisk) this.#events?.emptied()
   }
 
   get #changedBytes(): number {
@@ -286,6 +305,7 @@ export class DiskState {
     const ended = (isFlushed: boolean): boolean => {
       if (this.#files === files) this.#isFlushing = false
       this.#events?.caughtUp()
+      if (isFlushed) this.#tellIfEmptied()
       return isFlushed
     }
     this.#flushed = files

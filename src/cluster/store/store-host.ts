@@ -150,7 +150,11 @@ export class StoreHost implements GroupCopy {
       compact: (revision, done) =>
         this.#run({ session: 0, sequence: 0, acknowledged: 0, type: 'compact', revision }, done),
     })
-    disk?.start({ failed: (cause) => this.group.fail(cause), caughtUp: () => this.#held.release() })
+    disk?.start({
+      failed: (cause) => this.group.fail(cause),
+      caughtUp: () => this.#held.release(),
+      emptied: () => this.group.takeSnapshotIfDue?.(),
+    })
   }
 
   /** Resolves when a store whose keys were moved at this start need not be moved again at the next. */

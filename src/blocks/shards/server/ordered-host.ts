@@ -135,7 +135,11 @@ export class OrderedHost implements ShardCopy {
       model: () => this.model,
       advance: (revision, done) => this.#advance(revision, done),
     })
-    disk?.start({ failed: (cause) => this.group.fail(cause), caughtUp: () => this.#held.release() })
+    disk?.start({
+      failed: (cause) => this.group.fail(cause),
+      caughtUp: () => this.#held.release(),
+      emptied: () => this.group.takeSnapshotIfDue?.(),
+    })
   }
 
   get model(): ShardModel {
