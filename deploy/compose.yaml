@@ -94,7 +94,8 @@ services:
       ALTHING_TOKEN: ${BACKUP_TOKEN:-}
     healthcheck:
       disable: true
-    volumes: ["backups:/var/backups/althing", "secret:/etc/althing:ro"]
+    # scratch holds the keys of a large store while its backup is checked.
+    volumes: ["backups:/var/backups/althing", "scratch:/tmp", "secret:/etc/althing:ro"]
     depends_on:
       althing-1:
         condition: service_healthy
@@ -105,3 +106,4 @@ volumes:
   data-2:
   data-3:
   backups:
+  scratch:

@@ -102,6 +102,12 @@ describe('the Helm chart', () => {
     })
   })
 
+  test('lets a large store and its backup keep their keys on disk', () => {
+    const manifests = render('quotaMiB=8192,memoryMiB=1024,restore=true')
+    for (const kind of ['CronJob', 'StatefulSet'])
+      expect(JSON.stringify(manifestOf(manifests, kind))).toMatch(/"1024Mi".*"mountPath":"\/tmp".*"emptyDir"/)
+  })
+
   test('holds no secret, so an upgrade changes none', () => {
     const manifests = render()
     expect(manifests.map(({ kind }) => kind)).not.toContain('Secret')
@@ -114,7 +120,7 @@ describe('the Helm chart', () => {
     ['backup.kep=3', /kep/],
     ['backup.keep=0', /backup.keep/],
     ['storage.size=10', /storage.size/],
-    ['memoryMiB=512', /memoryMiB is 512, but a store of 512 MiB needs 1280/],
+    ['memoryMiB=512', /memoryMiB is 512, but a store of 512 MiB needs 1024/],
     ['security.secret=a,security.certificates=b', /Give one of them/],
     ['doors.etcd=true', /Set doors\.certificate/],
     ['metrics.podMonitor=true', /Set http\.certificate/],

@@ -45,12 +45,17 @@ althing://{{ regexReplaceAll "[0-9]+=" (include "althing.members" .) "" }}
 {{- if or .Values.security.certificates .Values.http.certificate }}HTTPS{{ else if .Values.http.insecure }}HTTP{{ end -}}
 {{- end }}
 
-{{- define "althing.memoryMinMiB" -}}
+{{- define "althing.memoryDefaultMiB" -}}
 {{ add (mul 2 .Values.quotaMiB) 256 }}
 {{- end }}
 
+{{/* A large store keeps its keys on disk. */}}
+{{- define "althing.memoryMinMiB" -}}
+{{ min 1024 (include "althing.memoryDefaultMiB" .) }}
+{{- end }}
+
 {{- define "althing.memoryMiB" -}}
-{{ int .Values.memoryMiB | default (include "althing.memoryMinMiB" .) }}
+{{ int .Values.memoryMiB | default (include "althing.memoryDefaultMiB" .) }}
 {{- end }}
 
 {{- define "althing.backupClaim" -}}

@@ -37,7 +37,10 @@ spec:
               volumeMounts:
                 - { name: backups, mountPath: /var/backups/althing }
                 - { name: security, mountPath: /etc/althing/security, readOnly: true }
+                - { name: scratch, mountPath: /tmp }
           volumes:
+            # For the keys of a large store, while its backup is checked.
+            - { name: scratch, emptyDir: {} }
             - name: backups
               persistentVolumeClaim: { claimName: {{ include "althing.backupClaim" . | quote }} }
             - name: security

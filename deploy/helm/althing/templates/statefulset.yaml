@@ -68,6 +68,7 @@ spec:
             - { name: data, mountPath: /var/lib/althing }
             - { name: join, mountPath: /etc/althing/join, readOnly: true }
             - { name: security, mountPath: /etc/althing/security, readOnly: true }
+            - { name: scratch, mountPath: /tmp }
       {{- end }}
       containers:
         - name: node
@@ -139,6 +140,9 @@ spec:
             - { name: {{ $volume }}, mountPath: /etc/althing/{{ $volume }}, readOnly: true }
             {{- end }}
       volumes:
+        {{- if .Values.restore }}
+        - { name: scratch, emptyDir: {} }
+        {{- end }}
         # Exists only while a lost node is replaced. Its key is the name of the pod.
         - name: join
           secret: { secretName: {{ $name }}-join, optional: true, defaultMode: 288 }
