@@ -5,6 +5,7 @@ import type { Duration } from '../core/base/duration.ts'
 import { lateModule } from '../core/base/late-module.ts'
 import type { Blobs } from '../core/contracts/blobs.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
+import { warnOfUnknownOptions } from '../core/contracts/known-options.ts'
 import type { Store } from '../core/contracts/store.ts'
 import { keepingAlive } from '../core/contracts/waiting.ts'
 import type { World } from '../core/contracts/world.ts'
@@ -60,6 +61,28 @@ export interface OpenOptions extends EngineOptions {
   readonly logs?: boolean
 }
 
+const optionNames = Object.keys({
+  world: true,
+  clusterId: true,
+  region: true,
+  awaitStore: true,
+  mustExist: true,
+  cacheBytes: true,
+  timeout: true,
+  token: true,
+  user: true,
+  password: true,
+  secret: true,
+  tls: true,
+  maxStall: true,
+  accept: true,
+  configKeys: true,
+  log: true,
+  blobs: true,
+  traces: true,
+  logs: true,
+} satisfies Record<keyof OpenOptions, true>)
+
 interface Observers {
   startLogs?(parts: Pick<ProgramTracerParts, 'store' | 'world'>): ProgramLogs
   startTracer?(parts: Omit<ProgramTracerParts, 'system'>): { close(): Promise<void> }
@@ -84,6 +107,7 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
   const kind = engineKindOf(url)
   // Before anything is opened: what is open must be closed by someone.
   maxStallMsOf(options)
+  warnOfUnknownOptions(options, optionNames)
   const observers = await observersOf(kind.schemes[0], options)
   const pairedLog = await pairedLogOf(options)
   let pairedBlobs: PairedBlobs | undefined

@@ -6,6 +6,7 @@ import { lateModule } from '../../core/base/late-module.ts'
 import { withoutCredentials } from '../../core/base/url-text.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { type AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { warnOnce } from '../../core/contracts/known-options.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LocalStoreOptions } from '../local/local-store.ts'
@@ -165,6 +166,12 @@ export function localPlaceOf(
   if (url === 'memory:') return { world: world ?? quietWorld('.', { keepAlive: false }) }
   if (!url.startsWith('file:')) throw invalidUrl(url)
   const folder = folderOf(url)
+  if (/\?\w+=/.test(url))
+    warnOnce(
+      'ALTHING_UNKNOWN_OPTION',
+      'file:?',
+      'a file: URL takes no options after ?; pass them to open() instead',
+    )
   if (world === undefined) return { world: quietWorld(folder), directory: 'store' }
   // A simulated disk has no place outside its data folder.
   const isOutside = world.isSimulated === true && /^(?!\.\/)|\.\./.test(folder)
