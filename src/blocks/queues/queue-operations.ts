@@ -102,7 +102,7 @@ export const operations = {
     show: (found, _, nowMs) => formatQueues(found, nowMs),
   }),
   jobs: read({
-    summary: 'show jobs of a queue, the oldest first',
+    summary: 'show jobs of a queue, in its order',
     input: {
       name,
       state: z

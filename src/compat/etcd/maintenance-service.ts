@@ -57,7 +57,7 @@ export const maintenanceService: readonly Handler[] = [
     if (isFull(node)) throw etcdError('noSpace')
     return { header: call.header() }
   }),
-  // Deleting and compacting free room at once: no file has holes to close.
+  // The store frees its room by itself.
   unary(methods.defragment, async (_, call) => {
     await Operator.admit(call, 'defragment')
     return { header: call.header() }

@@ -341,7 +341,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '5m',
     summary: '{value} jobs wait in queue {queue}',
     advice:
-      'Run more workers, or find out why they are slow. At its bound (10,000 jobs unless you set another) the queue refuses new ones.',
+      'Run more workers, or find out why they are slow. The queue refuses new jobs at its jobsMax, or when the store is full.',
   },
   {
     name: 'AlthingJobsDead',
