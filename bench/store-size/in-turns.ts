@@ -17,7 +17,14 @@ export async function largeOverSmall(
   const sideOf = async (at: 0 | 1) => {
     const own = path.resolve(folder, `ours-${sizes[at]}`)
     mkdirSync(own, { recursive: true })
-    return { at, own, keys: sizes[at], server: await SingleServer.ours(path.join(own, 'data')), rate: 0, p99: 0 }
+    return {
+      at,
+      own,
+      keys: sizes[at],
+      server: await SingleServer.ours(path.join(own, 'data')),
+      rate: 0,
+      p99: 0,
+    }
   }
   const [small, large] = [await sideOf(0), await sideOf(1)]
   try {

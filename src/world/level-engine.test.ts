@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, onTestFinished, test } from 'vitest'
-import { InOrder } from '../core/base/in-order.ts'
+import { EngineThreads } from './engine-threads.ts'
 import { LevelEngine } from './level-engine.ts'
 
 setFlagsFromString('--expose-gc')
@@ -14,7 +14,7 @@ const value = Buffer.alloc(1_000, 1)
 /** With 100 kB under each prefix. */
 async function filled(prefixes: Iterable<string>): Promise<{ engine: LevelEngine; folder: string }> {
   const folder = mkdtempSync(join(tmpdir(), 'althing-level-'))
-  const engine = await LevelEngine.open(folder, true, new InOrder())
+  const engine = await LevelEngine.open(folder, true, new EngineThreads())
   onTestFinished(() => engine.close().then(() => rmSync(folder, { recursive: true })))
   for (const prefix of prefixes) {
     await engine.write(Array.from({ length: 100 }, (_, i) => [`${prefix}${i}`, value]))
