@@ -191,7 +191,7 @@ describe('what an election costs', () => {
     'raft, %i nodes, one asks: three rounds to all but itself, and what is committed to half of them',
     (n) => {
       const rounds = 3 * (n - 1 + (n - 2))
-      expect(raftCost(n).messages).toBe(rounds + 2 * Math.floor(n / 2))
+      expect(raftCost(n).messages).toBe(rounds + Math.floor(n / 2))
       expect(raftCost(n).delays).toBeLessThan(5)
     },
   )

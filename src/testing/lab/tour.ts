@@ -56,7 +56,7 @@ const suspects = ({ fields }: NodeState, node: number): boolean =>
 /** The marks of a stop stand in the order of their times. */
 const stops = {
   'split-vote': {
-    link: 'raft_5_10_3600_kill.1500.leader',
+    link: 'raft_5_789_3600_kill.1500.leader',
     marks: {
       'leader-dies': action(0),
       /** Two nodes ask for votes in term 2. */

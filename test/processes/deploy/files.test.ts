@@ -104,8 +104,11 @@ describe('the Helm chart', () => {
 
   test('lets a large store and its backup keep their keys on disk', () => {
     const manifests = render('quotaMiB=8192,memoryMiB=1024,restore=true')
-    for (const kind of ['CronJob', 'StatefulSet'])
-      expect(JSON.stringify(manifestOf(manifests, kind))).toMatch(/"1024Mi".*"mountPath":"\/tmp".*"emptyDir"/)
+    for (const each of [
+      manifestOf(manifests, 'CronJob', 'althing-backup'),
+      manifestOf(manifests, 'StatefulSet'),
+    ])
+      expect(JSON.stringify(each)).toMatch(/"1024Mi".*"mountPath":"\/tmp".*"emptyDir"/)
   })
 
   test('holds no secret, so an upgrade changes none', () => {

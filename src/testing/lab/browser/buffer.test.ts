@@ -36,6 +36,7 @@ function exercise(
       Bytes.from(latin1).toString(),
     ],
     [Bytes.compare(view, other), Bytes.compare(view.subarray(0, 4), view), Bytes.compare(view, view)],
+    [Bytes.isBuffer(view), Bytes.isBuffer(Uint8Array.from(other))],
     arrays.map((array) => [...array]),
     crypto.hash('sha256', view, 'binary'),
   ]

@@ -56,6 +56,7 @@ class Bytes extends Uint8Array {
 export const Buffer = {
   alloc: (length: number): Bytes => new Bytes(length),
   allocUnsafe: (length: number): Bytes => new Bytes(length),
+  isBuffer: (value: unknown): value is Bytes => value instanceof Bytes,
   byteLength: (text: string): number => encode(text, 'utf8').length,
 
   /** Shares the memory of an `ArrayBuffer`, and copies anything else. */
