@@ -76,11 +76,12 @@ export interface CopyStart {
 
 /** Opens a copy whose share of the storage is `opened`, with the protocol that it was made with. Only nodes pass `machineOf`, so programs load no other protocol than raft. */
 export async function openCopy<Copy>(
-  { storage, restored, files }: OpenedGroup,
+  opened: OpenedGroup,
   options: Omit<GroupShellOptions, 'model' | 'storage' | 'restored' | 'configuration' | 'machine'>,
   open: (start: CopyStart) => Promise<Copy>,
   machineOf: (protocol?: GroupProtocol | 'raft') => MakeMachine = onlyRaft,
 ): Promise<Copy> {
+  const { storage, restored, files } = opened
   const file = restored.snapshot === undefined ? undefined : await storage.openSnapshot()
   assert(
     restored.snapshot === undefined || file !== undefined,
@@ -93,7 +94,7 @@ export async function openCopy<Copy>(
       mayHaveLiars(protocol) && file !== undefined
         ? { snapshotDigest: await ContentDigest.of(file.chunks()) }
         : {}
-    return await open({
+    const copy = await open({
       snapshot: file?.chunks(),
       replayedIndex: restored.entries.at(-1)?.index ?? 0,
       files,
@@ -109,8 +110,20 @@ export async function openCopy<Copy>(
           observer: telling(events, options.observer ?? {}),
         }),
     })
+    if (restored.entries.length > 0) opened.restored = withoutEntries(restored)
+    return copy
   } finally {
     await file?.close()
+  }
+}
+
+/** The storage outlives the start, and would hold the whole replayed log in memory. */
+function withoutEntries({ entries: _entries, ...rest }: OpenedGroup['restored']): OpenedGroup['restored'] {
+  return {
+    ...rest,
+    get entries(): never {
+      throw new Error('a copy of a group opens only once')
+    },
   }
 }
 

@@ -16,8 +16,8 @@ export type { GroupId, StorageIdentity }
 /** One group's share of a node's storage. */
 export interface OpenedGroup {
   readonly storage: RaftStorage
-  /** What a raft machine starts from; entries may begin before the snapshot's end. */
-  readonly restored: RestoredCopy
+  /** What a raft machine starts from; entries may begin before the snapshot's end. They are gone once the copy is open. */
+  restored: RestoredCopy
   /** Both storages give it. One that a program has made by itself can hold stores only. */
   readonly files?: GroupFiles | undefined
 }
