@@ -11,6 +11,9 @@ export const cacheShares = {
   /** Writers may change this much when a checkpoint begins, and up to `changedLast` by the end of its flush. So they slow down to that pace, and do not stop. */
   changedFirst: 1 / 8,
   changedLast: 3 / 8,
+  /** While they have changed less than this, the checkpoint and the flush take their time. */
+  unhurriedFirst: 1 / 32,
+  unhurriedLast: 1 / 6,
   /** The history holds between one and two times this. */
   history: 3 / 8,
   /** Values and pages that were read from disk. */

@@ -14,6 +14,7 @@ import type { GroupFiles } from '../storage/group-files.ts'
 import { closedError } from '../wal/failure-latch.ts'
 import { cacheBytesDefault, cacheShares, checkCacheBytes } from './cache-shares.ts'
 import { removeEngines } from './engine-folders.ts'
+import { FlushPace } from './flush-pace.ts'
 import { KeyFiles } from './key-files.ts'
 import { copyToMemory, layOver } from './key-spill.ts'
 import { loadState } from './load-state.ts'
@@ -50,6 +51,7 @@ export class DiskState {
   readonly #form: StateForm
   /** Whatever opens, closes or removes engines. */
   readonly #steps = new InOrder()
+  readonly #pace: FlushPace
   #events: DiskStateEvents | undefined
   #files: KeyFiles | undefined
   /** No longer read by the model, but the newest snapshot file may still name them. */
@@ -89,6 +91,7 @@ export class DiskState {
     this.#world = world
     this.#folder = folder
     this.#form = form
+    this.#pace = new FlushPace(world)
     form.keys().largeDeleteBytes = Math.min(largeDeleteBytesMax, cacheBytes / 8)
     this.cacheBytes = cacheBytes
     folder.onClose(() => this.#close())
@@ -281,7 +284,7 @@ export class DiskState {
     this.#isSaving = true
     try {
       for await (const chunk of checkpoint.chunks(this.#world)) {
-        this.#advance(savingShare * checkpoint.progress)
+        await this.#step(savingShare * checkpoint.progress)
         yield chunk
       }
     } catch (cause) {
@@ -292,6 +295,13 @@ export class DiskState {
       this.#settle()
       this.#advance(savingShare)
     }
+  }
+
+  #step(progress: number): Promise<void> | undefined {
+    this.#advance(progress)
+    const { unhurriedFirst, unhurriedLast } = cacheShares
+    const share = unhurriedFirst + progress * (unhurriedLast - unhurriedFirst)
+    return this.#pace.rest(this.#changedBytes, share * this.cacheBytes)
   }
 
   #advance(progress: number): void {
@@ -309,7 +319,7 @@ export class DiskState {
       return isFlushed
     }
     this.#flushed = files
-      .flush(sealed, (share) => this.#advance(savingShare + share * (1 - savingShare)))
+      .flush(sealed, (share) => this.#step(savingShare + share * (1 - savingShare)))
       .then(
         () => ended(true),
         (cause: unknown) => {

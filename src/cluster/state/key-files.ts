@@ -32,6 +32,9 @@ export interface KeyFilesOptions {
   damaged(error: AlthingError): void
 }
 
+/** The flush waits for the promise. */
+type OnProgress = (share: number) => Promise<void> | undefined
+
 const convertedAtOnceBytes = 24 * 1024 * 1024
 /** A flush waits for so many dead segments to be dropped, which is more than it adds. */
 const droppedMin = 4
@@ -115,7 +118,7 @@ export class KeyFiles {
    * Writes a layer that lies directly on {@link stored}, and puts the result in its place. Durable when resolved. One at a time.
    * The head is written last. Until then the files hold any part of the layer, and a flush of the same layer completes them.
    */
-  flush(sealed: SealedLayer, onProgress: (share: number) => void = () => {}): Promise<void> {
+  flush(sealed: SealedLayer, onProgress: OnProgress = () => undefined): Promise<void> {
     const flushing = this.#flush(sealed, onProgress)
     this.#flushing = flushing.then(() => this.#dropping).catch(() => undefined)
     return flushing
@@ -158,7 +161,7 @@ export class KeyFiles {
     await this.#commit(directory)
   }
 
-  async #flush({ layer, place }: SealedLayer, onProgress: (share: number) => void): Promise<void> {
+  async #flush({ layer, place }: SealedLayer, onProgress: OnProgress): Promise<void> {
     try {
       this.#isFlushWaiting = true
       await this.#dropping
@@ -183,12 +186,12 @@ export class KeyFiles {
     changes: Changes,
     flushes: number,
     removed: Iterable<string> = [],
-    onProgress?: (share: number) => void,
+    onProgress?: OnProgress,
   ): Promise<KeyDirectory> {
     const flush = new KeyFlush(this.#stored, changes, removed, flushes)
     for (const records of flush.writes()) {
       await this.#write(this.#values, records)
-      onProgress?.(flush.progress)
+      await onProgress?.(flush.progress)
     }
     return flush.directory
   }

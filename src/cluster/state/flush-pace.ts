@@ -1,0 +1,41 @@
+import type { World } from '../../core/contracts/world.ts'
+
+const workMsMin = 3
+const restFactor = 5
+const restMsMax = 100
+/** A store that has not changed for this long has nobody to spare. */
+const idleMs = 200
+
+/**
+ * Spreads a checkpoint and its flush over the time that writers leave for them. All members begin theirs at about the same entry,
+ * so at full speed they would hold up every commit for a second or two.
+ */
+export class FlushPace {
+  readonly #world: Pick<World, 'clock' | 'timers'>
+  #changedBytes = 0
+  #changedMs = -Infinity
+  #restedMs = -Infinity
+
+  constructor(world: Pick<World, 'clock' | 'timers'>) {
+    this.#world = world
+  }
+
+  /** Call it after each step, with the changes that have gathered for the next flush. */
+  rest(changedBytes: number, unhurriedBytesMax: number): Promise<void> | undefined {
+    const { clock, timers } = this.#world
+    const nowMs = clock.monotonicMs()
+    if (changedBytes > 0 && changedBytes !== this.#changedBytes) this.#changedMs = nowMs
+    this.#changedBytes = changedBytes
+    const workedMs = nowMs - this.#restedMs
+    if (workedMs < workMsMin) return undefined
+    this.#restedMs = nowMs
+    if (changedBytes > unhurriedBytesMax || nowMs - this.#changedMs > idleMs) return undefined
+    return new Promise((resolve) => {
+      const resume = (): void => {
+        this.#restedMs = clock.monotonicMs()
+        resolve()
+      }
+      timers.after(Math.min(restMsMax, restFactor * workedMs), resume, true)
+    })
+  }
+}
