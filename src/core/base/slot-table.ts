@@ -57,6 +57,11 @@ export class SlotTable<T> {
       .map(([, value]) => value)
   }
 
+  /** As {@link values}, without the cost of sorting. */
+  unordered(): T[] {
+    return this.#values.filter((value) => value !== undefined)
+  }
+
   /** Removes and returns all, in the order in which they were added. */
   takeAll(): T[] {
     const kept = this.values()

@@ -23,6 +23,8 @@ export class Call implements Request {
   readonly around = captureContext()
   isRepeat = false
   timeoutMs = 0
+  /** Its number among the calls that wait. */
+  slot = 0
   /** A host has it now. */
   isOut = false
   isOver = false

@@ -1,5 +1,6 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { SlotTable } from '../../../core/base/slot-table.ts'
 import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
@@ -35,7 +36,7 @@ export class Caller implements CallOwner {
   readonly #parts: ActorParts
   readonly #closing = sharedAbortController()
   readonly #ending = sharedAbortController()
-  readonly #calls = new Set<Call>()
+  readonly #calls = new SlotTable<Call>()
   readonly #links = new Map<string, HostLink>()
   #parked: Call[] = []
   #retry: Timer | undefined
@@ -92,7 +93,7 @@ export class Caller implements CallOwner {
   }
 
   forget(call: Call): void {
-    this.#calls.delete(call)
+    this.#calls.take(call.slot)
     if (this.#calls.size > 0) return
     this.#retryMs = retryMs.min
     this.#sweepAt(Infinity)
@@ -105,7 +106,7 @@ export class Caller implements CallOwner {
   close(): void {
     this.#isClosed = true
     this.#closing.abort()
-    for (const call of this.#calls)
+    for (const call of this.#calls.values())
       this.#giveUp(call, 'closed', 'was not answered before the actors were closed')
     for (const link of this.#links.values()) link.close()
     this.#retry?.cancel()
@@ -167,7 +168,7 @@ export class Caller implements CallOwner {
   }
 
   #watch(call: Call, signal: AbortSignal | undefined): void {
-    this.#calls.add(call)
+    call.slot = this.#calls.add(call)
     if (call.deadlineMs < this.#sweepAtMs) this.#sweepAt(call.deadlineMs)
     if (signal === undefined) return
     const abort = (): void => this.#giveUp(call, 'aborted', 'was aborted by its signal', signal.reason)
@@ -187,7 +188,7 @@ export class Caller implements CallOwner {
   #timeOut(): void {
     const nowMs = this.#parts.world.clock.monotonicMs()
     let nextMs = Infinity
-    for (const call of this.#calls) {
+    for (const call of this.#calls.unordered()) {
       if (call.deadlineMs <= nowMs)
         this.#giveUp(call, 'timeout', `was not answered in time: ${this.#whyLate(call)}`)
       else nextMs = Math.min(nextMs, call.deadlineMs)

@@ -31,7 +31,8 @@ export class HostLink {
   readonly #world: World
   readonly #caller: Uint8Array
   readonly #host: LiveHost
-  readonly #sent = new Map<number, Call>()
+  #sent = new Map<number, Call>()
+  #answeredCount = 0
   /** Nothing is sent before the welcome, at which the host has ended this caller's older connections. So no attempt overtakes a later one. */
   #unsent: { readonly call: Call; readonly json: string }[] = []
   #dial: AbortController | undefined
@@ -138,6 +139,11 @@ export class HostLink {
       else if (answer === answers.refused) call.refuse(refusalOfWire(value))
       else call.again(answer !== answers.again)
     }
+    this.#answeredCount += replies.length
+    if (this.#answeredCount < 100 + 8 * this.#sent.size) return
+    // An old map would keep answered calls from the young collector: see `SlotTable`.
+    this.#sent = new Map(this.#sent)
+    this.#answeredCount = 0
   }
 
   #checkLater(): void {

@@ -1,6 +1,7 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { Batcher as SharedBatcher } from '../../../core/base/batcher.ts'
-import type { Clock, Timer, World } from '../../../core/contracts/world.ts'
+import { untilBeatMs } from '../../../core/contracts/beat.ts'
+import type { Timer, World } from '../../../core/contracts/world.ts'
 
 export interface BatcherOptions<Item> {
   readonly world: Pick<World, 'clock' | 'timers'>
@@ -20,11 +21,6 @@ const loadCountMin = 3
 /** After so many lingers in a row that gathered nothing late, there is none for a while. */
 const missesMax = 3
 const restMs = 200
-
-/** Batches leave at multiples of their period on the wall clock. So reads and writes share a packet, and hosts share a sync. */
-export function untilBeatMs(clock: Clock, periodMs: number): number {
-  return periodMs === 0 ? 0 : periodMs - (clock.wallMs() % periodMs)
-}
 
 /**
  * Gathers work for the store. Without load an item leaves at the end of the turn; under load, batches grow and become fewer.

@@ -20,8 +20,11 @@ export interface Partition {
 export class Cell {
   readonly id: string
   readonly partition: Partition
-  /** With all changes so far, stored or not. */
+  /** With all changes so far, stored or not. Only the defaults while it is packed. */
   state: AnyState
+  /** See `Packer`. */
+  packed: string | undefined
+  packedTick = 0
   memory: unknown
   phase: 'waking' | 'idle' | 'busy' | 'gone' = 'waking'
   mailbox: Request[] | undefined

@@ -1,5 +1,7 @@
 // A receipt says that a call had its effect, and with which result. The store gets one record of them with each write: a line for each, `PARTITION NAME RESULT`, with tabs.
 import { type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
+import { textHash } from '../../../core/base/text-hash.ts'
+import { TextTable } from '../../../core/base/text-table.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
 
@@ -11,30 +13,37 @@ const pageRecords = 1_000
 
 /** The results of one partition's recent calls, as JSON. */
 export class Receipts {
-  readonly #steps = [new Map<string, string>()]
+  readonly #steps = [new TextTable()]
+  readonly #seed: number
+
+  /** Callers choose their keys, and must not know the seed of their hashes. */
+  constructor(seed = 0) {
+    this.#seed = seed
+  }
 
   get isEmpty(): boolean {
     return this.#steps.every(({ size }) => size === 0)
   }
 
   get(name: string): string | undefined {
+    const hash = textHash(name, this.#seed)
     for (const step of this.#steps) {
-      const result = step.get(name)
+      const result = step.get(name, hash)
       if (result !== undefined) return result
     }
     return undefined
   }
 
   set(name: string, result: string): void {
-    this.#steps[0]?.set(name, result)
+    this.#steps[0]?.set(name, textHash(name, this.#seed), result)
   }
 
   delete(name: string): void {
-    for (const step of this.#steps) step.delete(name)
+    for (const step of this.#steps) step.delete(name, textHash(name, this.#seed))
   }
 
   age(): void {
-    if (this.#steps.unshift(new Map()) > stepCount) this.#steps.pop()
+    if (this.#steps.unshift(new TextTable()) > stepCount) this.#steps.pop()
   }
 }
 

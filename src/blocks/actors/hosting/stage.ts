@@ -11,6 +11,7 @@ import { Loader } from './loader.ts'
 import { Mailboxes } from './mailboxes.ts'
 import type { OwnerReads } from './owner-reads.ts'
 import { Pacer } from './pacer.ts'
+import { Packer } from './packer.ts'
 import { receiptName } from './receipts.ts'
 import { Scheduler } from './scheduler.ts'
 import { Turn, type TurnRules } from './turn.ts'
@@ -38,6 +39,8 @@ export interface Running {
 
 /** So many go to sleep in one turn of the event loop, at most. */
 const sleepsMax = 10_000
+/** So few awake actors do not burden the garbage collector. */
+const unpackedMax = 2_000
 
 /** The awake actors of one host. It wakes them, runs one method of each at a time, and puts them to sleep. */
 export class Stage {
@@ -48,6 +51,7 @@ export class Stage {
   readonly #loader: Loader
   readonly #scheduler: Scheduler
   readonly #pacer: Pacer
+  readonly #packer: Packer
   readonly #mailboxes: Mailboxes
   /** In the order of the ticks of their last use. */
   readonly #cells = new Map<string, Cell>()
@@ -69,6 +73,7 @@ export class Stage {
       refused: (cell) => this.#drop(cell),
       progressed: () => this.#scheduler.resume(),
     })
+    this.#packer = new Packer(parts)
     this.#pacer = new Pacer(parts.world, () => this.#scheduler.resume())
     this.#scheduler = new Scheduler(parts, {
       isBehind: () => this.#writer.isBehind || this.#pacer.isAhead,
@@ -106,6 +111,7 @@ export class Stage {
   tick(idleTicks: number): void {
     this.#tick++
     this.#sleepOldest(sleepsMax, this.#tick - idleTicks - 1)
+    this.#packer.tick(this.#tick)
     const nowMs = this.#parts.world.clock.monotonicMs()
     for (const running of this.running) {
       const { cell, request, turn, sinceMs } = running
@@ -203,6 +209,7 @@ export class Stage {
       cell.memory = memory
       if (cell.phase === 'gone') return this.#saySleep(cell)
       cell.phase = 'idle'
+      if (this.awake > Math.min(unpackedMax, this.#options.awakeMax / 2)) this.#packer.packSoon(cell)
       for (const request of this.#mailboxes.takeAll(cell)) {
         const isLate = request.deadlineMs <= this.#parts.world.clock.monotonicMs()
         if (isLate || this.#cells.get(cell.id) !== cell) request.again(false)
@@ -251,6 +258,7 @@ export class Stage {
     const method = this.#parts.kind.methods.get(request.method)
     if (method === undefined)
       return request.refuse(refusal('not-found', `the actor's host has no method '${request.method}'`))
+    this.#packer.unpack(cell)
     const turn = new Turn(cell, this.#options.rules)
     cell.phase = 'busy'
     let result: unknown
@@ -331,6 +339,7 @@ export class Stage {
     cell.phase = 'gone'
     const mailbox = this.#mailboxes.takeAll(cell).concat(this.#scheduler.withdraw(cell))
     this.#cells.delete(cell.id)
+    this.#packer.forget(cell)
     if (phase !== 'idle') for (const running of this.running) if (running.cell === cell) this.abandon(running)
     for (const request of mailbox) {
       if (error === undefined) request.again(false)
@@ -345,7 +354,7 @@ export class Stage {
       const result: unknown = detached(() =>
         this.#parts.kind.sleep?.({
           id: cell.id,
-          state: cell.state,
+          state: this.#packer.stateOf(cell),
           memory: cell.memory,
         }),
       )

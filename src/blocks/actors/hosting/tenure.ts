@@ -1,6 +1,7 @@
 import { errorText } from '../../../core/base/error-text.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { textHash } from '../../../core/base/text-hash.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
@@ -137,7 +138,7 @@ export class Tenure implements Receiver {
       gained.push({
         index,
         token: owner.token,
-        receipts: new Receipts(),
+        receipts: new Receipts(textHash(this.id)),
         isOpen: true,
         early: [],
         unstoredCount: 0,

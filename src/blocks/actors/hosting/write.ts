@@ -57,6 +57,8 @@ export class Write implements Size {
   receipts = ''
   bytes = 0
   receiptBytes = 0
+  /** Its number among the oldest writes of all actors, or 0. */
+  slot = 0
   /** It has been sent, and takes no more changes. */
   isSealed = false
   /** It sets a part whose every value must reach the store. */

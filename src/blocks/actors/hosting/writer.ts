@@ -1,3 +1,4 @@
+import { SlotTable } from '../../../core/base/slot-table.ts'
 import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
 import { beginOperation } from '../../../core/contracts/tracing.ts'
@@ -38,7 +39,7 @@ export class Writer {
   readonly #options: WriterOptions
   readonly #batcher: Batcher<Write>
   /** The oldest write of each actor that has any. */
-  readonly #heads = new Set<Write>()
+  readonly #heads = new SlotTable<Write>()
   readonly #committer: Committer
 
   constructor(parts: ActorParts, options: WriterOptions) {
@@ -101,13 +102,12 @@ export class Writer {
   /** Sends all waiting calls to the next owner. */
   close(): void {
     this.#batcher.clear()
-    for (const head of this.#heads)
+    for (const head of this.#heads.takeAll())
       for (let write: Write | undefined = head; write !== undefined; write = write.next)
         for (const { request, operation } of write.answers) {
           operation?.end('failed')
           request.again(true)
         }
-    this.#heads.clear()
   }
 
   #add(write: Write): void {
@@ -129,7 +129,7 @@ export class Writer {
   }
 
   #enqueue(write: Write): void {
-    this.#heads.add(write)
+    write.slot = this.#heads.add(write)
     this.#batcher.add(write)
   }
 
@@ -187,7 +187,7 @@ export class Writer {
   }
 
   #takeOff(write: Write): void {
-    this.#heads.delete(write)
+    this.#heads.take(write.slot)
     this.unstoredBytes -= write.bytes
     this.waitingCount -= write.answers.length
   }

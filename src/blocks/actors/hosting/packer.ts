@@ -1,0 +1,102 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { exactJson, parseExactJson } from '../../../core/base/exact-json.ts'
+import type { AnyState } from '../actor-kind.ts'
+import type { ActorParts } from '../actor-parts.ts'
+import type { Cell } from './cell.ts'
+
+interface Unpacked {
+  readonly json: string
+  readonly state: AnyState
+}
+
+/** A larger state takes too long to parse for a call. */
+const packedBytesMax = 16 * 1024
+/** Short enough for the objects to die in the young generation. */
+const delayMs = 100
+/** An actor that is called again within so many ticks is busy. It stays unpacked until it has been idle for `idle`. */
+const ticks = { busy: 2, idle: 10 }
+const packsPerTickMax = 1_000
+
+/**
+ * Keeps the state of a seldom called actor as one JSON text. A full garbage collection stalls a host in proportion to its objects.
+ * A method sees no difference from an actor that has slept. One with `memory` is left alone, since that may point into its state.
+ */
+export class Packer {
+  readonly #parts: ActorParts
+  readonly #busy = new Set<Cell>()
+  readonly #due: (readonly [Cell, Unpacked | undefined])[] = []
+
+  constructor(parts: ActorParts) {
+    this.#parts = parts
+  }
+
+  packSoon(cell: Cell, unpacked?: Unpacked): void {
+    if (cell.memory !== undefined || this.#due.push([cell, unpacked]) > 1) return
+    detached(() =>
+      this.#parts.world.timers.after(delayMs, () => {
+        for (const each of this.#due.splice(0)) this.#pack(...each)
+      }),
+    )
+  }
+
+  /** Call it before a method runs. */
+  unpack(cell: Cell): void {
+    const json = cell.packed
+    if (json === undefined) return
+    cell.state = this.stateOf(cell)
+    cell.packed = undefined
+    if (cell.usedTick - cell.packedTick <= ticks.busy) this.#busy.add(cell)
+    else this.packSoon(cell, { json, state: cell.state })
+  }
+
+  stateOf({ packed, state }: Cell): AnyState {
+    if (packed === undefined) return state
+    return Object.freeze(Object.assign({}, state, deeplyFrozen(parseExactJson(packed))))
+  }
+
+  tick(tick: number): void {
+    let left = packsPerTickMax
+    for (const cell of this.#busy) {
+      if (cell.phase !== 'idle' || tick - cell.usedTick < ticks.idle) continue
+      this.#busy.delete(cell)
+      this.#pack(cell)
+      if (--left === 0) return
+    }
+  }
+
+  forget(cell: Cell): void {
+    this.#busy.delete(cell)
+  }
+
+  #pack(cell: Cell, unpacked?: Unpacked): void {
+    if (cell.phase === 'busy') this.#busy.add(cell)
+    if (cell.phase !== 'idle' || cell.packed !== undefined) return
+    cell.packed = unpacked?.state === cell.state ? unpacked.json : this.#jsonOf(cell)
+    if (cell.packed === undefined) return
+    cell.packedTick = cell.usedTick
+    cell.state = this.#parts.kind.defaults
+  }
+
+  /** `undefined` if the state is not worth packing. */
+  #jsonOf(cell: Cell): string | undefined {
+    const { defaults } = this.#parts.kind
+    const changed: Record<string, unknown> = {}
+    let hasObjects = false
+    for (const part in defaults) {
+      if (cell.state[part] === defaults[part]) continue
+      changed[part] = cell.state[part]
+      hasObjects ||= typeof changed[part] === 'object'
+    }
+    if (!hasObjects) return undefined
+    const json = exactJson(changed)
+    // Counting the bytes also joins the pieces in which V8 has built the text.
+    return Buffer.byteLength(json) > packedBytesMax ? undefined : json
+  }
+}
+
+function deeplyFrozen<T>(value: T): T {
+  if (typeof value !== 'object' || value === null) return value
+  if (Array.isArray(value)) for (const each of value) deeplyFrozen(each)
+  else for (const name in value) deeplyFrozen(value[name])
+  return Object.freeze(value)
+}
