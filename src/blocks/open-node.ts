@@ -4,7 +4,7 @@ import { ownGroup } from '../cluster/groups/group-host.ts'
 import {
   type ClusterNodeOptions,
   firstConfiguration,
-  validateMembers,
+  validateOptions,
 } from '../cluster/node/cluster-node-options.ts'
 import { ClusterNode } from '../cluster/node/cluster-node.ts'
 import { checkProtocol, clusterProtocolOf } from '../cluster/node/cluster-protocol.ts'
@@ -17,7 +17,7 @@ import { declaredAdapters } from './declared-adapters.ts'
  * `corrupt`, `conflict`, `disk-failed`, `invalid-argument`, `missing-guarantee`, `not-member` (it was removed), or `unavailable` (address taken) before it has taken any part.
  */
 export async function openClusterNode(options: ClusterNodeOptions): Promise<ClusterNode> {
-  validateMembers(options)
+  validateOptions(options)
   checkLocation(options)
   checkProtocol('protocol', options.protocol)
   const { world, id, clusterId, directory = `node-${id}`, files } = options

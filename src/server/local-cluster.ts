@@ -53,6 +53,8 @@ export interface LocalClusterOptions {
   readonly doors?: DoorPorts
   /** Of the history of each store. Default: that of a node. */
   readonly keepRevisions?: number
+  /** See `ClusterNodeOptions`. */
+  readonly lingerMs?: number
 }
 
 /** With the defaults filled in. */
@@ -181,6 +183,7 @@ export class LocalCluster {
       ...localLocation(options, place.id),
       delays: options.delays,
       'keep-revisions': options.keepRevisions?.toString(),
+      linger: options.lingerMs === undefined ? undefined : `${options.lingerMs}ms`,
       etcd: place.etcd,
       zookeeper: place.zookeeper,
       protocol: place.protocol,

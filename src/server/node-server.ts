@@ -39,7 +39,7 @@ export type NodeChecks = 'off' | 'network' | 'all'
 export interface NodeServerOptions
   extends NodeLocation,
     Pick<ClusterNodeOptions, 'id' | 'members' | 'join' | 'clusterId' | 'protocol' | 'keys' | 'listen'>,
-    Pick<ClusterNodeOptions, 'delays' | 'store' | 'keepRevisions' | 'snapshotEntries'> {
+    Pick<ClusterNodeOptions, 'delays' | 'store' | 'keepRevisions' | 'snapshotEntries' | 'lingerMs'> {
   /** Folder of this node's log and snapshots. */
   readonly dataFolder: string
   /** `host:port` of the HTTP API and the console; absent: none. */
@@ -250,6 +250,7 @@ function openNode(
     store,
     keepRevisions,
     snapshotEntries,
+    lingerMs: options.lingerMs,
     join,
     region,
     zone,

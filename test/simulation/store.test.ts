@@ -77,6 +77,14 @@ describe('the store in the simulator', () => {
     for (const [name, count] of Object.entries(summary.reached)) expect(count, name).toBeGreaterThan(0)
   })
 
+  test.each(['raft', 'paxos', 'zab'] as const)(
+    'keeps it while the leader lingers, on %s',
+    async (clusterProtocol) => {
+      const options = { clusterProtocol, seconds: 6, shape: { lingerMs: 20 } }
+      expect(problems((await sweep(1, effort(1, 20), faultClasses, options)).summary())).toEqual([])
+    },
+  )
+
   test('keeps it with the keys on disk', async () => {
     const summary = (await sweep(1, effort(2, 60), faultClasses, { seconds: 8, shape: onDisk })).summary()
     expect(problems(summary)).toEqual([])

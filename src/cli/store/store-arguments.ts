@@ -1,6 +1,7 @@
 import { byteCount } from '../../core/contracts/byte-size.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { NodeServerOptions } from '../../server/node-server.ts'
+import { checkedLingerMs } from '../../cluster/replication/linger.ts'
 import { cacheBytesMin } from '../../cluster/state/cache-shares.ts'
 import { quotaBytesMin } from '../../cluster/store/store-admission.ts'
 import { durationMs, numberIn, wholeNumber } from '../arguments.ts'
@@ -15,15 +16,20 @@ export const storeForm = {
   '--keep-revisions <number>': 'how many older revisions to keep (default: 25000)',
   '--snapshot-entries <number>':
     'cut the log of a store to its last 10000 entries when it is longer than this (default: 100000, or 64MiB)',
+  '--linger <duration>':
+    'let a busy store commit once in this time, to save CPU and syncs; at most 50ms (default: off)',
   '--leases-max <number>': 'maximum number of leases in a store (default: 200000)',
   '--lease-reads <share>':
     'serve reads under a lease of the leader: the largest difference in speed between any two clocks, such as 0.1; the same on all nodes (default: off)',
 } as const
 
-type StoreSettings = Pick<NodeServerOptions, 'store' | 'keepRevisions' | 'snapshotEntries' | 'leaseDriftMax'>
+type StoreSettings = Pick<
+  NodeServerOptions,
+  'store' | 'keepRevisions' | 'snapshotEntries' | 'leaseDriftMax' | 'lingerMs'
+>
 
 export function storeFrom(given: Typed<typeof storeForm>): StoreSettings {
-  const { quota, cache, keep, keepRevisions, snapshotEntries, leasesMax, leaseReads } = given
+  const { quota, cache, keep, keepRevisions, snapshotEntries, leasesMax, leaseReads, linger } = given
   const bounds = {
     quotaBytes: quota === undefined ? undefined : quotaSize('--quota', quota),
     leasesMax: wholeNumber('--leases-max', leasesMax),
@@ -34,6 +40,8 @@ export function storeFrom(given: Typed<typeof storeForm>): StoreSettings {
     store,
     keepRevisions: wholeNumber('--keep-revisions', keepRevisions),
     snapshotEntries: wholeNumber('--snapshot-entries', snapshotEntries),
+    lingerMs:
+      linger === undefined ? undefined : checkedLingerMs('--linger', durationMs('--linger', linger), linger),
     leaseDriftMax: leaseReads === undefined ? undefined : driftFrom(leaseReads),
   }
 }

@@ -21,6 +21,7 @@ import { type MemberKeys, namedProtocol } from './cluster-protocol.ts'
 import type { NodeAccessOptions } from './node-access.ts'
 import type { DoorStatus, NodeVitals } from './node-status.ts'
 import type { LinkDelays } from '../serving/link-delays.ts'
+import { checkedLingerMs } from '../replication/linger.ts'
 import type { GroupObserver } from '../replication/group-shell-options.ts'
 
 export interface ClusterNodeOptions extends NodeLocation {
@@ -63,6 +64,8 @@ export interface ClusterNodeOptions extends NodeLocation {
   readonly snapshotBytes?: number
   readonly snapshotAgeMs?: number
   readonly keepEntries?: number
+  /** A busy store that this node leads starts one round of consensus in this time. It saves CPU and syncs, and adds latency. Default 0, at most 50. */
+  readonly lingerMs?: number
   /** Bounds of each store of which this node has a copy. The same on all nodes: the leader's hold. */
   readonly store?: StoreNodeOptions
   readonly log?: PartitionOptions
@@ -122,7 +125,8 @@ export function addressOf({ id, members, listen }: ClusterNodeOptions, initial: 
   return address
 }
 
-export function validateMembers({ id, members, clusterId }: ClusterNodeOptions): void {
+export function validateOptions({ id, members, clusterId, lingerMs }: ClusterNodeOptions): void {
+  checkedLingerMs('lingerMs', lingerMs)
   if (clusterId === '') throw invalidArgument('clusterId', clusterId, 'a name that all members share')
   const ids = members.map((member) => member.id)
   if (!ids.every((each) => Number.isSafeInteger(each) && each > 0))

@@ -72,6 +72,7 @@ export class CopyOpener {
       snapshotBytes,
       snapshotAgeMs,
       keepEntries,
+      lingerMs: model === storeModel ? this.#options.lingerMs : 0,
       slicesReplay: model === storeModel && ['raft', 'paxos', 'zab'].includes(beginning.protocol ?? 'raft'),
     }
     const copy = await openCopy(opened, replication, (start) => open(start, id), machineOf)

@@ -3,6 +3,7 @@ import type { World } from '../../core/contracts/world.ts'
 import type { MachineEvent } from '../../protocols/machine.ts'
 import type { Configuration } from '../../protocols/raft/types.ts'
 import { type ChangeCallback, ConfigurationChanges } from './configuration-changes.ts'
+import { fullBatchBytes, Linger } from './linger.ts'
 import { type ProposalCallback, Proposals } from './proposals.ts'
 import { type ReadCallback, Readers } from './readers.ts'
 import type { GroupShellOptions } from './group-shell-options.ts'
@@ -14,6 +15,7 @@ interface Shell {
   /** Why the copy takes no calls any more, if so. */
   refusal(): AlthingError | undefined
   unwrittenBytes(): number
+  isLeader(): boolean
   step(event: MachineEvent): void
 }
 
@@ -25,12 +27,13 @@ export class GroupCalls {
   readonly #asked = new Map<number, AnswerCallback>()
   readonly #world: World
   readonly #shell: Shell
-  #flushArmed = false
+  readonly #linger: Linger
   #nextId = 1
 
   constructor(options: GroupShellOptions, electionTimeoutMs: number, shell: Shell) {
     this.#world = options.world
     this.#shell = shell
+    this.#linger = new Linger(options.world, options.lingerMs ?? 0, () => this.#flush())
     this.proposals = new Proposals(
       options.waitingProposalsMax ?? 50_000,
       options.unwrittenBytesMax ?? 64 * 1024 * 1024,
@@ -87,15 +90,10 @@ export class GroupCalls {
   }
 
   #armFlush(): void {
-    if (this.#flushArmed) return
-    this.#flushArmed = true
-    this.#world.timers.immediate(() => {
-      this.#flushArmed = false
-      this.#flush()
-    })
+    this.#linger.arm(this.#shell.isLeader() && this.proposals.waitingBytes < fullBatchBytes)
   }
 
-  /** All that was asked for in one turn of the loop enters the machine as one proposal and one read. */
+  /** All that was asked for since the last round enters the machine as one proposal and one read. */
   #flush(): void {
     if (this.#shell.refusal() !== undefined) return
     if (this.proposals.hasWaiting) {

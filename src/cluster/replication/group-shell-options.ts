@@ -66,6 +66,8 @@ export interface GroupShellOptions {
   readonly snapshotAgeMs?: number
   /** Entries kept before a snapshot for followers that are a little behind (default 10 000). */
   readonly keepEntries?: number
+  /** See `ClusterNodeOptions`. */
+  readonly lingerMs?: number
   /** Proposals waiting to enter the log past which more are refused (default 50 000). */
   readonly waitingProposalsMax?: number
   /** Bytes waiting to enter the log, or to be written by this node's disk, past which proposals are refused (default 64 MiB). */

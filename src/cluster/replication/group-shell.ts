@@ -36,7 +36,9 @@ import { SnapshotFlow } from './snapshot-flow.ts'
 import { TickTimer } from './tick-timer.ts'
 
 /** In place of the machine's own default: the next write of a client that waits for each tells the followers what is committed. */
-const announceDelayMs = 1
+function announceDelayMsOf({ lingerMs = 0, raft }: GroupShellOptions): number {
+  return Math.max(1, Math.min(2 * lingerMs, raft.heartbeatMs ?? raftDefaults.heartbeatMs))
+}
 
 /**
  * Runs the machine of a protocol, raft or another, over a model, a disk and a transport: the only place that performs the machine's effects. See `RaftEffect` for the
@@ -82,11 +84,12 @@ export class GroupShell {
     this.#calls = new GroupCalls(options, electionTimeoutMs, {
       refusal: () => this.#refusal(),
       unwrittenBytes: () => this.#disk.unwrittenBytes,
+      isLeader: () => this.#role === 'leader',
       step: (event) => this.#step(event),
     })
     this.#changeView = options.changeView
     this.#machine = (options.machine ?? makeRaft)(
-      { announceDelayMs, ...options.raft },
+      { announceDelayMs: announceDelayMsOf(options), ...options.raft },
       { ...restored, initialConfiguration: options.configuration },
       world.random,
       world.clock.monotonicMs(),

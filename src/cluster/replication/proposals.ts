@@ -40,6 +40,10 @@ export class Proposals {
     return this.#waiting.length > 0
   }
 
+  get waitingBytes(): number {
+    return this.#waitingBytes
+  }
+
   /** Returns whether it was taken; one that was not has been answered. */
   add(data: Uint8Array, hint: unknown, done: ProposalCallback, diskBytes: number): boolean {
     const unwrittenBytes = this.#waitingBytes + diskBytes

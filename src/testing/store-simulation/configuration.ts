@@ -76,6 +76,8 @@ export interface StoreConfiguration {
   readonly keepRevisions: number
   /** A larger store keeps its keys on disk. Absent: none does. */
   readonly cacheBytes?: number
+  /** Of the nodes. Never drawn. */
+  readonly lingerMs?: number
   /** How often nodes compare their copies; 0 for never. */
   readonly replicaCheckMs: number
   /** Mean time between two changes of the members, or of the groups; 0 for none. */

@@ -253,6 +253,7 @@ export class StoreCluster {
       snapshotAgeMs: configuration.snapshotAgeMs,
       keepEntries: configuration.keepEntries,
       keepRevisions: configuration.keepRevisions,
+      lingerMs: configuration.lingerMs,
       log: configuration.log,
       replicaCheckMs: configuration.replicaCheckMs,
       // So that a run is long enough for groups to be handed over.
