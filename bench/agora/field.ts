@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
+import { commitMs } from '../../apps/agora/src/beat.ts'
 import { agoraCluster, AgoraProcesses } from '../../src/cli/cluster/agora-processes.ts'
 import type { NodeStatus } from '../../src/cluster/node/node-status.ts'
 import { LocalCluster, statusOf } from '../../src/server/local-cluster.ts'
@@ -48,7 +49,13 @@ export class Field {
       NODE_OPTIONS: given.includes(probe) ? given : `${given} ${probe}`,
     })
     const world = createNodeWorld({ dataFolder, logger: new NodeLogger('warn') })
-    const cluster = await LocalCluster.start({ world, nodes: isSingle ? 1 : 3, dataFolder, ...agoraCluster })
+    const cluster = await LocalCluster.start({
+      world,
+      nodes: isSingle ? 1 : 3,
+      dataFolder,
+      lingerMs: commitMs,
+      ...agoraCluster,
+    })
     try {
       await cluster.ready(patienceMs)
       return await use(new Field(cluster, world, probes))

@@ -71,12 +71,12 @@ test.each([1, 2, 3, 4, 5])(
     const steps: ((handle: string, atMs: number) => unknown)[] = [
       (handle) => audience.has(handle) || audience.add(handle, followingOf(handle), listener),
       (handle) => random.below(4) === 0 && audience.remove(handle, listener),
-      (handle) => void audience.fill(handle, random.pick([3, 20])),
+      (handle) => void audience.fill(handle),
       () => answers.splice(random.below(answers.length + 1), 1)[0]?.(),
       () => topic.length > 0 && audience.publish(topic.shift() as Post),
       (handle, atMs) => {
         const feed = feeds.get(handle) as Post[]
-        const post = postOf(handle, feed.length + 1, atMs)
+        const post = postOf(handle, feed.length + 1, Math.floor(atMs / 10))
         feed.unshift(post)
         topic.push(post)
         if (random.below(2) === 0) audience.deliver(post)
@@ -95,7 +95,7 @@ test.each([1, 2, 3, 4, 5])(
       for (const post of topic.splice(0)) audience.publish(post)
       for (const handle of handles.filter((each) => audience.timeline(each, 1) !== undefined)) {
         const exact = [handle, ...followingOf(handle).follows].flatMap(feedOf).sort(newestFirst)
-        const limit = audience.timeline(handle, 20) === undefined ? 3 : 20
+        const limit = random.pick([3, 20, 100]) as number
         expect(idsIn(audience.timeline(handle, limit))).toEqual(exact.slice(0, limit).map(({ id }) => id))
         compared += 1
       }

@@ -1,12 +1,12 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Following } from './agent.ts'
+import { Authors } from './authors.ts'
 import { limits } from './limits.ts'
-import { asciiJson } from './operations.ts'
-import { newestFirst, type Post, splitPostId } from './records.ts'
+import type { Post } from './records.ts'
 
-/** A post as all inboxes and connections of a worker share it: encoded once. */
-export interface SharedPost extends Pick<Post, 'id' | 'atMs'> {
-  readonly number: number
+/** A post as all connections of a worker share it: encoded once. */
+export interface SharedPost {
+  readonly id: string
   readonly json: string
 }
 
@@ -19,35 +19,20 @@ export interface Listener {
 interface Member {
   readonly handle: string
   listeners: readonly Listener[]
-  /** Itself, and those it follows. */
-  authors: readonly Author[]
+  /** Of itself too, as {@link Authors} numbers them. */
+  follows: readonly number[]
   /** Of its follows. */
   version: number
-  /** Its timeline, newest first. `undefined` until it is read, and after a change of follows. */
-  inbox: SharedPost[] | undefined
-  /** The inbox holds as many posts as the member has ever asked for. */
-  depth: number
-}
-
-/** An agent whose posts some member gets. */
-interface Author {
-  readonly handle: string
-  readonly members: Member[]
-  /** Newest first. */
-  posts: readonly SharedPost[]
-  /** Until its feed has been read, `posts` has only those that came since. */
-  isWhole: boolean
 }
 
 export type ReadFeeds = (authors: readonly string[]) => Promise<(readonly Post[])[]>
 
-const noPosts: readonly SharedPost[] = []
 const keptMs = 60_000
 
-/** The agents that are connected here, with their inboxes. Each post fans out to those that follow its author. */
+/** The agents that are connected here. A post is pushed to those that follow its author, and a timeline is merged when it is read. */
 export class Audience {
   readonly #members = new Map<string, Member>()
-  readonly #authors = new Map<string, Author>()
+  readonly #authors = new Authors<Member>()
   readonly #readFeeds: ReadFeeds
   /** Members that have gone, and still hold their authors. */
   #keptCount = 0
@@ -70,14 +55,7 @@ export class Audience {
   }
 
   add(handle: string, following: Following, listener: Listener): void {
-    const member = this.#members.get(handle) ?? {
-      handle,
-      listeners: [],
-      authors: [],
-      version: -1,
-      inbox: undefined,
-      depth: 0,
-    }
+    const member = this.#members.get(handle) ?? { handle, listeners: [], follows: [], version: -1 }
     this.#members.set(handle, member)
     member.listeners = member.listeners.concat(listener)
     this.followsChanged(handle, following)
@@ -109,17 +87,10 @@ export class Audience {
     this.#setAuthors(member, [handle, ...follows])
   }
 
-  /** Puts the post into the inboxes, unless it is there. */
+  /** Puts the post into the timelines, unless it is there. */
   deliver(post: Post): SharedPost | undefined {
-    const author = this.#authors.get(post.author)
-    if (author === undefined) return undefined
-    const known = author.posts.find(({ id }) => id === post.id)
-    if (known !== undefined) return known
-    const shared = share(post)
-    keep(author, [shared])
-    if (author.posts.includes(shared))
-      for (const { inbox, depth } of author.members) if (inbox !== undefined) insert(inbox, shared, depth)
-    return shared
+    const json = this.#authors.keep(post)
+    return json === undefined ? undefined : { id: post.id, json }
   }
 
   /** Delivers the post, and pushes it to the author's followers. Returns the number of pushes. */
@@ -127,7 +98,7 @@ export class Audience {
     const shared = this.deliver(post)
     if (shared === undefined) return 0
     let pushed = 0
-    for (const { handle, listeners } of this.#authors.get(post.author)?.members ?? []) {
+    for (const { handle, listeners } of this.#authors.followersOf(post.author)) {
       if (handle === post.author) continue
       for (const listener of listeners) listener.hear(shared, handle)
       pushed += listeners.length
@@ -135,42 +106,23 @@ export class Audience {
     return pushed
   }
 
-  /** Takes a post out of all inboxes. */
+  /** Takes a post out of all timelines. */
   withdraw(postId: string): void {
-    const author = this.#authors.get(splitPostId(postId).author)
-    if (author === undefined) return
-    author.posts = author.posts.filter(({ id }) => id !== postId)
-    for (const member of author.members) member.inbox = undefined
+    this.#authors.withdraw(postId)
   }
 
-  /** The newest posts of a member's inbox as a JSON array. `undefined` until {@link fill} has been called with this limit or more. */
+  /** The newest posts of a member's authors as a JSON array. `undefined` if it needs a {@link fill}. */
   timeline(handle: string, limit: number): string | undefined {
     const member = this.#members.get(handle)
-    if (member?.inbox === undefined || member.depth < limit) return undefined
-    const { inbox } = member
-    let text = inbox[0]?.json ?? ''
-    for (let i = 1; i < Math.min(limit, inbox.length); i++) text += `,${(inbox[i] as SharedPost).json}`
-    return `[${text}]`
+    return member && this.#authors.timeline(member.follows, limit)
   }
 
-  /** Reads only the feeds that no other member has needed. The inbox stays empty if the follows change meanwhile. */
-  async fill(handle: string, limit: number = limits.timelineMax): Promise<void> {
-    const member = this.#members.get(handle)
-    if (member === undefined) return
-    const { authors } = member
-    const unread = authors.filter(({ isWhole }) => !isWhole)
-    const feeds = unread.length === 0 ? [] : await this.#readFeeds(unread.map((author) => author.handle))
-    for (const [i, author] of unread.entries()) {
-      if (author.isWhole) continue
-      author.isWhole = true
-      const missing = (feeds[i] ?? []).filter((post) => !author.posts.some(({ id }) => id === post.id))
-      if (missing.length > 0) keep(author, missing.map(share))
-    }
-    if (member.authors !== authors) return
-    const inbox: SharedPost[] = []
-    member.depth = Math.max(member.depth, limit)
-    for (const { posts } of authors) for (const post of posts) if (!insert(inbox, post, member.depth)) break
-    member.inbox = inbox
+  /** Reads only the feeds that no other member has needed. */
+  async fill(handle: string): Promise<void> {
+    const unread = this.#authors.unreadOf(this.#members.get(handle)?.follows ?? [])
+    if (unread.length === 0) return
+    const feeds = await this.#readFeeds(unread.map((author) => author.handle))
+    for (const [i, author] of unread.entries()) this.#authors.complete(author, feeds[i] ?? [])
   }
 
   /** Returns the member if that was its last listener. */
@@ -180,49 +132,12 @@ export class Audience {
     member.listeners = member.listeners.filter((each) => each !== listener)
     if (member.listeners.length > 0) return undefined
     this.#members.delete(handle)
-    member.inbox = undefined
     return member
   }
 
   #setAuthors(member: Member, handles: readonly string[]): void {
-    const before = member.authors
-    member.authors = handles.map((handle) => {
-      let author = this.#authors.get(handle)
-      if (author === undefined) {
-        author = { handle, members: [member], posts: noPosts, isWhole: false }
-        this.#authors.set(handle, author)
-      } else if (!before.includes(author)) author.members.push(member)
-      return author
-    })
-    member.inbox = undefined
-    for (const author of before) {
-      if (member.authors.includes(author)) continue
-      const { members } = author
-      members[members.indexOf(member)] = members.at(-1) as Member
-      members.pop()
-      if (members.length === 0) this.#authors.delete(author.handle)
-    }
+    const before = member.follows
+    member.follows = handles.map((handle) => this.#authors.follow(handle, member))
+    for (const follow of before) this.#authors.unfollow(follow)
   }
-}
-
-function share(post: Post): SharedPost {
-  return { id: post.id, atMs: post.atMs, number: splitPostId(post.id).number, json: asciiJson(post) }
-}
-
-function keep(author: Author, posts: readonly SharedPost[]): void {
-  author.posts = [...posts, ...author.posts]
-    .sort((a, b) => b.number - a.number)
-    .slice(0, limits.postsPerAuthorMax)
-    .sort(newestFirst)
-}
-
-/** Returns false if the post is too old for a full inbox. */
-function insert(inbox: SharedPost[], post: SharedPost, depth: number): boolean {
-  const last = inbox[depth - 1]
-  if (last !== undefined && newestFirst(last, post) < 0) return false
-  let at = 0
-  while (at < inbox.length && newestFirst(inbox[at] as SharedPost, post) < 0) at++
-  for (let i = Math.min(inbox.length, depth - 1); i > at; i--) inbox[i] = inbox[i - 1] as SharedPost
-  inbox[at] = post
-  return true
 }

@@ -56,7 +56,7 @@ function reads({ agora, audience, edits, counters }: Core): readonly Operation[]
         if (!(cached ?? isLink)) return exact(as, limit)
         return (
           fromInbox(as, limit) ??
-          audience.fill(as, limit).then<object>(() => fromInbox(as, limit) ?? exact(as, limit))
+          audience.fill(as).then<object>(() => fromInbox(as, limit) ?? exact(as, limit))
         )
       },
     }),

@@ -1,4 +1,4 @@
-import { setTimeout as wait } from 'node:timers/promises'
+import { setImmediate as endOfTurn } from 'node:timers/promises'
 import type { ReadFeeds } from './audience.ts'
 
 interface Batch {
@@ -8,13 +8,11 @@ interface Batch {
 
 /** As many as one transaction of the store can read. */
 const authorsMax = 128
-const gapMs = 20
 
-/** Gathers the reads that fill inboxes: a round trip to the store costs far more than a key. A lone read does not wait. */
+/** Gathers the reads of one turn: a round trip to the store costs far more than a key. */
 export class FeedReads {
   readonly #readFeeds: ReadFeeds
   #open: Batch | undefined
-  #sentMs = Number.NEGATIVE_INFINITY
 
   constructor(readFeeds: ReadFeeds) {
     this.#readFeeds = readFeeds
@@ -29,11 +27,8 @@ export class FeedReads {
 
   #begin(): Batch {
     const authors: string[] = []
-    // The actors' batches leave at the same multiples, so all share a packet.
-    const isBusy = performance.now() - this.#sentMs < gapMs
-    const feeds = wait(isBusy ? gapMs - (Date.now() % gapMs) : 0).then(() => {
+    const feeds = endOfTurn().then(() => {
       if (this.#open?.authors === authors) this.#open = undefined
-      this.#sentMs = performance.now()
       return this.#readFeeds(authors)
     })
     this.#open = { authors, feeds }

@@ -1,6 +1,7 @@
 import type { Agora } from './agora.ts'
 import { AlthingError, trace } from './althing.ts'
 import type { Audience, Listener, SharedPost } from './audience.ts'
+import type { Beat } from './beat.ts'
 import type { ClientSocket, Conversation } from './client-socket.ts'
 import { attachForm, parseForm } from './forms.ts'
 import { type FrontDesk, retryKeyOf } from './front-desk.ts'
@@ -11,6 +12,7 @@ import type { WorkerCounters } from './worker-counters.ts'
 export interface LinkOptions {
   readonly agora: Agora
   readonly audience: Audience
+  readonly beat: Beat
   readonly desk: FrontDesk
   readonly counters: WorkerCounters
   /** Share of the requests that get a trace. */
@@ -24,10 +26,8 @@ interface Request {
   readonly key?: unknown
 }
 
-/** A frame is sent once it has this many characters, else at the end of the turn. */
+/** A frame is sent once it has this many characters, else at the beat. */
 const frameLength = 128 * 1024
-/** On a busy link frames are this far apart, because each costs a system call here, two in the gateway and one in the client. */
-const frameGapMs = 8
 const done = {}
 
 /**
@@ -42,7 +42,6 @@ export class Link implements Conversation, Listener {
   readonly #attaching = new Map<string, Promise<unknown>>()
   #frame = ''
   #isFlushDue = false
-  #flushedMs = 0
   /** The post at the end of the frame, whose list of handles is still open. */
   #pushing: SharedPost | undefined
   #underWay = 0
@@ -58,7 +57,11 @@ export class Link implements Conversation, Listener {
       throw refusal(
         'a frame is an array of requests, each with an id: a whole number, or text of at most 64 characters',
       )
-    for (const request of frame) if (this.#socket.isOpen) this.#take(request)
+    this.#underWay += 1
+    this.#options.beat.start(frame.length, () => {
+      for (const request of frame) if (this.#socket.isOpen) this.#take(request)
+      if (--this.#underWay === 0) this.#finished?.()
+    })
   }
 
   complaint(error: unknown): object {
@@ -178,14 +181,11 @@ export class Link implements Conversation, Listener {
     this.#frame += this.#frame === '' ? `[${item}` : `,${item}`
     if (this.#isFlushDue) return
     this.#isFlushDue = true
-    const leftMs = this.#flushedMs + frameGapMs - performance.now()
-    if (leftMs >= 1) setTimeout(this.#flushDue, leftMs)
-    else setImmediate(this.#flushDue)
+    this.#options.beat.flush(this.#flushDue)
   }
 
   readonly #flushDue = (): void => {
     this.#isFlushDue = false
-    this.#flushedMs = performance.now()
     this.#flush()
   }
 

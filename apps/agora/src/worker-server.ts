@@ -7,6 +7,7 @@ import { getRequestListener } from '@hono/node-server'
 import { Agora } from './agora.ts'
 import { type ActorHost, type ActorHostOptions, type Althing, isAlthingError } from './althing.ts'
 import { Audience } from './audience.ts'
+import { Beat, commitMs } from './beat.ts'
 import { type Core, coreOperations } from './core-operations.ts'
 import { FeedReads } from './feed-reads.ts'
 import { Findings } from './findings.ts'
@@ -53,7 +54,7 @@ export interface WorkerServerOptions {
 }
 
 /** A killed worker's agents wake elsewhere after about `ttl`. An agent stays awake for about as long as a visit lasts. */
-const hosting = { ttl: '3s', idle: '5m', linger: '20ms' } as const
+const hosting = { ttl: '3s', idle: '5m', linger: commitMs } as const
 
 /** One worker: its share of the agents' actors, the services, and the HTTP and WebSocket server before them. */
 export class WorkerServer {
@@ -97,7 +98,15 @@ export class WorkerServer {
       this.#services.flatMap(({ sockets = {} }) => Object.entries(sockets)),
     )
     const traceShare = options.linkTraceShare ?? 0
-    this.#sockets = new Sockets({ ...core, desk, readers, workerId, ofServices, traceShare })
+    this.#sockets = new Sockets({
+      ...core,
+      desk,
+      readers,
+      workerId,
+      ofServices,
+      traceShare,
+      beat: new Beat(),
+    })
     const listener = getRequestListener(api.fetch)
     this.#server = createServer(
       { keepAliveTimeout: 65_000, requestTimeout: 30_000 },

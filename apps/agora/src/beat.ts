@@ -1,0 +1,50 @@
+/** The actors commit at multiples of this on the wall clock. */
+export const commitMs = 20
+const beatMs = commitMs / 2
+/** Requests start so long before the commit, to be in it. */
+const leadMs = 6
+/** A worker is busy for a second after it got so many frames and requests in this time. */
+const busy = { frames: 8, requests: 30, ms: 100 }
+
+/**
+ * A busy worker serves its links at a beat. Waking up costs it more than several requests do, and each batch also wakes
+ * the other workers, a gateway and a client. An idle worker answers at once.
+ */
+export class Beat {
+  readonly #starts: (() => void)[] = []
+  readonly #flushes: (() => void)[] = []
+  #timer: NodeJS.Timeout | undefined
+  #window = { endMs: 0, frames: 0, requests: 0 }
+  #busyUntilMs = 0
+
+  /** Starts the requests of a frame. Frames keep their order. */
+  start(requests: number, start: () => void): void {
+    const nowMs = performance.now()
+    if (nowMs >= this.#window.endMs) this.#window = { endMs: nowMs + busy.ms, frames: 0, requests: 0 }
+    this.#window.requests += requests
+    if (++this.#window.frames >= busy.frames && this.#window.requests >= busy.requests)
+      this.#busyUntilMs = nowMs + 1_000
+    if (this.#isHeld()) this.#starts.push(start)
+    else start()
+  }
+
+  flush(flush: () => void): void {
+    if (this.#isHeld()) this.#flushes.push(flush)
+    else setImmediate(flush)
+  }
+
+  #isHeld(): boolean {
+    if (performance.now() < this.#busyUntilMs)
+      this.#timer ??= setTimeout(this.#strike, beatMs - ((Date.now() + leadMs) % beatMs))
+    return this.#timer !== undefined
+  }
+
+  readonly #strike = (): void => {
+    for (const start of this.#starts.splice(0)) start()
+    this.#timer = undefined
+    // After the promises that these requests have settled.
+    setImmediate(() => {
+      for (const flush of this.#flushes.splice(0)) flush()
+    })
+  }
+}
