@@ -46,7 +46,7 @@ export async function benchAgora(options: AgoraOptions, print: Print): Promise<A
       : `a sleeping agent: ${whole(filled.sleepingBytes)} bytes of memory on each node, none on a worker`,
   )
   print(
-    `an awake agent: ${whole(awakeBytes)} bytes on a worker, with inboxes and caches (${whole(awake)} are awake)\n`,
+    `an awake agent: ${whole(awakeBytes)} bytes on a worker, with timelines and caches (${whole(awake)} are awake)\n`,
   )
   for (const [goal, isMet] of Object.entries(goals)) print(`${isMet ? 'met    ' : 'NOT MET'}  ${goal}`)
   const notMet = Object.keys(goals).filter((goal) => !goals[goal])

@@ -26,7 +26,7 @@ export function coreOperations(core: Core): readonly Operation[] {
   return [...reads(core), ...writes(core)]
 }
 
-/** The author finds its post in its inbox at once, before the topic brings it. */
+/** The author finds its post in its timeline at once, before the topic brings it. */
 export async function makePost(
   core: Core,
   input: NewPost,
@@ -41,7 +41,7 @@ export async function makePost(
 
 function reads({ agora, audience, edits, counters }: Core): readonly Operation[] {
   const exact = async (handle: string, limit: number) => ({ posts: await agora.timeline(handle, limit) })
-  const fromInbox = (handle: string, limit: number): Encoded | undefined => {
+  const fromCache = (handle: string, limit: number): Encoded | undefined => {
     const posts = audience.timeline(handle, limit)
     return posts === undefined ? undefined : new Encoded(`{"posts":${posts}}`)
   }
@@ -55,8 +55,8 @@ function reads({ agora, audience, edits, counters }: Core): readonly Operation[]
         counters.timelines += 1
         if (!(cached ?? isLink)) return exact(as, limit)
         return (
-          fromInbox(as, limit) ??
-          audience.fill(as).then<object>(() => fromInbox(as, limit) ?? exact(as, limit))
+          fromCache(as, limit) ??
+          audience.fill(as).then<object>(() => fromCache(as, limit) ?? exact(as, limit))
         )
       },
     }),

@@ -40,7 +40,7 @@ export const postForm = z.strictObject({
 
 export const timelineForm = z.strictObject({
   limit: z.coerce.number().int().min(1).max(limits.timelineMax).default(50),
-  /** From the inbox of a connected agent, which may lack the posts of the last moment. Default: on links. */
+  /** From the cache of its worker, which may lack the posts of the last moment. Default: on links. */
   cached: z.union([z.boolean(), z.stringbool()]).optional(),
 })
 

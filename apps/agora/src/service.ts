@@ -38,7 +38,7 @@ export interface ServiceContext {
   onPost(listener: (post: Post, isNew: boolean) => void): void
   /** Every clap that this worker took, once it is stored. A retry with the same key comes again. Be quick. */
   onClap(listener: (clap: Clap) => void): void
-  /** Takes a post out of this worker's inboxes. */
+  /** Takes a post out of this worker's timelines. */
   withdraw(postId: string): void
   readonly logError: (error: unknown) => void
   /** Aborts when the worker stops, after its last request and before {@link Service.close}. */
