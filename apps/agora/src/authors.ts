@@ -56,7 +56,7 @@ export class Authors<Follower> {
     let follow = this.#authors.get(this.#rows.get(handle) ?? noRow, ofAuthor.firstFollow)
     for (; follow !== noRow; follow = this.#follows.get(follow, ofFollow.next))
       followers.push(this.#followers[follow] as Follower)
-    return followers
+    return followers.reverse()
   }
 
   /** Returns the post's JSON, unless nobody follows its author. */
