@@ -58,3 +58,15 @@ test('an actor that is busy, large, has memory or woke on an empty host keeps it
     }
   })
 })
+
+test('a state that is no longer JSON stays as it is, and the host goes on', async () => {
+  await simulate(async (app) => {
+    const { actors } = await crowdedHost(app)
+    const inner: unknown[] = []
+    await actors.call('a', 'add', { item: Object.freeze({ inner }) })
+    await actors.call('b', 'add', { item: 1 })
+    inner.push(inner)
+    await sleep(app.world, 500)
+    expect([await actors.call('a', 'wasPacked'), await actors.call('b', 'wasPacked')]).toEqual([false, true])
+  })
+})

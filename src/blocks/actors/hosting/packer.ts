@@ -88,9 +88,14 @@ export class Packer {
       hasObjects ||= typeof changed[part] === 'object'
     }
     if (!hasObjects) return undefined
-    const json = exactJson(changed)
-    // Counting the bytes also joins the pieces in which V8 has built the text.
-    return Buffer.byteLength(json) > packedBytesMax ? undefined : json
+    try {
+      const json = exactJson(changed)
+      // Counting the bytes also joins the pieces in which V8 has built the text.
+      return Buffer.byteLength(json) > packedBytesMax ? undefined : json
+    } catch {
+      // The program has changed the inside of a value that it froze itself. Its next `set` of that value reports it.
+      return undefined
+    }
   }
 }
 
