@@ -49,3 +49,8 @@ test('how full a store is, is told with what it means', () => {
     /: full, refuses to grow: the disk is all but full\n$/,
   )
 })
+
+test('--linger takes 0 to 50 ms', () => {
+  expect(['0ms', '50ms'].map((linger) => storeFrom({ linger }).lingerMs)).toEqual([0, 50])
+  expect(() => storeFrom({ linger: '51ms' })).toThrow('--linger is "51ms", but must be from 0 to 50ms')
+})

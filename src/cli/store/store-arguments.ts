@@ -41,7 +41,9 @@ export function storeFrom(given: Typed<typeof storeForm>): StoreSettings {
     keepRevisions: wholeNumber('--keep-revisions', keepRevisions),
     snapshotEntries: wholeNumber('--snapshot-entries', snapshotEntries),
     lingerMs:
-      linger === undefined ? undefined : checkedLingerMs('--linger', durationMs('--linger', linger), linger),
+      linger === undefined
+        ? undefined
+        : checkedLingerMs('--linger', durationMs('--linger', linger, 0), linger),
     leaseDriftMax: leaseReads === undefined ? undefined : driftFrom(leaseReads),
   }
 }
