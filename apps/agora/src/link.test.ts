@@ -127,6 +127,17 @@ describe('a link', () => {
       .toMatchObject({ ok: { followers: 1, posts: 1 } })
   })
 
+  test('runs the writes that a busy worker got just before the link closed', async () => {
+    const worker = await startWorker()
+    const [leaving, staying] = [await Client.of(worker, 'ada'), await Client.of(worker, 'bob')]
+    for (let i = 0; i < 40; i++) void leaving.ask('ada', 'timeline')
+    void leaving.ask('ada', 'post', { text: 'goodbye' })
+    leaving.socket.close()
+    await expect
+      .poll(() => staying.ask('bob', 'posts', { handle: 'ada' }), patient)
+      .toMatchObject({ ok: { posts: [{ text: 'goodbye' }] } })
+  })
+
   test('serves an agent only between its attach and its detach, in the order of the frame', async () => {
     const worker = await startWorker()
     await Client.of(worker, 'ada')

@@ -57,9 +57,10 @@ export class Link implements Conversation, Listener {
       throw refusal(
         'a frame is an array of requests, each with an id: a whole number, or text of at most 64 characters',
       )
+    if (!this.#socket.isOpen) return
     this.#underWay += 1
     this.#options.beat.start(frame.length, () => {
-      for (const request of frame) if (this.#socket.isOpen) this.#take(request)
+      for (const request of frame) this.#take(request)
       if (--this.#underWay === 0) this.#finished?.()
     })
   }
@@ -83,8 +84,11 @@ export class Link implements Conversation, Listener {
   }
 
   end(): void {
-    void this.#options.audience.removeAll(this.#attached, this)
-    this.#attached.clear()
+    // Behind the frames that came before the end, and wait for the beat.
+    this.#options.beat.start(0, () => {
+      void this.#options.audience.removeAll(this.#attached, this)
+      this.#attached.clear()
+    })
   }
 
   #take(request: Request): void {
