@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { prefixRange, textFromBytes } from '../../core/base/bytes.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import { type TracedOperation, traceOperation } from '../../core/contracts/tracing.ts'
+import { addSampler, type TracedOperation, traceOperation } from '../../core/contracts/tracing.ts'
 import { putJson } from '../../core/block/key-operations.ts'
 import {
   eventually,
@@ -334,6 +334,35 @@ test('a call joins the trace that it is made in, also at another host, and start
     { name: 'althing.actors.serve', remote: context },
     { name: 'althing.actors.call', subject: 'counters', cause: { name: 'request' } },
   ])
+})
+
+test('a sampled trace follows 16 tells in a row, and no tell of another call', async () => {
+  const context = { traceId: 'a'.repeat(32), spanId: 'b'.repeat(16), flags: 1 }
+  const senders: unknown[] = []
+  const hear = (operation: TracedOperation): void => {
+    if (operation.outcome === undefined) operation.context = context
+    else if (operation.name === 'althing.actors.tell') senders.push(operation.remote)
+  }
+  await simulate(async (app) => {
+    const limit = (end: () => void) => app.world.timers.after(60_000, end)
+    onTestFinished(addSampler({ samples: () => false, hear, limit }))
+    let steps = 0
+    const loops = new ActorService(app).open('loops', {
+      state: {},
+      methods: {
+        step(self, left: number) {
+          steps++
+          if (left > 0) self.tell(self.id, 'step', left - 1)
+        },
+      },
+    })
+    await loops.host()
+    await loops.call('plain', 'step', 20)
+    await traceOperation({ name: 'request', isSampled: true }, () => loops.call('traced', 'step', 20))
+    await sleep(app.world, 10_000)
+    expect(steps).toBe(42)
+  })
+  expect(senders).toMatchObject(Array.from({ length: 16 }, () => context))
 })
 
 test('each call of a shared transaction shows its wait for the store', async () => {

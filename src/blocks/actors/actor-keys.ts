@@ -48,6 +48,9 @@ export interface MailRecord {
   readonly id: string
   readonly method: string
   readonly input?: unknown
+  readonly traceparent?: string
+  /** The tells in a row that have carried this trace, this one included. */
+  readonly hops?: number
 }
 
 export class ActorKeys {

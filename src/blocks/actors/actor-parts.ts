@@ -30,6 +30,8 @@ export interface Request {
   readonly deadlineMs: number
   /** For a tell: its key in the store, which is deleted with the method's changes. */
   readonly mailKey?: string
+  /** For a tell: how many tells in a row have carried its trace. */
+  readonly hops?: number | undefined
   /** Its span, if the caller is traced. */
   readonly operation?: Operation | undefined
   /** Tells a local call that it has joined or left the scheduler's queue. */

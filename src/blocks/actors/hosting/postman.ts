@@ -5,7 +5,8 @@ import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { untilBeatMs } from '../../../core/contracts/beat.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { type KeyValue, limitsOf } from '../../../core/contracts/store.ts'
-import { isTraced, traceOperation } from '../../../core/contracts/tracing.ts'
+import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
+import { traceOperation } from '../../../core/contracts/tracing.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { MailRecord } from '../actor-keys.ts'
 import type { ActorParts, Request } from '../actor-parts.ts'
@@ -149,7 +150,7 @@ export class Postman {
   }
 
   #take(box: Box, { key, value }: KeyValue): void {
-    const { id, method, input } = objectFromBytes<MailRecord>(value) ?? {}
+    const { id, method, input, traceparent, hops } = objectFromBytes<MailRecord>(value) ?? {}
     box.taken.add(key)
     if (typeof id !== 'string' || typeof method !== 'string')
       return this.#log('warn', 'a stored tell is damaged; delete its key', { key })
@@ -163,6 +164,7 @@ export class Postman {
       box.putOff.push(key)
     }
     const subject = this.#parts.kind.name
+    const remote = parseTraceparent(traceparent)
     const request: Request = {
       id,
       method,
@@ -171,12 +173,11 @@ export class Postman {
       isRepeat: false,
       deadlineMs: Infinity,
       mailKey: key,
+      hops,
       serial: () => key,
       around: (work) =>
         detached(() =>
-          isTraced()
-            ? traceOperation({ name: 'althing.actors.tell', subject, kind: 'consumer' }, work)
-            : work(),
+          traceOperation({ name: 'althing.actors.tell', subject, kind: 'consumer', remote }, work),
         ),
       succeed: done,
       fail: (error) => {

@@ -259,7 +259,7 @@ export class Stage {
     if (method === undefined)
       return request.refuse(refusal('not-found', `the actor's host has no method '${request.method}'`))
     this.#packer.unpack(cell)
-    const turn = new Turn(cell, this.#options.rules)
+    const turn = new Turn(cell, this.#options.rules, request.hops)
     cell.phase = 'busy'
     let result: unknown
     this.#depth++

@@ -1,6 +1,8 @@
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { formatTraceparent } from '../../../core/contracts/trace-context.ts'
+import { currentTrace } from '../../../core/contracts/tracing.ts'
 import { unchangedJson } from '../../../core/contracts/values.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import type { MailRecord } from '../actor-keys.ts'
@@ -17,16 +19,21 @@ export interface TurnRules {
   mailKey(from: Cell, to: string): string
 }
 
+/** A trace follows so many tells in a row. Otherwise an actor that keeps telling itself would make it endless. */
+const tracedHopsMax = 16
+
 /** What one run of a method sees and changes. The actor takes the changes over only when the method has succeeded. */
 export class Turn implements Actor<AnyState, unknown> {
   readonly #cell: Cell
   readonly #rules: TurnRules
+  readonly #hops: number
   #state: AnyState
   #write: Write | undefined
   #lost: LazySignal | undefined
   #isOver = false
 
-  constructor(cell: Cell, rules: TurnRules) {
+  constructor(cell: Cell, rules: TurnRules, hops = 0) {
+    this.#hops = hops
     this.#cell = cell
     this.#rules = rules
     this.#state = cell.state
@@ -80,7 +87,15 @@ export class Turn implements Actor<AnyState, unknown> {
     checkedName('id', id)
     this.#rules.kind.assertMethod(method)
     const json = messageJson('input', { id, method, input } satisfies MailRecord)
-    this.#put('the tell', this.#rules.mailKey(this.#cell, id), json)
+    this.#put('the tell', this.#rules.mailKey(this.#cell, id), this.#withTrace(json))
+  }
+
+  /** A tell that fits only without its trace goes without. */
+  #withTrace(json: string): string {
+    const trace = currentTrace()
+    if (trace === undefined || this.#hops >= tracedHopsMax) return json
+    const traced = `${json.slice(0, -1)},"traceparent":"${formatTraceparent(trace)}","hops":${this.#hops + 1}}`
+    return Buffer.byteLength(traced) <= this.#rules.valueBytesMax ? traced : json
   }
 
   #put(what: string, key: string, json: string | undefined): void {
@@ -88,7 +103,7 @@ export class Turn implements Actor<AnyState, unknown> {
     if (this.#isOver)
       throw refusal(
         'closed',
-        `the method of '${this.id}' has ended, so ${what} cannot be stored; await the work`,
+        `${what} cannot be stored, because this method of the actor '${this.id}' has ended; await the work`,
       )
     const value = json === undefined ? undefined : Buffer.from(json)
     const { valueBytesMax } = this.#rules
