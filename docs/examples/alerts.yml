@@ -151,6 +151,14 @@ groups:
           summary: 'The event loop of node {{ $labels.node }} runs late'
           description: 'Give the machine more CPU, or run less beside the node. A loop that is blocked for the election timeout causes an election.'
           runbook_url: 'docs/operations/runbook.md#althingloopheldup'
+      - alert: AlthingHeapNearlyFull
+        expr: max by (cluster) (althing_findings{check="heap",severity="warning"}) > 0
+        for: 300s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A node has used most of its heap'
+          description: 'It crashes at the limit. althing doctor names the node, and the limit to restart it with.'
+          runbook_url: 'docs/operations/runbook.md#althingheapnearlyfull'
       - alert: AlthingStoreNearlyFull
         expr: max by (cluster) (althing_findings{check="quota",severity="warning"}) > 0
         for: 300s

@@ -233,6 +233,7 @@ export const en = {
   'check.disk': 'Disk speed',
   'check.blocks': 'Blocks of files',
   'check.disk-space': 'Disk space',
+  'check.heap': 'Heap',
   'check.event-loop': 'Event loop',
   'check.leadership': 'Leadership',
   'check.quota': 'Quota',

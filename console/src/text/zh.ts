@@ -223,6 +223,7 @@ export const zh: Readonly<Record<TextKey, string>> = {
   'check.disk': '磁盘速度',
   'check.blocks': '文件的数据块',
   'check.disk-space': '磁盘空间',
+  'check.heap': '堆内存',
   'check.event-loop': '事件循环',
   'check.leadership': '领导权',
   'check.quota': '配额',

@@ -126,7 +126,7 @@ describe('the doctor', () => {
       answer(1, { vitals: { loopDelay, heap: { usedBytes: share * gib, limitBytes: gib } } }),
     ]
     expect(wrong(using(0.7))).toEqual([])
-    expect(wrong(using(0.9))).toEqual([{ check: 'quota', severity: 'warning', node: 1 }])
+    expect(wrong(using(0.9))).toEqual([{ check: 'heap', severity: 'warning', node: 1 }])
   })
 
   test('reports a full disk once', () => {

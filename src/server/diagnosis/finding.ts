@@ -18,6 +18,7 @@ export const checks = [
   'disk',
   'disk-space',
   'event-loop',
+  'heap',
   'leadership',
   'quota',
   'leases',

@@ -83,7 +83,7 @@ function heapFinding({ id, vitals }: NodeStatus): Finding[] {
   if (heap === undefined || heap.usedBytes < heapShareWarning * heap.limitBytes) return []
   const message = `node ${id} uses ${shownBytes(heap.usedBytes)} of its heap limit of ${shownBytes(heap.limitBytes)}`
   const advice = `it crashes at the limit. Restart it with NODE_OPTIONS=--max-old-space-size=${Math.round((2 * heap.limitBytes) / 1024 ** 2)}, on a machine with enough memory`
-  return [warning('quota', message, advice, { node: id, subject: 'heap' })]
+  return [warning('heap', message, advice, { node: id })]
 }
 
 function latencyFinding(name: string, p99Ms: number, p50Ms?: number, node?: number): Finding {

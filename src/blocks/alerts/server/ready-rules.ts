@@ -201,6 +201,13 @@ export const readyRules: readonly AlertRule[] = [
       'Give the machine more CPU, or run less beside the node. A loop that is blocked for the election timeout causes an election.',
   },
   {
+    name: 'AlthingHeapNearlyFull',
+    ...found('heap', 'warning'),
+    for: '5m',
+    summary: 'A node has used most of its heap',
+    advice: 'It crashes at the limit. althing doctor names the node, and the limit to restart it with.',
+  },
+  {
     name: 'AlthingStoreNearlyFull',
     ...found('quota', 'warning'),
     for: '5m',
