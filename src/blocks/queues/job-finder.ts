@@ -74,7 +74,7 @@ const examinedMax = 10_000
 /** Finds jobs for people to look at. A cursor is a stored state and the engine's cursor. */
 export async function findJobs(
   link: QueueLink,
-  { state, contains = '', limit: given, cursor }: JobFilter,
+  { state, contains = '', limit: given = 0, cursor }: Partial<JobFilter>,
   call: CallOptions,
 ): Promise<JobPage> {
   const limit = given > 0 ? Math.ceil(given) : Infinity

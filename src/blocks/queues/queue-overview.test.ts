@@ -50,6 +50,7 @@ describe('the overview of queues', () => {
         (await overview.jobs('work', { limit: 10, ...filter })).jobs.map(({ id }) => id)
       expect(await found({ state: 'waiting' })).toEqual(['waiting'])
       expect((await found({})).sort()).toEqual(['active', 'delayed', 'retrying', 'waiting'])
+      expect((await overview.jobs('work')).jobs).toHaveLength(4)
       expect(await found({ contains: 'not yet' })).toEqual(['retrying'])
       expect(await overview.job('work', 'dead')).toMatchObject({
         data: 'rejected',

@@ -87,7 +87,7 @@ export class QueueOverview {
     })
   }
 
-  jobs(queue: string, filter: CallOptions & JobFilter): Promise<JobPage> {
+  jobs(queue: string, filter: CallOptions & Partial<JobFilter> = {}): Promise<JobPage> {
     return this.#on(queue, filter, async (link, call) => {
       const page = await findJobs(link, filter, call)
       if (page.jobs.length === 0) await assertKnown(link, call)
