@@ -22,9 +22,9 @@ const growthBytesMax = 256 * 1024 * 1024
 
 const clientHello = frame(encodeHello({ kind: 'client', clusterId: clusterName, from: 0 }))
 /** As a node greets, node 2 by default, when it has the data folder of this storage id. */
-const peerHello = (storageId?: string, from = 2): Buffer => {
+const peerHello = (storageId?: string, from = 2, clusterId = clusterName): Buffer => {
   const kept = storageId === undefined ? {} : { storageId }
-  return frame(encodeHello({ kind: 'peer', clusterId: clusterName, from, peerVersion, ...kept }))
+  return frame(encodeHello({ kind: 'peer', clusterId, from, peerVersion, ...kept }))
 }
 
 let cluster: NodeCluster
@@ -96,7 +96,7 @@ describe("a node's port", () => {
     ['a greeting of another protocol', [preface, hello('kafka', 1, 0, '', 0)], /Althing protocol/],
     ['a greeting of version 99', [preface, hello('althing', 99, 0, '', 0)], /version 99/],
     ['a greeting with fields of wrong types', [preface, hello('althing', 1, 0, 7, 'x')], /malformed hello/],
-    ['a member of another cluster', [preface, hello('althing', 1, 1, 'other', 2)], /cluster other/],
+    ['a member of another cluster', [preface, peerHello(undefined, 2, 'other')], /cluster other/],
     ['a peer that is no member', [preface, peerHello(undefined, 9)], /not another member/],
     ['a peer older than any release', [preface, hello('althing', 1, 1, clusterName, 2)], /speaks version 1/],
     ['a client whose request is no request', [preface, clientHello, frame(pack({ id: 1 }))], /malformed/],

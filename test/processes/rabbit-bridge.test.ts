@@ -268,8 +268,11 @@ describe.skipIf(unavailable !== undefined)('a bridge to RabbitMQ', () => {
     await using own = await open('memory:', { world: { ...althing.world, logger } })
     const from = own.queues.open('blocked')
     await using _ = await own.queues.bridge({ from, to: rabbit(full.url, { exchange: 'amq.fanout' }) })
-    await from.add('x')
-    await eventually('it warns', () => logged.some((message) => message.includes('blocks publishers')))
+    // RabbitMQ blocks only a connection that publishes after the alarm has begun.
+    await eventually('it warns', async () => {
+      await from.add('x')
+      return logged.some((message) => message.includes('blocks publishers'))
+    })
   })
 
   test('loses nothing in either direction when RabbitMQ is killed', { tags: 'long' }, async () => {
