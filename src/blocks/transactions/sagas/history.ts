@@ -10,6 +10,7 @@ import type { CallOptions, KeyValue, Operation, Store } from '../../../core/cont
 import { inChunks } from '../../../core/messages/in-chunks.ts'
 import {
   type Effort,
+  endedSagas,
   keys,
   type SagaRecord,
   type StepRecord,
@@ -28,8 +29,6 @@ const settledMax = 2 * 1024
 const unsettledMax = 32 * 1024
 const pageMax = 96 * 1024
 const expiryPrefix = `${transactionsPrefix}history-expiry/`
-/** The record goes first. */
-const graceMs = 60_000
 
 /** The whole record of one saga, and which part of it must be written. */
 export class History {
@@ -156,7 +155,7 @@ export function deleteHistory(record: SagaRecord): Operation[] {
 
 export function expireHistory(record: SagaRecord, untilMs: number): Operation[] {
   if (record.pages === undefined) return []
-  return [putJson(`${expiryPrefix}${sortable(untilMs + graceMs)}/${stepNonceOf(record)}`, 0)]
+  return [putJson(`${expiryPrefix}${sortable(untilMs)}/${stepNonceOf(record)}`, 0)]
 }
 
 export const endedHistories = {
@@ -164,6 +163,8 @@ export const endedHistories = {
     const due = { key: expiryPrefix, end: expiryPrefix + sortable(nowMs), limit: 100 }
     for (let more = true; more; ) {
       const page = await store.range(due, { signal })
+      // Their records were written with them and are due too. None may outlive its pages.
+      if (page.kvs.length > 0) await endedSagas.sweep(store, nowMs, signal)
       for (const { key } of page.kvs)
         await store.txn(
           { then: [deleteKey(key), deletePages(key.slice(key.lastIndexOf('/') + 1))] },

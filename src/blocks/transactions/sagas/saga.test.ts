@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { putJson, readKeys, recordIn } from '../../../core/block/key-operations.ts'
-import { type App, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
+import { type App, keysUnder, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { reject } from '../../queues/job-errors.ts'
 import { QueueOverview } from '../../queues/queue-overview.ts'
 import { TransactionService } from '../transaction-service.ts'
@@ -315,4 +315,16 @@ test('a Map or Set that loses its entries is warned of, once, and fails nothing'
       [expect.stringContaining('its result'), { code: 'ALTHING_LOST_ENTRIES' }],
     ])
     warn.mockRestore()
+  }))
+
+test('the pages of an ended saga stay for keepFor, and go with its record', () =>
+  simulate(async (app) => {
+    const measure = setUp(app).service.saga('measure', async (_saga, text: string) => text.length)
+    const input = 'x'.repeat(3_000)
+    await measure.run(input, { id: 'm', keepFor: '1m' })
+    await sleep(app.world, 59_000)
+    expect(await keysUnder(app.store, keys.history)).toHaveLength(1)
+    expect(await measure.history('m')).toMatchObject({ input })
+    await sleep(app.world, 17_000)
+    for (const prefix of [keys.ended, keys.history]) expect(await keysUnder(app.store, prefix)).toEqual([])
   }))
