@@ -74,7 +74,7 @@ afterAll(async () => {
 
 test('the folder holds less than 300 kB', () => {
   const sizes = readdirSync(folder).map((name) => statSync(join(folder, name)).size)
-  expect(sizes).toHaveLength(4)
+  expect(sizes).toHaveLength(5)
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(bytesMax)
 })
 
