@@ -1,6 +1,8 @@
 // The random program moves to each real server half way, or away from it. It must compute what it does in the simulator.
+import { open } from 'althing'
 import { createNodeWorld } from 'althing/world'
 import { afterAll, beforeAll, test } from 'vitest'
+import { prefixRange } from '../../src/core/base/bytes.ts'
 import { setUps, withServers } from '../compatibility/outside-servers.ts'
 import { pause } from '../processes/support/eventually.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
@@ -10,10 +12,19 @@ import { simulateProgram } from '../random-program/simulated-site.ts'
 
 const seed = 1
 let undisturbed: Results
+/** Cached values and rate limit counts do not migrate from or to Redis. */
+let startedCold: Results
 let started = 0
 
 beforeAll(async () => {
   undisturbed = await simulateProgram(seed)
+  startedCold = await simulateProgram(seed, async (firstHalf, old, { world }) => {
+    await firstHalf()
+    await using althing = await open(old.url, { world })
+    for (const prefix of ['/althing/caches/entries/', '/althing/caches/tags/', '/althing/resilience/limits/'])
+      await althing.raw.txn({ then: [{ op: 'delete', ...prefixRange(prefix) }] })
+    return old
+  })
 })
 afterAll(removeScratchFolders)
 
@@ -39,6 +50,6 @@ for (const [engine, setUp] of Object.entries(setUps))
           await migrate(world, from, to, { withoutTopics: true, withoutBlobs: true })
           return { ...rest, url: to }
         })
-        expect(results).toEqual(undisturbed)
+        expect(results).toEqual(engine === 'redis' ? startedCold : undisturbed)
       })
     })
