@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
+import { build } from 'rolldown'
 import type { Level } from '../levels/level.ts'
 import { Child } from '../processes/support/child.ts'
 import { packageFolder } from '../processes/support/package-folder.ts'
@@ -98,9 +99,14 @@ export class Hunter {
   }
 }
 
+/** Only the command, without its packages: the whole build takes longer than most hunts. */
 async function bundle(folder: string): Promise<void> {
-  const build = Child.script(join(folder, 'scripts', 'bundle.mjs'))
-  if ((await build.ended).code !== 0) throw new Error(`the simulator cannot be built:\n${build.errors}`)
+  await build({
+    input: join(folder, 'src', 'cli', 'main.ts'),
+    platform: 'node',
+    external: /^(?![./]|\w:)/,
+    output: { dir: join(folder, 'dist', 'src', 'cli'), format: 'esm', cleanDir: true },
+  })
 }
 
 async function simulate(

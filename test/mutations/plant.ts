@@ -14,16 +14,7 @@ export function mutated({ name, file, find, replace }: Mutation, source: string)
   return source.replace(find, () => replace)
 }
 
-const copied = [
-  'src',
-  'test',
-  'scripts',
-  'docs',
-  'apps/agora/page/client.ts',
-  'package.json',
-  'vitest.config.ts',
-  'tsconfig.json',
-]
+const copied = ['src', 'test', 'scripts', 'docs', 'package.json', 'vitest.config.ts', 'tsconfig.json']
 
 /** A copy of the sources, into which mutants are planted one at a time. Reusing it keeps vitest's compiled modules. */
 export class SourceCopy {
