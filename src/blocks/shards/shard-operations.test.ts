@@ -124,3 +124,16 @@ test('a store migrates into shards and out again, and revisions grow in every sh
     expect(out.newRevision).toBeGreaterThan(newest)
   })
 })
+
+test.each(['a', 'b', 'c'])('a migration starts from the clock of the busiest shard, that of %s', (key) =>
+  withShards({ count: 4 }, async ({ cluster, world, store, open }) => {
+    const to = cluster.store(world)
+    const migration = await Migration.begin({ from: await open(), to, world })
+    let newest = 0
+    for (let n = 0; n < 30; n++) newest = (await store.txn({ then: [putting(key, `${n}`)] })).revision
+    const report = await migration.cutOver()
+    // One pass copies, and one finds no difference.
+    expect([report.passes, await get(to, key)]).toEqual([2, '29'])
+    expect(report.newRevision).toBeGreaterThan(newest)
+  }),
+)
