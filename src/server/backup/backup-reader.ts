@@ -36,15 +36,19 @@ export async function* readBackup(
 ): AsyncGenerator<BackupPart, void, undefined> {
   const bytes = new ByteSource(source)
   const scan = new BackupScan(name)
-  scan.head(await bytes.take(backupHeadBytes))
-  while (!scan.isComplete) {
-    const head = await bytes.take(blockHeadBytes)
-    const data = await bytes.take(scan.dataLength(head))
-    const part = scan.block(head, data)
-    yield part
+  try {
+    scan.head(await bytes.take(backupHeadBytes))
+    while (!scan.isComplete) {
+      const head = await bytes.take(blockHeadBytes)
+      const data = await bytes.take(scan.dataLength(head))
+      const part = scan.block(head, data)
+      yield part
+    }
+    const rest = await bytes.take(1)
+    if (rest.byteLength > 0) throw scan.corrupt('goes on after its end')
+  } finally {
+    await bytes.close()
   }
-  const rest = await bytes.take(1)
-  if (rest.byteLength > 0) throw scan.corrupt('goes on after its end')
 }
 
 /** What has been read of a backup, and what may come next. */

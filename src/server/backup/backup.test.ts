@@ -223,3 +223,16 @@ test('each kind of section has a code of its own', () => {
   const codes = [...Object.values(blockKinds), ...sections.map(({ code }) => code)]
   expect([...new Set(codes)]).toEqual(codes)
 })
+
+test('a damaged backup is closed without being read to its end', async () => {
+  let isClosed = false
+  async function* endless() {
+    try {
+      for (;;) yield new Uint8Array(100)
+    } finally {
+      isClosed = true
+    }
+  }
+  await expect(readBackup(endless(), 'file').next()).rejects.toMatchObject({ code: 'corrupt' })
+  expect(isClosed).toBe(true)
+})

@@ -26,4 +26,9 @@ export class ByteSource {
     this.#length = rest.length
     return taken
   }
+
+  /** Closes a source that was not read to its end. */
+  async close(): Promise<void> {
+    await this.#chunks.return?.()
+  }
 }
