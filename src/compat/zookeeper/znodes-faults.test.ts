@@ -297,6 +297,25 @@ test('a door that is cut off gives no refusal from its old copy', async () => {
   expect(answers).toEqual([errorNumbers.ok, errorNumbers.ok])
 })
 
+test('a door that is cut off lets nobody in by an old ACL', async () => {
+  const answers: number[] = []
+  const cluster: Cluster = new Cluster(1, 1, async (door) => {
+    const write = (request: WriteRequest) => door.znodes.write(callerAt(door), request)
+    await sleep(door.world, 3_000)
+    await Promise.all([write(create('/shut')), sleep(door.world, 1_000)])
+    if ((cluster.nodes.get(door.id) as ClusterNode).host.group.isLeaderReady) {
+      cluster.simulation.after(400, cluster.simulation.network.isolate(`n${(door.id % 3) + 1}`))
+      const acl = [{ perms: 1, scheme: 'world', id: 'anyone' }]
+      await write({ op: 'setACL', body: { path: '/shut', acl, version: 0 } })
+      return
+    }
+    await sleep(door.world, 200)
+    answers.push((await write({ op: 'setData', body: { path: '/shut', data: null, version: -1 } })).error)
+  })
+  await cluster.simulation.runUntil(() => answers.length === 2)
+  expect(answers).toEqual([errorNumbers.noAuth, errorNumbers.noAuth])
+})
+
 test.each([
   ['with numbers', flags.sequential],
   ['without', flags.persistent],
@@ -351,10 +370,10 @@ test('while a member runs the release before, doors write only what it can apply
     await sleep(door.world, 1_000)
     const large = Array.from({ length: 100 }, (_, i) => create(`/m${i}`))
     refusals.push(((await write({ op: 'multi', body: large })) as readonly StepResult[])[0]?.body)
-    for (let i = 0; i < 5; i++) paths.push(await write(create('/n', flags.sequential)))
+    for (let i = 0; i < 5; i++) paths.push(await write(create(`/n${door.id}-`, flags.sequential)))
   }
   const cluster: Cluster = new Cluster(1, 1, client, 3)
   await cluster.simulation.runUntil(() => paths.length === 15)
-  expect(new Set(paths.map((each) => (each as { path: string }).path)).size).toBe(15)
+  expect(new Set(paths.map((each) => (each as { path: string }).path.slice(-10))).size).toBe(15)
   expect(refusals).toEqual(Array(3).fill({ error: errorNumbers.badArguments }))
 })
