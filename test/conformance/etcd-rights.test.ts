@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { World } from '../../src/core/contracts/world.ts'
 import { openEtcdStore } from '../../src/engines/etcd/etcd-store.ts'
+import { parseServerVersion, reportsProgressInOrder } from '../../src/engines/etcd/server-version.ts'
 import { open } from '../../src/blocks/althing.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
@@ -115,6 +116,23 @@ describe.skipIf(etcdUnavailable() !== undefined)('a user of etcd with a few pref
       while (batch?.kind === 'progress' && batch.revision < revision) batch = (await watch.next()).value
       expect(batch).toMatchObject({ kind: 'events', revision })
       await watch.return?.()
+      await store.close()
+    })
+  })
+
+  test('misses no event behind a proxy that hides the version, and hears of progress where that is safe', async () => {
+    await behind({ keepsStatusForRoot: true }, async (front) => {
+      const store = await openEtcdStore(world, { endpoints: [front], user })
+      const { revision } = await store.txn({ then: [{ op: 'put', key: 'app/e', value: new Uint8Array(1) }] })
+      // etcd sends past events every 100 ms, so a request for progress after 50 ms often comes first.
+      for (let round = 0; round < 10; round++) {
+        const watch = store.watch({ ...own, fromRevision: revision, progressMs: 50 })[Symbol.asyncIterator]()
+        expect((await watch.next()).value).toMatchObject({ kind: 'created' })
+        expect((await watch.next()).value).toMatchObject({ kind: 'events', revision })
+        if (reportsProgressInOrder(parseServerVersion(servers.version)))
+          expect((await watch.next()).value).toMatchObject({ kind: 'progress' })
+        await watch.return?.()
+      }
       await store.close()
     })
   })

@@ -18,7 +18,12 @@ import {
   methods,
 } from './messages.ts'
 import type { RangeReader } from './range-reader.ts'
-import { reportsProgressInOrder, type ServerVersion, tellsStaleTokens } from './server-version.ts'
+import {
+  oldestSecretive,
+  reportsProgressInOrder,
+  type ServerVersion,
+  tellsStaleTokens,
+} from './server-version.ts'
 
 const pauses = { minMs: 20, maxMs: 1_000 }
 /** A member from which nothing was heard for this long is asked whether it is there. */
@@ -64,6 +69,10 @@ export class EtcdWatch {
   #attempts = 0
   /** Refused with a token that may have run out: tried once with a new one. */
   #wasRefused = false
+  /** The present member answers a request for progress only after the events before it. */
+  #trustsProgress = false
+  /** The present member has confirmed the watch. */
+  #isSet = false
   #retry: Timer | undefined
   #tick: Timer | undefined
 
@@ -118,6 +127,8 @@ export class EtcdWatch {
     const token = await this.#calls.token(endpoint)
     if (this.stream.isEnded || generation !== this.#generation) return
     this.#fragments = []
+    this.#isSet = false
+    this.#trustsProgress = reportsProgressInOrder(version)
     const open = endpoint.stream(
       methods.watch,
       { token, needsLeader: true },
@@ -127,8 +138,10 @@ export class EtcdWatch {
       },
     )
     this.#open = open
+    // A proxy may hide the version of an old etcd, which gives itself away by reporting progress without a watch.
+    if (version === oldestSecretive) open.write({ progress: {} })
     open.write({ create: this.#creation(this.#next) })
-    this.#beat(endpoint, version, generation)
+    this.#beat(endpoint, generation)
   }
 
   #creation(next: number): EtcdWatchRequest['create'] {
@@ -160,6 +173,7 @@ export class EtcdWatch {
     if (response.canceled) {
       this.#canceled(response, endpoint, version, generation)
     } else if (response.created) {
+      this.#isSet = true
       this.#wasRefused = false
       if (!this.#isCreated) this.stream.push({ kind: 'created', revision: (this.#next as number) - 1 })
       this.#isCreated = true
@@ -169,7 +183,9 @@ export class EtcdWatch {
       const events = this.#fragments
       this.#fragments = []
       this.#deliver(events)
-    } else if (response.watchId >= 0 || reportsProgressInOrder(version)) {
+    } else if (!this.#isSet) {
+      this.#trustsProgress = false
+    } else if (response.watchId >= 0 || this.#trustsProgress) {
       this.#progressed(response.header?.revision ?? 0)
     }
   }
@@ -242,10 +258,10 @@ export class EtcdWatch {
   }
 
   /** Notices members that are silent, and asks for progress where the caller wants to know and the server tells it in order. */
-  #beat(endpoint: Endpoint, version: ServerVersion, generation: number): void {
+  #beat(endpoint: Endpoint, generation: number): void {
     const connection = endpoint.generation
     const { progressMs } = this.#request
-    const asksProgress = progressMs !== undefined && reportsProgressInOrder(version)
+    const asksProgress = progressMs !== undefined && this.#trustsProgress
     const beatMs = asksProgress ? Math.min(idleMsMax, Math.max(progressMs, 50)) : idleMsMax
     let askedMs: number | undefined
     let giveUp: (() => void) | undefined

@@ -6,7 +6,7 @@ export type ServerVersion = readonly [major: number, minor: number, patch: numbe
 const oldest: ServerVersion = [3, 4, 0]
 
 /**
- * The oldest that tells its version to root alone, as 3.4.42 to 3.4.45, 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11 do. So a refusal tells enough of the version: these have all that is asked below.
+ * The oldest that tells its version to root alone, as 3.4.42 to 3.4.45, 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11 do. It is assumed after a refusal, though that may also come from a proxy.
  */
 export const oldestSecretive: ServerVersion = [3, 4, 42]
 
