@@ -316,6 +316,30 @@ test('a door that is cut off lets nobody in by an old ACL', async () => {
   expect(answers).toEqual([errorNumbers.noAuth, errorNumbers.noAuth])
 })
 
+test('a door that is cut off refuses nothing in a pipeline for an old version', async () => {
+  const answers: number[] = []
+  const cluster: Cluster = new Cluster(1, 1, async (door) => {
+    const write = (request: WriteRequest) => door.znodes.write(callerAt(door), request)
+    await sleep(door.world, 3_000)
+    await Promise.all([write(create(`/v${door.id}`)), sleep(door.world, 1_000)])
+    const set = (id: number, version: number) =>
+      ({ op: 'setData', body: { path: `/v${id}`, data: null, version } }) as const
+    if ((cluster.nodes.get(door.id) as ClusterNode).host.group.isLeaderReady) {
+      cluster.simulation.after(400, cluster.simulation.network.isolate(`n${(door.id % 3) + 1}`))
+      await Promise.all(members.map(({ id }) => write(set(id, 0))))
+      return
+    }
+    await sleep(door.world, 200)
+    for (const run = [create(`/first${door.id}`), set(door.id, 1)]; run.length > 0; ) {
+      const done = await door.znodes.writeRun(callerAt(door), run)
+      run.splice(0, done.length)
+      answers.push(...done.map(({ error }) => error))
+    }
+  })
+  await cluster.simulation.runUntil(() => answers.length === 4)
+  expect(answers).toEqual(Array(4).fill(errorNumbers.ok))
+})
+
 test.each([
   ['with numbers', flags.sequential],
   ['without', flags.persistent],
