@@ -60,6 +60,15 @@ export const shardMutations: readonly Mutation[] = [
     recipe: 'shards',
   },
   {
+    name: 'shard-leases-miss-keys-that-move',
+    file: 'blocks/shards/adapters/sharded-store.ts',
+    find: 'if (this.#router.map.handovers === handovers) return',
+    replace: 'return',
+    source: 'a key may leave one shard before it is asked, and reach another after',
+    test: 'blocks/shards/adapters/sharded-store.test.ts',
+    title: 'while a merge waits',
+  },
+  {
     name: 'shard-staleness-not-bounded',
     file: 'blocks/shards/server/copy-freshness.ts',
     find: 'if (nowMs - this.#freshAtMs > boundMs) return false',

@@ -168,6 +168,48 @@ describe('dividing anew', () => {
       one,
     ))
 
+  test.each(['handOver', 'takeOver'])(
+    'leases list and delete their keys while a merge waits for %s',
+    (step) =>
+      withShards(
+        halves,
+        async (scene) => {
+          const { store, admin, world } = scene
+          const { lease: kept } = await store.grantLease({ ttlMs: 60_000 })
+          const { lease } = await store.grantLease({ ttlMs: 60_000 })
+          await store.txn({
+            then: [
+              { ...putting('a', 'x'), lease: kept },
+              { ...putting('b', 'x'), lease },
+            ],
+          })
+          let isWaiting = false
+          for (const host of hostsOf(scene)) {
+            const ask = host.ask.bind(host)
+            host.ask = (wire, caller, done) => {
+              if ((wire as unknown[])[0] !== step) return ask(wire, caller, done)
+              isWaiting = true
+              world.timers.after(500, () => {
+                isWaiting = false
+                ask(wire, caller, done)
+              })
+            }
+          }
+          const [from = 0, into = 0] = await scene.settled()
+          await admin.merge('s', from, into)
+          await eventually(world, 'the merge waits', () => isWaiting)
+          const [listed] = await Promise.all([store.leases(), store.revokeLease(lease)])
+          expect(listed.find((each) => each.lease === kept)?.keys).toEqual(['a'])
+          // Copying holds nobody up.
+          expect(isWaiting).toBe(step === 'handOver')
+          expect(await scene.all()).toEqual({ a: 'x' })
+          await scene.settled()
+          expect(await scene.all()).toEqual({ a: 'x' })
+        },
+        one,
+      ),
+  )
+
   test('refuses what cannot be done, and changes nothing', () =>
     withShards(
       halves,

@@ -230,7 +230,7 @@ export class ShardedStore implements Store {
     }
   }
 
-  /** All shards of the newest map. */
+  /** All shards of the newest map, and all again if keys changed hands meanwhile. */
   async #askAll(request: ShardRequest, call: TimedCall): Promise<unknown[]> {
     await call.join(this.#router.catchUp(call.options))
     const ask = async (shard: number): Promise<unknown[]> => {
@@ -243,7 +243,12 @@ export class ShardedStore implements Store {
         return await ask(shard)
       }
     }
-    return (await Promise.all(this.#router.map.shards.map(({ id }) => ask(id)))).flat()
+    for (;;) {
+      const { shards, handovers } = this.#router.map
+      const answers = await Promise.all(shards.map(({ id }) => ask(id)))
+      await call.join(this.#router.catchUp(call.options))
+      if (this.#router.map.handovers === handovers) return answers.flat()
+    }
   }
 }
 

@@ -17,7 +17,8 @@ import {
   type ShardRequest,
 } from '../model/shard-requests.ts'
 import { shardPackr } from '../model/shard-snapshot.ts'
-import type { Spans } from '../model/spans.ts'
+import { hindered } from '../model/hindrance.ts'
+import type { MappedShard } from '../model/shard-map.ts'
 import type { TxnMutation } from '../../../core/model/txn.ts'
 import { runInSlices } from '../../../cluster/replication/in-slices.ts'
 import type { CopyStart, ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
@@ -38,7 +39,7 @@ export interface OrderedHostOptions extends ShardCopyOptions {
   /** A larger shard keeps its keys on disk. */
   readonly cacheBytes?: number | undefined
   /** What the map gives this shard. */
-  spans(): Spans | undefined
+  mapped(): MappedShard | undefined
 }
 
 /** Any client may ask these. The others name a transaction by an id that only its client knows, or move the clock, or are for operators. */
@@ -202,7 +203,7 @@ export class OrderedHost implements ShardCopy {
   /** Whether what is proposed now comes after `begin`. No transfer can have reached a shard that has not begun, so the map still has its first spans. */
   #begin(): boolean {
     const by = this.#options.settings()?.by
-    const spans = this.#options.spans()
+    const spans = this.#options.mapped()?.spans
     if (by === undefined || spans === undefined || !this.group.isLeaderReady) return false
     if (this.model.clock === 0) this.#propose({ type: 'begin', by, spans }, () => {})
     return true
@@ -246,13 +247,25 @@ export class OrderedHost implements ShardCopy {
   }
 
   /** Only leases that have ended in group 1 lose their keys, whoever asks. */
-  #endLeases(request: RequestOf<'endLeases'>, done: Callback<unknown>): void {
+  #endLeases(request: RequestOf<'endLeases'>, answered: Callback<unknown>): void {
+    const done: Callback<unknown> = (error, clock) => {
+      if (error === undefined && this.#isAheadOfMap) answered(hindered('locked'), undefined)
+      else answered(error, clock)
+    }
     const end = (ended: readonly LeaseId[]): void => {
       const leases = ended.filter((lease) => this.model.keys.leases.has(lease))
       if (leases.length === 0) done(undefined, this.model.clock)
       else this.#propose({ ...request, leases }, done)
     }
     this.group.readBarrier(guarded(done, () => this.#findEnded(request.leases, done, end)))
+  }
+
+  /**
+   * Keys are changing hands, so a client that asks each shard about a lease could miss them or meet them twice. It is told `locked`,
+   * after which clients of every release ask again.
+   */
+  get #isAheadOfMap(): boolean {
+    return this.model.keys.ownership.epoch > (this.#options.mapped()?.epoch ?? Infinity)
   }
 
   #findEnded(leases: readonly LeaseId[], done: Callback<unknown>, go: (ended: LeaseId[]) => void): void {
@@ -274,6 +287,7 @@ export class OrderedHost implements ShardCopy {
       case 'survey':
         return this.#survey.take(model)
       case 'leaseKeys': {
+        if (this.#isAheadOfMap) throw hindered('locked')
         const isReadable = (key: string): boolean => caller.may(reading({ key }))
         return [...model.keys.leases.keys()].map((lease) => [
           lease,

@@ -25,7 +25,7 @@ export function shardPlugin({ options: { world, store }, home }: PluginNode): No
     home,
     cacheBytes: store?.cacheBytes,
     settings: () => catalog?.withShard(shard)?.settings,
-    spans: () => catalog?.withShard(shard)?.shards.find(({ id }) => id === shard)?.spans,
+    mapped: () => catalog?.withShard(shard)?.shards.find(({ id }) => id === shard),
   })
   return {
     models: {
