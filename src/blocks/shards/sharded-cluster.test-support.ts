@@ -6,7 +6,7 @@ import type { ClusterNodeOptions } from '../../cluster/node/cluster-node-options
 import { GrowingCluster, sleep } from '../../cluster/node/growing-cluster.test-support.ts'
 import { openShardedStore } from '../open-sharded-store.ts'
 
-export const putting = (key: string, value: string): Operation => ({
+export const putting = (key: string, value: string): Extract<Operation, { op: 'put' }> => ({
   op: 'put',
   key,
   value: bytesFromText(value),
