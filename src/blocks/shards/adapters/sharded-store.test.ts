@@ -198,6 +198,10 @@ describe('dividing anew', () => {
           const [from = 0, into = 0] = await scene.settled()
           await admin.merge('s', from, into)
           await eventually(world, 'the merge waits', () => isWaiting)
+          const { lease: other } = await store.grantLease({ ttlMs: 60_000 })
+          await store.txn({ then: [{ ...putting('z', 'x'), lease: other }] })
+          await store.revokeLease(other)
+          expect(isWaiting, 'a lease without moving keys does not wait').toBe(true)
           const [listed] = await Promise.all([store.leases(), store.revokeLease(lease)])
           expect(listed.find((each) => each.lease === kept)?.keys).toEqual(['a'])
           // Copying holds nobody up.

@@ -230,7 +230,7 @@ export class ShardedStore implements Store {
     }
   }
 
-  /** All shards of the newest map, and all again if keys changed hands meanwhile. */
+  /** All shards of the newest map. About leases, all are asked again if keys changed hands meanwhile. */
   async #askAll(request: ShardRequest, call: TimedCall): Promise<unknown[]> {
     await call.join(this.#router.catchUp(call.options))
     const ask = async (shard: number): Promise<unknown[]> => {
@@ -246,6 +246,7 @@ export class ShardedStore implements Store {
     for (;;) {
       const { shards, handovers } = this.#router.map
       const answers = await Promise.all(shards.map(({ id }) => ask(id)))
+      if (request.type === 'compact') return answers.flat()
       await call.join(this.#router.catchUp(call.options))
       if (this.#router.map.handovers === handovers) return answers.flat()
     }

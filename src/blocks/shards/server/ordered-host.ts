@@ -249,7 +249,9 @@ export class OrderedHost implements ShardCopy {
   /** Only leases that have ended in group 1 lose their keys, whoever asks. */
   #endLeases(request: RequestOf<'endLeases'>, answered: Callback<unknown>): void {
     const done: Callback<unknown> = (error, clock) => {
-      if (error === undefined && this.#isAheadOfMap) answered(hindered('locked'), undefined)
+      // The source of a transfer keeps the keys until the map shows their new owner.
+      const hasKeysLeft = request.leases.some((lease) => this.model.keys.leases.has(lease))
+      if (error === undefined && hasKeysLeft && this.#isAheadOfMap) answered(hindered('locked'), undefined)
       else answered(error, clock)
     }
     const end = (ended: readonly LeaseId[]): void => {
