@@ -17,7 +17,12 @@ export interface World {
   readonly isSimulated?: boolean
   /** Called after each slice of long work, such as loading a snapshot. It tells a slow start from a stuck one. */
   readonly onProgress?: () => void
+  /** The `compatibility` option of `open`. Default: `ALTHING_COMPATIBILITY`. */
+  readonly compatibility?: Compatibility | undefined
 }
+
+/** The release whose behaviour applies where 0.1 and 0.2 contradict each other. */
+export type Compatibility = '0.1' | '0.2'
 
 export interface Clock {
   /**
