@@ -1,3 +1,4 @@
+import { hostsOf } from '../../core/contracts/address.ts'
 import { checkRegion } from '../../core/contracts/location.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
@@ -87,6 +88,7 @@ export interface ClusterStoreOptions {
 export class ClusterStore<Link = unknown> extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities = clusterCapabilities
   readonly hasRole: boolean
+  readonly serverHosts: readonly string[] | undefined
   readonly renewal?: RenewalSource
   readonly #world: World
   readonly #pool: EndpointPool
@@ -116,6 +118,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     this.#world = world
     this.#timeoutMs = options.timeoutMs ?? defaultTimeoutMs
     this.#options = options
+    this.serverHosts = hostsOf(options.endpoints)
     this.hasRole = (options.credentials ?? options.node) !== undefined || world.network.isSecured === true
     this.#window = new CallWindow(world, adapters.reserveShare)
     this.#pool = this.#newPool(options.endpoints, options.group)

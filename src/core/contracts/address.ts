@@ -37,6 +37,11 @@ export function hostOf(address: string): string {
   return colon < 0 ? address : address.slice(0, colon)
 }
 
+/** The hosts of those texts that are a `HOST:PORT`, without brackets. */
+export function hostsOf(addresses: readonly string[]): string[] {
+  return addresses.flatMap((address) => parseHostPort(address)?.host ?? [])
+}
+
 /** Of a host without brackets. */
 export function isIpAddress(host: string): boolean {
   return host.includes(':') || /^\d+(\.\d+){3}$/.test(host)

@@ -47,6 +47,8 @@ export interface Store {
   watch(request: WatchRequest): Watch
   /** True where this client may have signed in, so that its role may allow only some keys. */
   readonly hasRole?: boolean
+  /** Names or IP addresses of the servers that this client dials. Blocks that open a port listen on the local address that leads there. */
+  readonly serverHosts?: readonly string[] | undefined
   /** Where the engine can renew leases from a thread of its own, which a blocked event loop cannot stop. */
   readonly renewal?: RenewalSource
   /** Where the engine can pass messages on without storing them. */

@@ -64,13 +64,40 @@ export interface Random {
 export interface Network {
   /** Its connections show a certificate or a secret. */
   readonly isSecured?: boolean
+  /** It honours `peerKeys` and `peerKey`. False on runtimes whose TLS has no pre-shared keys. */
+  readonly supportsPeerKeys?: boolean
+  /** The local IP address that leads to these hosts, or `undefined` if they are on loopback. Rejects with `unavailable` when none has a route. */
+  localHostFor?(hosts: readonly string[]): Promise<string | undefined>
+  /** Whether this process's certificate is valid for the IP address. */
+  hasCertificateFor?(ip: string): boolean
   /** Listens on `host:port`; port 0 takes a free one. Rejects with `unavailable` when the address is taken. */
-  listen(address: string, accept: (connection: Connection) => void): Promise<Listener>
+  listen(
+    address: string,
+    accept: (connection: Connection) => void,
+    options?: ListenOptions,
+  ): Promise<Listener>
   /** Rejects with `unavailable` (`details.isRefused` when the machine answers that nobody listens there), `timeout` or `aborted`. */
   connect(address: string, options?: ConnectOptions): Promise<Connection>
 }
 
+/** A TLS pre-shared key between application processes. */
+export interface PeerKey {
+  /** Sent in the clear. */
+  readonly id: string
+  readonly bytes: Uint8Array
+}
+
+export interface ListenOptions {
+  /**
+   * Also accepts peers that prove one of these keys, which are looked up by id at each handshake. Connections without a key
+   * are still accepted, secured as the network is, so check `identity.peerKeyId`.
+   */
+  readonly peerKeys?: ReadonlyMap<string, PeerKey>
+}
+
 export interface ConnectOptions {
+  /** Both sides prove this key, in place of the network's own secret or certificates. */
+  readonly peerKey?: PeerKey | undefined
   /**
    * What the user of the connection can bear. `'stream'` (default): frames arrive in order, without gap or double, until
    * the connection breaks; then any number of the last ones may be lost. `'datagram'`: each frame may be lost, doubled or
@@ -95,6 +122,8 @@ export interface ConnectionIdentity {
   readonly name: string
   /** It has shown what only a node of the cluster has: it may speak as a peer. */
   readonly isNode: boolean
+  /** The id of the {@link PeerKey} that it has proved. */
+  readonly peerKeyId?: string
 }
 
 export interface Listener {
@@ -118,6 +147,8 @@ export interface Connection {
   readonly identity?: ConnectionIdentity
   /** Bytes accepted by `send` that the operating system has not yet taken. The sender bounds it. */
   readonly queuedBytes: number
+  /** Grows while a large frame arrives, which tells a slow connection from a dead one. Absent: unknown. */
+  readonly receivedBytes?: number
   handle(handler: ConnectionHandler): void
   /** Queues one frame. Frames sent in one turn of the loop leave in one write. The bytes are not changed afterwards by the caller. Does nothing after close. */
   send(frame: Uint8Array): void

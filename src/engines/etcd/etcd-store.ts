@@ -1,3 +1,4 @@
+import { hostsOf } from '../../core/contracts/address.ts'
 import { type AlthingError, invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import {
   type CallOptions,
@@ -70,6 +71,7 @@ export async function openEtcdStore(world: World, options: EtcdStoreOptions): Pr
 /** {@link Store} on etcd. What etcd does otherwise than the built-in engines is listed in `docs/engines/etcd.md`. */
 export class EtcdStore extends CommandStore implements Store {
   readonly hasRole: boolean
+  readonly serverHosts: readonly string[] | undefined
   readonly renewal: RenewalSource
   #capabilities = etcdCapabilities
   readonly #world: World
@@ -85,6 +87,7 @@ export class EtcdStore extends CommandStore implements Store {
     super()
     const { endpoints, tls, user } = options
     this.#world = world
+    this.serverHosts = hostsOf(endpoints)
     this.hasRole = (user ?? tls) !== undefined
     this.#endpoints = new Endpoints(world, grpc, endpoints, tls)
     this.#calls = new EtcdCalls(world, this.#endpoints, options)

@@ -43,6 +43,7 @@ import type { SharedLog } from './shared-log.ts'
 export interface LogStoreOptions extends Omit<StoreCopyOptions, 'world' | 'log'> {
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
+  readonly serverHosts?: readonly string[] | undefined
   /** Closed with the store. */
   readonly broadcast?: Broadcast & { close(): void }
   readonly openLog?: () => Promise<Log>
@@ -70,6 +71,7 @@ const farewellMs = 250
 export class NatsStore extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
+  readonly serverHosts?: readonly string[] | undefined
   readonly broadcast?: Broadcast & { close(): void }
   readonly openLog?: () => Promise<Log>
   readonly copy: StoreCopy
@@ -83,6 +85,7 @@ export class NatsStore extends CommandStore implements Store {
     const { capabilities, renewal, broadcast, openLog, timeoutMs = defaultTimeoutMs } = options
     this.capabilities = capabilities
     if (renewal !== undefined) this.renewal = renewal
+    this.serverHosts = options.serverHosts
     if (broadcast !== undefined) this.broadcast = broadcast
     if (openLog !== undefined) this.openLog = openLog
     this.#world = world

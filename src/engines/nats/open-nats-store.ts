@@ -1,3 +1,4 @@
+import { hostsOf } from '../../core/contracts/address.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { renewalOf } from '../renewal.ts'
 import { NatsBroadcast } from './nats-broadcast.ts'
@@ -26,6 +27,7 @@ export async function connectNats(
     ...withReserve(options, { reserveShare }),
     timeoutMs,
     capabilities,
+    serverHosts: hostsOf([connection.getServer()]),
     broadcast: new NatsBroadcast({ world, connection, subject, capabilities, timeoutMs }),
     async openLog() {
       if (natsLog === undefined) return noAdapter('topics')

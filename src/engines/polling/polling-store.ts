@@ -44,6 +44,7 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> {
   /** The name of the server's history; see `HistoryPage.epoch`. */
   readonly epoch?: string
   readonly renewal?: RenewalSource
+  readonly serverHosts?: readonly string[] | undefined
   readonly openLog?: () => Promise<Log>
   readonly openJobs?: () => Promise<JobStore>
 }
@@ -57,6 +58,7 @@ export type RenewingStore = Store & Required<Pick<Store, 'keepLeasesAlive'>>
 export class PollingStore<Call, Answer, Command, Reply> extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
+  readonly serverHosts?: readonly string[] | undefined
   readonly openLog?: () => Promise<Log>
   readonly openJobs?: () => Promise<JobStore>
   readonly broadcast: ServerBroadcast<Call, Answer>
@@ -77,6 +79,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     const { calls, connection, commands, capabilities, history, epoch = '', renewal, openLog } = options
     this.capabilities = capabilities
     if (renewal !== undefined) this.renewal = renewal
+    this.serverHosts = options.serverHosts
     if (openLog !== undefined) this.openLog = openLog
     if (options.openJobs !== undefined) this.openJobs = options.openJobs
     this.#calls = calls

@@ -14,6 +14,8 @@ export interface PostgresPool {
 }
 
 export interface PostgresClient {
+  /** A name, an IP address, or the folder of a Unix socket. */
+  readonly host?: string
   query(config: QueryConfig): Promise<{ readonly rows: readonly Row[] }>
   on(event: 'error' | 'end' | 'notification', listener: (argument: unknown) => void): unknown
   removeListener(event: 'error' | 'end' | 'notification', listener: (argument: unknown) => void): unknown

@@ -76,11 +76,11 @@ async function openOn(
     }))
   try {
     const connection = new PostgresConnection({ world, pool, place, usesNames, release })
-    const capabilities = await onPrimary(async (client, settings) => {
+    const { capabilities, host } = await onPrimary(async (client, settings) => {
       const found = capabilitiesOf(settings)
       await migrate(client, place, storeSchema, mayMigrate)
       await connection.timeline.adopt(client)
-      return found
+      return { capabilities: found, host: client.host }
     })
     const { message, advice } = asynchronousStandby
     if (!capabilities.linearizable) world.logger.log('warn', message, { advice })
@@ -98,6 +98,7 @@ async function openOn(
       capabilities,
       history,
       openJobs,
+      serverHosts: host === undefined || host.startsWith('/') ? [] : [host],
       ...renewal,
     })
     // Later, the application's transactions may hold its whole pool while they wait to add a job. The first use of a queue reports any failure.

@@ -14,6 +14,7 @@ import { RedisConnection, type ScriptCall } from './redis-connection.ts'
 import { redisError } from './redis-errors.ts'
 import { RedisPlainKeys } from './redis-plain-keys.ts'
 import { type RenewalEngine, renewalEntry } from './renewal-thread.ts'
+import { serverHostsOf } from './server-hosts.ts'
 import { capabilitiesOf, evictedKeys, readSettings, weaknessesOf } from './server-settings.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
@@ -123,6 +124,7 @@ function storeOn(
     epoch,
     openLog,
     openJobs,
+    serverHosts: serverHostsOf(checked),
     ...renewal,
   })
   if (partitions === 0) return store

@@ -59,6 +59,7 @@ export const shardedCapabilities: StoreCapabilities = {
 export class ShardedStore implements Store {
   readonly capabilities = shardedCapabilities
   readonly hasRole: boolean
+  readonly serverHosts: readonly string[] | undefined
   readonly renewal: RenewalSource | undefined
   readonly #world: World
   readonly #router: ShardRouter
@@ -72,6 +73,7 @@ export class ShardedStore implements Store {
     this.#router = router
     this.#home = home
     this.renewal = home.renewal
+    this.serverHosts = home.serverHosts
     this.hasRole = home.hasRole
     this.#commands = new ShardCommands(router.link, world.random)
     this.#txns = new ShardTxns(router, this.#commands)
