@@ -1,6 +1,7 @@
 import { Backoff } from '../../core/base/backoff.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import {
   type Broadcast,
@@ -109,7 +110,7 @@ export class StoredBroadcast implements Broadcast {
         const error = asAlthingError(cause)
         listening.reject(error)
         if (error.code === 'closed') return
-        this.#world.logger.log('warn', 'messages of the bus cannot be read for now', { error: error.message })
+        await loopFailed(this.#world, signal, 'could not read messages from the bus', error)
       }
       await pause(this.#world, backoff.nextMs(), signal)
     }

@@ -1,6 +1,7 @@
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Backoff } from '../../core/base/backoff.ts'
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -90,7 +91,7 @@ export class ChangeFeed {
         await this.#followOnce(() => backoff.reset())
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'closed')) return
-        world.logger.log('debug', 'changes of caches cannot be heard for now', { error: String(error) })
+        await loopFailed(world, signal, 'could not watch for cache invalidations', error)
       }
       await pause(world, backoff.nextMs(), signal)
     }

@@ -2,6 +2,7 @@ import type { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
 import { asStored } from '../../core/contracts/values.ts'
@@ -176,10 +177,7 @@ export class Flight<Value> {
     } catch (error) {
       this.#ending.signal.throwIfAborted()
       if (!this.#canLoad || isAlthingError(error, 'invalid-argument')) throw error
-      world.logger.log('debug', 'the shared level of a cache cannot be reached', {
-        key,
-        error: String(error),
-      })
+      reportFailure(world, 'could not use the shared cache; calling the loader', error)
     }
     return {}
   }

@@ -1,5 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import type { KeyValue, Store } from '../../core/contracts/store.ts'
@@ -193,10 +194,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       await pause(world, pullEveryMs, signal)
       if (signal.aborted) return
       await this.pull().catch((error: unknown) => {
-        world.logger.log('debug', 'a configuration cannot be pulled for now', {
-          service: this.service,
-          error: String(error),
-        })
+        reportFailure(world, 'could not poll a configuration', error, { service: this.service })
       })
     }
   }

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, Operation, TxnReply } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
@@ -132,7 +133,7 @@ export class CronParticipant {
         backoff.reset()
       } catch (error) {
         if (this.#isFinal(error)) break
-        world.logger.log('debug', 'a schedule cannot be kept for now', { name, error: String(error) })
+        await loopFailed(world, this.#stopping.signal, 'could not run a schedule', error, { name })
         waitMs = backoff.nextMs()
       }
       await this.#sleep(waitMs)

@@ -1,6 +1,7 @@
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { KeyValue, Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
@@ -87,9 +88,7 @@ export class CheckDuty {
         await this.#serve(this.#leadership)
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'closed')) return
-        world.logger.log('warn', 'the checks of instances cannot be run here for now', {
-          error: String(error),
-        })
+        await loopFailed(world, signal, 'could not run health checks', error)
       }
       await pause(world, retryMs, signal)
     }

@@ -1,5 +1,6 @@
 import { anySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { Compare, KeyValue, Operation, Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
@@ -104,10 +105,8 @@ export class CheckedInstance {
           if (await this.#write()) return
         } catch (error) {
           if (isAlthingError(error, 'stale-token') || isAlthingError(error, 'lost')) return
-          world.logger.log('debug', 'a verdict cannot be written for now', {
+          await loopFailed(world, over, 'could not store the result of a health check', error, {
             service: instance.service,
-            id: instance.id,
-            error: String(error),
           })
           await pause(world, retryMs, over)
         }

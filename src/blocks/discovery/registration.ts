@@ -1,3 +1,4 @@
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { failureText } from '../../core/base/failure-text.ts'
@@ -196,6 +197,9 @@ export class RegistrationHandle implements Registration {
         if (isAlthingError(error) && ['conflict', 'closed', 'invalid-argument'].includes(error.code)) {
           return this.#end(error)
         }
+        await loopFailed(world, this.#ending.signal, 'could not register again', error, {
+          service: this.service,
+        })
         // All instances lose the store at the same time, and must not all come back at the same time.
         await pause(world, backoff.nextMs(), this.#ending.signal)
       }

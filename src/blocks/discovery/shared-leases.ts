@@ -1,5 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { type AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { CallOptions, Compare, LeaseId, Store } from '../../core/contracts/store.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
@@ -210,6 +211,7 @@ export class LeaseShare implements KeptLease {
         await this.#removeOwned()
       } catch (error) {
         if (isAlthingError(error, 'closed')) return
+        await loopFailed(dependencies.world, lease.lost, 'could not remove a registration', error)
       }
     }
   }

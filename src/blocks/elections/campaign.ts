@@ -1,3 +1,4 @@
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, Store } from '../../core/contracts/store.ts'
 import { abortedError, pause, untilAborted } from '../../core/contracts/waiting.ts'
@@ -67,7 +68,7 @@ export class Campaign {
       } catch (error) {
         if (signal.aborted) throw abortedError(signal)
         if (!this.#isPassing(error)) throw error
-        this.#world.logger.log('debug', 'a campaign is interrupted', { error: String(error) })
+        reportFailure(this.#world, 'could not campaign in an election', error)
       }
       await pause(this.#world, retryMs, signal)
     }

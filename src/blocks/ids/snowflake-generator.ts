@@ -1,4 +1,5 @@
 import { detached } from '../../core/base/async-context.ts'
+import { reportFailure, loopFailed } from '../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -315,6 +316,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
         this.#absence = error
         if (isAlthingError(error, 'closed')) return
         this.#tellProgress()
+        await loopFailed(this.#parts.world, this.#closing.signal, 'could not lease a worker id', error)
       }
       await pause(this.#parts.world, backoff.nextMs(), this.#closing.signal)
     }
@@ -350,9 +352,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
       } catch (error) {
         retryMs = Math.min(retryMs, 200)
         if (!this.#closing.signal.aborted && tenure.isHeld)
-          this.#parts.world.logger.log('debug', 'no more id time could be reserved; tried again', {
-            error: String(error),
-          })
+          reportFailure(this.#parts.world, 'could not reserve time for ids', error)
       }
     }
     if (this.#tenure === tenure) this.#schedule(retryMs)

@@ -1,3 +1,4 @@
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import {
   AlthingError,
   invalidArgument,
@@ -201,7 +202,7 @@ export class LockQueue {
     } catch (error) {
       if (signal.aborted) return false
       if (isAlthingError(error, 'closed')) throw error
-      world.logger.log('debug', 'the watch of a waiter broke and is set again', { key, error: String(error) })
+      reportFailure(world, 'could not watch a lock', error)
       await pause(world, watchRetryMs, signal)
     } finally {
       watch.close()

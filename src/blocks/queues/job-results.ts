@@ -2,6 +2,7 @@ import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { keySegment } from '../../core/block/names.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { StoredJob, StoredJobEvent } from '../../core/contracts/job-store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
@@ -128,6 +129,7 @@ export class JobResults {
   #failIfRefused(error: unknown): void {
     if (isAlthingError(error, 'permission-denied'))
       for (const { end } of this.#waiting.values()) end.reject(error)
+    else reportFailure(this.#link.world, 'could not watch for results', error)
   }
 }
 

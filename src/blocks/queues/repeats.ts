@@ -1,3 +1,4 @@
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { type ByteString, textFromBytes } from '../../core/base/bytes.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -114,7 +115,10 @@ export class Repeats {
         range: keys.range('repeats'),
         signal,
         onState: (state) => this.#learn(state),
-      }).catch(() => pause(world, lookMs, signal))
+      }).catch(async (error: unknown) => {
+        await loopFailed(world, signal, 'could not watch repeating jobs', error, { queue: keys.name })
+        await pause(world, lookMs, signal)
+      })
     }
     this.#alarm?.cancel()
   }

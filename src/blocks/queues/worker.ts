@@ -1,4 +1,3 @@
-import { errorText } from '../../core/base/error-text.ts'
 import { withinScope } from '../../core/block/call-scope.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
@@ -64,7 +63,6 @@ export class JobWorker<Payload = unknown> {
   readonly #loop: ClaimLoop
   #upkeep: ((status: QueueStatus) => void) | undefined
   #isDraining = false
-  #lastWarning = ''
 
   constructor(parts: WorkerParts, handler: JobHandler<Payload>, options: WorkerOptions<Payload>) {
     const { link, settings } = parts
@@ -85,7 +83,6 @@ export class JobWorker<Payload = unknown> {
         }),
       onJoin: (member) => this.#join(member),
       onLook: (status) => this.#upkeep?.(status),
-      onError: (error) => this.#logOutage(error),
     })
   }
 
@@ -137,18 +134,6 @@ export class JobWorker<Payload = unknown> {
       commands: [{ queue: link.queue, type: 'configure', limits: { concurrency, rate, perKey } }],
     })
     this.#upkeep = startUpkeep(link, member, this.#settings)
-  }
-
-  /** A refusal does not pass by itself, so it gets one warning. */
-  #logOutage(error: unknown): void {
-    const { world, keys } = this.#link
-    const code = isAlthingError(error) && !error.retryable && error.outcome === 'none' ? error.code : ''
-    const isNews = !['', 'aborted', 'lease-not-found', this.#lastWarning].includes(code)
-    if (isNews) this.#lastWarning = code
-    world.logger.log(isNews ? 'warn' : 'debug', 'a worker cannot take jobs, and tries again', {
-      queue: keys.name,
-      error: errorText(error),
-    })
   }
 
   async #work(claim: Claim): Promise<void> {

@@ -1,4 +1,5 @@
 import { backoffMs } from '../../core/base/backoff.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { type ErrorCode, isAlthingError } from '../../core/contracts/errors.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -32,6 +33,7 @@ export async function throughOutages<T>(
       return await call()
     } catch (error) {
       if (signal.aborted || !isOutage(error) || world.clock.monotonicMs() > endMs) throw error
+      reportFailure(world, 'a call to a topic failed; retrying', error)
       // Unlike `retry`, this keeps the process alive: with all connections broken, nothing else would.
       await pause(world, backoffMs(world.random, outagePauses, failures), signal, true)
     }

@@ -1,4 +1,5 @@
 import { detached } from '../../core/base/async-context.ts'
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -120,7 +121,9 @@ export class TopicCatalog {
     while (!signal.aborted) {
       await pause(this.#world, refreshMs, signal)
       // Readers and writers report an outage themselves.
-      await this.refresh({ signal }).catch(() => {})
+      await this.refresh({ signal }).catch((error: unknown) =>
+        loopFailed(this.#world, signal, 'could not refresh the list of topics', error),
+      )
     }
   }
 

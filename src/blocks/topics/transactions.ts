@@ -1,5 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { asAlthingError, isAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
 import type { Log, NativeTransactions, NativeWriter, Partition } from '../../core/contracts/log.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -137,7 +138,7 @@ export class Transactions {
     if (nowMs < this.#sweepAtMs) return
     this.#sweepAtMs = nowMs + sweepEveryMs
     detached(() => sweepDecisions(store, log, { signal: closing })).catch((error: unknown) =>
-      world.logger.log('debug', 'decisions of dead writers stay for now', { error: String(error) }),
+      reportFailure(world, 'could not remove old transaction records', error),
     )
   }
 

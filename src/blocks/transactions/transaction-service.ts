@@ -1,8 +1,8 @@
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import type { Duration } from '../../core/base/duration.ts'
-import { errorText } from '../../core/base/error-text.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -348,7 +348,7 @@ export class TransactionService extends Service {
     this.#inBackground(async (signal) => {
       for (; !signal.aborted; await pause(world, sweepMs * (0.5 + world.random.float()), signal))
         await expiry.sweep(store, world.clock.wallMs(), signal).catch((error: unknown) => {
-          world.logger.log('debug', 'old records are removed later', { error: errorText(error) })
+          reportFailure(world, 'could not remove old transaction records', error)
         })
     })
   }

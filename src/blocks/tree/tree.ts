@@ -3,6 +3,7 @@ import { eachWithAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import type { Duration } from '../../core/base/duration.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { type AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, ReadOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
@@ -235,7 +236,7 @@ export class Tree extends Service {
       if (this.held.size === 0) return
       void detached(() => this.sweep())
         .catch((error: unknown) => {
-          this.world.logger.log('debug', 'empty containers are left for now', { error: String(error) })
+          reportFailure(this.world, 'could not remove empty containers', error)
         })
         .finally(() => this.#keepSwept())
     })

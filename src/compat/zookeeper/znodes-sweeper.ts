@@ -1,4 +1,5 @@
 import { prefixRange } from '../../core/base/bytes.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { encodeLeft, isSpent, isSwept, nodeFrom } from '../../blocks/tree/tree-node.ts'
@@ -57,8 +58,7 @@ export class TreeSweeper {
       for (let from = 0; from < paths.length && !signal.aborted; from += pathsAtOnce) {
         const outcomes = await Promise.allSettled(paths.slice(from, from + pathsAtOnce).map(work))
         const failed = outcomes.find((each) => each.status === 'rejected')
-        if (failed !== undefined)
-          world.logger.log('debug', 'the tree is left unswept for now', { error: String(failed.reason) })
+        if (failed !== undefined) reportFailure(world, 'could not remove expired znodes', failed.reason)
         await pause(world, 0, signal)
       }
     }

@@ -1,6 +1,7 @@
 import { detached } from '../base/async-context.ts'
 import { type ByteString, prefixRange } from '../base/bytes.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
+import { reportFailure } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { KeyValue, Store } from '../contracts/store.ts'
 import { pause, untilAborted } from '../contracts/waiting.ts'
@@ -120,5 +121,6 @@ export class EndWatch {
   #failIfRefused(error: unknown): void {
     if (isAlthingError(error, 'permission-denied'))
       for (const { end } of this.#waiting.values()) end.reject(error)
+    else reportFailure(this.#world, 'could not watch for results', error)
   }
 }

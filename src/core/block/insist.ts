@@ -1,3 +1,4 @@
+import { reportFailure } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import { isStoreFull } from '../contracts/store-reserve.ts'
 import { retry } from '../contracts/waiting.ts'
@@ -7,7 +8,7 @@ const backoff = { minMs: 50, maxMs: 1_000 }
 
 /** Repeats a write while the store is full, until the signal fires. The work that it records is done, and must not run again. */
 export function untilRoom<T>(world: World, signal: AbortSignal, write: () => Promise<T>): Promise<T> {
-  return retry(world, write, { timeoutMs: Infinity, backoff, mayRepeat: isStoreFull, signal })
+  return repeat(world, signal, write, isStoreFull)
 }
 
 /** Repeats a call to the store while the store is away or full, until the signal fires. The call must be safe to apply twice. */
@@ -19,5 +20,19 @@ export function insist<T>(world: World, signal: AbortSignal, call: () => Promise
       error.outcome === 'unknown' ||
       error.code === 'no-space' ||
       error.code === 'session-expired')
+  return repeat(world, signal, call, mayRepeat)
+}
+
+function repeat<T>(
+  world: World,
+  signal: AbortSignal,
+  call: () => Promise<T>,
+  mayPass: (error: unknown) => boolean,
+): Promise<T> {
+  const mayRepeat = (error: unknown): boolean => {
+    if (!mayPass(error)) return false
+    reportFailure(world, 'a call to the store failed; retrying', error)
+    return true
+  }
   return retry(world, call, { timeoutMs: Infinity, backoff, mayRepeat, signal })
 }

@@ -2,6 +2,7 @@ import { anySignal } from '../base/any-signal.ts'
 import { detached } from '../base/async-context.ts'
 import { Backoff } from '../base/backoff.ts'
 import { type ByteString, type KeySpan } from '../base/bytes.ts'
+import { reportFailure } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { KeyValue, Store, WatchBatch } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
@@ -11,7 +12,7 @@ import { probeReachability } from './reachability-probe.ts'
 
 export interface RangeFollowerOptions {
   readonly store: Store
-  readonly world: Pick<World, 'timers' | 'random' | 'logger'>
+  readonly world: Pick<World, 'timers' | 'random' | 'logger' | 'clock'>
   readonly range: KeySpan
   readonly signal: AbortSignal
   /** The range changed, or was read for the first time. Not called for what lies between two states that arrive together. */
@@ -49,10 +50,7 @@ async function follow(options: RangeFollowerOptions): Promise<void> {
     } catch (error) {
       if (options.signal.aborted) return
       if (isAlthingError(error) && !error.retryable && error.code !== 'compacted') throw error
-      options.world.logger.log('debug', 'a range cannot be followed for now', {
-        key: options.range.key,
-        error: String(error),
-      })
+      reportFailure(options.world, 'could not watch a range of keys', error, { key: options.range.key })
     }
     await pause(options.world, backoff.nextMs(), options.signal)
   }

@@ -1,4 +1,5 @@
 import type { ByteString } from '../base/bytes.ts'
+import { loopFailed } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { LeaseId, Store } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
@@ -30,7 +31,7 @@ export async function holdRole(role: Role, signal: AbortSignal, term: Term): Pro
       await holdOnce(role, signal, term)
     } catch (error) {
       if (signal.aborted || isAlthingError(error, 'closed')) return
-      world.logger.log('debug', `${what} is taken anew`, { key, error: String(error) })
+      await loopFailed(world, signal, `could not hold ${what}`, error, { key })
       await pause(world, retryMs * (0.5 + world.random.float()), signal)
     }
   }

@@ -1,5 +1,6 @@
 import { withAnySignal } from '../base/any-signal.ts'
 import { backoffMs } from '../base/backoff.ts'
+import { loopFailed } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
@@ -34,8 +35,7 @@ export async function onOwnLease(
       }
     } catch (error) {
       if (isAlthingError(error, 'closed')) return
-      if (!signal.aborted)
-        world.logger.log('debug', `${what} cannot be told for now`, { error: String(error) })
+      await loopFailed(world, signal, `could not publish ${what}`, error)
     }
     // All programs lose the store at the same time, and must not all come back at the same time.
     await pause(world, backoffMs(world.random, { minMs: retryMs, maxMs: retryMs }, 0), signal)

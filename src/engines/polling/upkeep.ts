@@ -1,4 +1,4 @@
-import { type AlthingError, asAlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt, Calls } from './calls.ts'
@@ -24,7 +24,6 @@ export class Upkeep {
   readonly #sweep: Chore
   readonly #history: Chore
   #isClosed = false
-  readonly #warned = new Set<ErrorCode>()
 
   constructor(calls: Calls<never, unknown>, commands: UpkeepCommands, bounds: HistoryBounds) {
     this.#world = calls.world
@@ -74,19 +73,10 @@ export class Upkeep {
     try {
       return await work(this.#calls.attempt(attemptMs))
     } catch (cause) {
-      this.#warn(asAlthingError(cause))
+      if (!this.#isClosed)
+        reportFailure(this.#world, 'expired leases or old history could not be deleted', cause)
       return undefined
     }
-  }
-
-  /** Once for each kind of failure that will not pass by itself. No caller would hear of it. */
-  #warn({ code, message, retryable }: AlthingError): void {
-    if (retryable || this.#isClosed || this.#warned.has(code)) return
-    this.#warned.add(code)
-    this.#world.logger.log('warn', 'expired leases or old history could not be deleted', {
-      code,
-      reason: message,
-    })
   }
 }
 

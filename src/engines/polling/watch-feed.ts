@@ -1,4 +1,5 @@
 import { closedError } from '../../cluster/store/command-store.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
 import type { Watch, WatchRequest } from '../../core/contracts/store.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
@@ -140,7 +141,7 @@ export class WatchFeed {
     } catch (cause) {
       const error = asAlthingError(cause)
       if (!mayPass(error) && error.code !== 'timeout' && error.code !== 'internal') this.#failAll(error)
-      this.#world.logger.log('debug', 'the changes of the store could not be read', { error: error.message })
+      if (!this.#isClosed) reportFailure(this.#world, 'could not read the changes of the store', error)
       pauseMs = this.#calls.retryMs(this.#failures++)
     }
     this.#isRunning = false

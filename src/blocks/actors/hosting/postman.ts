@@ -2,6 +2,7 @@ import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { untilBeatMs } from '../../../core/contracts/beat.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { type KeyValue, limitsOf } from '../../../core/contracts/store.ts'
@@ -88,7 +89,9 @@ export class Postman {
                 this.#ring(this.#boxes.get(Number.parseInt(event.kv.key.slice(kind.keys.mail.length), 10)))
         }
       } catch (error) {
-        this.#log('debug', 'the tells of actors cannot be watched for now', { error: errorText(error) })
+        await loopFailed(world, signal, 'could not watch for messages to actors', error, {
+          actors: kind.name,
+        })
       }
       await pause(world, retryMs, signal)
     }
@@ -122,7 +125,9 @@ export class Postman {
         await pause(world, untilBeatMs(world.clock, this.#readGapMs), this.#signal)
       } catch (error) {
         if (this.#signal.aborted) return
-        this.#log('warn', 'the tells of actors cannot be read', { error: errorText(error) })
+        await loopFailed(world, this.#signal, 'could not read messages to actors', error, {
+          actors: this.#parts.kind.name,
+        })
         for (const box of boxes) this.#due.add(box)
         await pause(world, retryMs, this.#signal)
       }

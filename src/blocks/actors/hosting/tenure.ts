@@ -2,6 +2,7 @@ import { errorText } from '../../../core/base/error-text.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { textHash } from '../../../core/base/text-hash.ts'
+import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
@@ -208,10 +209,7 @@ export class Tenure implements Receiver {
         if (claim.length > 0) await this.#claim(claim)
         else await this.#traced('handOver', () => this.#release(release))
       } catch (error) {
-        world.logger.log('debug', 'actors cannot move for now', {
-          actors: kind.name,
-          error: errorText(error),
-        })
+        await loopFailed(world, this.ended, 'could not rebalance actors', error, { actors: kind.name })
       }
       // A host that has just released may have to claim at once, if another one dies.
       const isDue = (): boolean =>

@@ -1,7 +1,7 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
-import { errorText } from '../../../core/base/error-text.ts'
+import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { pause, settledWithin } from '../../../core/contracts/waiting.ts'
@@ -179,7 +179,7 @@ class SchedulerTerm {
         await this.#measureQueues()
         await endedTasks.sweep(store, world.clock.wallMs(), signal)
       } catch (error) {
-        world.logger.log('debug', 'the scheduler puts off its chores', { error: errorText(error) })
+        await loopFailed(world, signal, 'could not measure queues or remove old tasks', error)
       }
       await pause(world, choresMs, signal)
     }

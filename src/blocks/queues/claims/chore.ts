@@ -1,4 +1,5 @@
 import { detached } from '../../../core/base/async-context.ts'
+import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { KeyRange } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -34,6 +35,9 @@ export class Chore {
           if (batch.kind !== 'events' || batch.events.some(({ type }) => type === 'put')) this.request()
       } catch (error) {
         if (isAlthingError(error, 'closed')) return
+        await loopFailed(this.#link.world, signal, 'could not watch a queue', error, {
+          queue: this.#link.keys.name,
+        })
       }
       await pause(this.#link.world, retryMs, signal)
     }
@@ -48,10 +52,7 @@ export class Chore {
         await this.#work()
       } catch (error) {
         if (this.#signal.aborted || isAlthingError(error, 'closed')) break
-        world.logger.log('debug', 'the upkeep of a queue is tried again', {
-          queue: keys.name,
-          error: String(error),
-        })
+        await loopFailed(world, this.#signal, 'could not maintain a queue', error, { queue: keys.name })
         this.#isDue = true
         await pause(world, retryMs, this.#signal)
       }

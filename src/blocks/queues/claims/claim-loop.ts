@@ -3,6 +3,7 @@ import { detached } from '../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { untilRoom } from '../../../core/block/insist.ts'
 import { nameOfSegment } from '../../../core/block/names.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { ClaimReply, JobCommand, QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -30,7 +31,7 @@ export interface ClaimLoopOptions extends MemberParts {
   /** A claim gave fewer jobs than it asked for. */
   onShort?(reply: ClaimReply): void
   /** Joining or claiming failed, and is tried again. */
-  onError(error: unknown): void
+  onError?(error: unknown): void
 }
 
 const retryMs = 500
@@ -146,8 +147,8 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     if (!isAlthingError(error) || error.outcome !== 'none') this.#doubt()
     if (isAlthingError(error, 'closed')) return
     this.#isBackingOff = true
-    this.#wakeAfter(retryMs)
-    queueMicrotask(() => this.#options.onError(error))
+    this.#wakeAfter(retryMs + this.#report(error))
+    queueMicrotask(() => this.#options.onError?.(error))
   }
 
   free(claim: Claim): void {
@@ -193,16 +194,23 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     const { keeper, ttlMs } = this.#options
     const signal = this.closing
     while (!signal.aborted) {
+      let delayMs = retryMs
       try {
         const lease = await keeper.keep(ttlMs, { signal })
         const over = new AbortController()
         await withAnySignal([signal, lease.lost, over.signal], (any) => this.#serve(lease, any, over))
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'closed')) break
-        this.#options.onError(error)
+        delayMs += this.#report(error)
+        this.#options.onError?.(error)
       }
-      await pause(this.link.world, retryMs, signal)
+      await pause(this.link.world, delayMs, signal)
     }
+  }
+
+  #report(error: unknown): number {
+    const { world, keys } = this.link
+    return reportFailure(world, 'a worker cannot take jobs, and tries again', error, { queue: keys.name })
   }
 
   async #serve(lease: KeptLease, signal: AbortSignal, over: AbortController): Promise<void> {

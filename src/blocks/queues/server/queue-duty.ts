@@ -7,6 +7,7 @@ import { StoreHost } from '../../../cluster/store/store-host.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { JobStep, JobStepReply } from '../../../core/contracts/job-store.ts'
 import type { Operation } from '../../../core/contracts/store.ts'
@@ -63,7 +64,7 @@ export class QueueDuty implements NodeDuty {
     this.#sweepAtMs = world.clock.monotonicMs() + receiptKeptMs
     for (const copy of stores)
       this.#sweep(copy).catch((error: unknown) =>
-        world.logger.log('debug', 'old receipts of queue calls stay for now', { reason: errorText(error) }),
+        reportFailure(world, 'could not remove old receipts of queue calls', error),
       )
   }
 

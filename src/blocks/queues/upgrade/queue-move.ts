@@ -7,6 +7,7 @@ import {
   writtenAt,
 } from '../../../core/block/key-operations.ts'
 import { byCreation } from '../../../core/block/range-pages.ts'
+import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { JobCommand, QueueLimits } from '../../../core/contracts/job-store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -113,6 +114,8 @@ export class QueueMove {
         await work()
       } catch (error) {
         if (isAlthingError(error, 'closed')) return
+        const { world, keys } = this.#old.link
+        await loopFailed(world, signal, 'could not upgrade a queue', error, { queue: keys.name })
       }
     }
   }

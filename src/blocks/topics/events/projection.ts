@@ -1,7 +1,7 @@
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { type ByteString, prefixRange } from '../../../core/base/bytes.ts'
 import type { Duration } from '../../../core/base/duration.ts'
-import { failureText } from '../../../core/base/failure-text.ts'
+import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -208,9 +208,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
         for (const kv of kvs) if (kv.modRevision <= lookedAt) await streams.finish(kv, { signal })
         lookedAt = revision
       } catch (error) {
-        access.world.logger.log('debug', 'stored events reach their topic later', {
-          error: failureText(error),
-        })
+        await loopFailed(access.world, signal, 'could not publish stored events', error)
       }
       await pause(access.world, sweepEveryMs, signal)
     }

@@ -1,6 +1,7 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { Batcher } from '../../../core/base/batcher.ts'
 import { errorText } from '../../../core/base/error-text.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import {
@@ -141,11 +142,11 @@ export class QueuedSagaJobs implements SagaJobs {
   }
 
   work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void {
-    const { logger } = this.#options.world
+    const { world } = this.#options
     const handler = (job: SagaJob): Promise<void> =>
       handle(job).catch((error: unknown) => {
         // The job must come again however long this lasts.
-        logger.log('debug', 'a saga is interrupted', { saga: job.data, error: errorText(error) })
+        reportFailure(world, 'a saga was interrupted; retrying', error, { queue })
         throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
       })
     this.#workers.push(this.queue(queue).process(handler, { concurrency }))

@@ -1,5 +1,6 @@
 import { detached } from '../../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../../core/base/shared-abort.ts'
+import { loopFailed } from '../../../../core/contracts/background-failure.ts'
 import { asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
 import type { JobStore } from '../../../../core/contracts/job-store.ts'
 import type { SqlJobStore, SqlJobs } from '../../../../core/contracts/sql-jobs.ts'
@@ -136,7 +137,9 @@ class InterimJobs implements SqlJobStore {
     const { world, closing } = this.#access
     const { signal } = this.#over
     for (; !signal.aborted && !closing.aborted; await pause(world, lookMs, signal))
-      await this.#lookIfChanged().catch(() => {})
+      await this.#lookIfChanged().catch((error: unknown) =>
+        loopFailed(world, signal, 'could not check for the job tables', error),
+      )
   }
 
   #stayInKeys(revision: number): void {

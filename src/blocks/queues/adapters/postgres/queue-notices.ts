@@ -1,4 +1,4 @@
-import { errorText } from '../../../../core/base/error-text.ts'
+import { loopFailed } from '../../../../core/contracts/background-failure.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'
 import type { World } from '../../../../core/contracts/world.ts'
 import { ServerListener } from '../../../../engines/polling/server-listener.ts'
@@ -89,7 +89,7 @@ export class QueueNotices {
         this.#isNotified = false
         this.#listener.distrust()
       } catch (error) {
-        this.#world.logger.log('debug', 'the queues could not be polled', { error: errorText(error) })
+        await loopFailed(this.#world, signal, 'could not poll the queues', error)
         await pause(this.#world, pollMs.notified, signal)
       }
     }

@@ -1,5 +1,6 @@
 // Events and notices, from watches of the keys that each commit writes.
 import { prefixRange } from '../../../../core/base/bytes.ts'
+import { loopFailed } from '../../../../core/contracts/background-failure.ts'
 import { invalidArgument, isAlthingError } from '../../../../core/contracts/errors.ts'
 import type { JobEventBatch, QueueNotice, StoredJobEvent } from '../../../../core/contracts/job-store.ts'
 import type { Store, WatchEvent } from '../../../../core/contracts/store.ts'
@@ -85,10 +86,9 @@ export async function followNotices(
             hear(notice)
     } catch (error) {
       if (isAlthingError(error, 'closed')) return
-      world.logger?.log('debug', 'the watch of a queue failed, and is set again', {
-        queue,
-        error: String(error),
-      })
+      const { logger, clock, timers } = world
+      if (logger !== undefined)
+        await loopFailed({ logger, clock, timers }, signal, 'could not watch a queue', error, { queue })
     }
     await pause(world, rewatchMs, signal)
   }
