@@ -48,6 +48,16 @@ export interface BlockSimulation {
   run(options: { readonly seed: number }): Promise<RunReport>
 }
 
+/**
+ * The keys that an application needs, under `/althing/` unless they start with a slash. An entry that ends with `/`, `%2F`
+ * or `.` is a prefix; any other is one key. `NAME` stands for the name of one queue, lock and so on.
+ */
+export interface BlockPermissions {
+  /** Granted with `read`, `write` and `lease`. */
+  readonly write?: readonly string[]
+  readonly read?: readonly string[]
+}
+
 interface ServiceDeclaration {
   needs(): Requirements
   /** Called at the first use. The service is closed with the store. */
@@ -74,6 +84,8 @@ export interface Block {
     log?(options: TopicMoverOptions): LogMover
     jobs?(options: TopicMoverOptions): JobMover
   }
+  /** For `althing access role grant --block`: one entry for each service, and any narrower ones. */
+  readonly permissions?: ByName<BlockPermissions>
   /** For backup, migration, quotas and `doctor`. */
   readonly data: ByName<() => BlockData>
   /** Its keys that a full store must still take. */

@@ -11,6 +11,7 @@ export const actors = {
       create: (parts) => new ActorService(parts),
     },
   },
+  permissions: { actors: { write: ['actors/NAME/', '/actors/NAME/'] } },
   data: { actors: () => actorInventory },
   reserve: {
     actors: { start: ['actors/*/(receipts|results)/'], upkeep: ['actors/*/(parts|live/|figures/|gates/)'] },

@@ -9,6 +9,7 @@ export const bus = {
       create: (parts) => new BusService(parts),
     },
   },
+  permissions: { bus: { write: ['bus/'] } },
   data: { bus: () => busInventory },
   operations: { bus: () => import('./bus-operations.ts') },
   workloads: { bus: () => import('./sim/bus.ts') },

@@ -10,6 +10,7 @@ export const cache = {
       create: (parts) => new CacheService(parts),
     },
   },
+  permissions: { caches: { write: ['caches/', 'queues/caches%2F'] } },
   data: { caches: () => cacheInventory },
   reserve: { cache: { upkeep: ['caches/changes$'] } },
   operations: { caches: () => import('./cache-operations.ts') },

@@ -11,6 +11,7 @@ export const compute = {
       create: (parts) => new ComputeService(parts),
     },
   },
+  permissions: { compute: { write: ['compute/'] } },
   data: { compute: () => computeInventory },
   reserve: {
     compute: {

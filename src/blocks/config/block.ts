@@ -12,6 +12,13 @@ export const config = {
       create: (parts) => new ConfigService({ ...parts, secrets: parts.secrets() }),
     },
   },
+  permissions: {
+    config: {
+      write: ['config/current/NAME', 'config/history/NAME/', 'config/instances/NAME/'],
+      read: ['config/current/*'],
+    },
+    'config-reader': { write: ['config/instances/NAME/'], read: ['config/current/NAME', 'config/current/*'] },
+  },
   data: { config: () => configInventory },
   operations: { config: () => import('./config-operations.ts') },
   workloads: { config: () => import('./sim/config.ts') },

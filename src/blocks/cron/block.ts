@@ -9,6 +9,7 @@ export const cron = {
       create: (parts) => new CronService({ ...parts, instance: parts.program }),
     },
   },
+  permissions: { cron: { write: ['cron/', 'cron-history/'] } },
   data: { cron: () => cronInventory },
   reserve: {
     cron: { runs: ['cron/runs/'], start: ['cron/schedules/', 'cron-history/'], upkeep: ['cron/clocks/'] },

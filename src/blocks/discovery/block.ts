@@ -10,6 +10,10 @@ export const discovery = {
       create: (parts) => new Discovery(parts),
     },
   },
+  permissions: {
+    discovery: { write: ['services/NAME/'], read: ['services/'] },
+    'discovery-reader': { read: ['services/'] },
+  },
   data: { discovery: () => discoveryInventory },
   reserve: { discovery: { start: ['services/'] } },
   operations: { service: () => import('./service-operations.ts') },

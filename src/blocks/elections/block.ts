@@ -10,6 +10,7 @@ export const elections = {
       create: (parts) => new ElectionService(parts),
     },
   },
+  permissions: { elections: { write: ['elections/NAME/'] } },
   data: { elections: () => electionInventory },
   reserve: { elections: { upkeep: ['elections/'] } },
   operations: { elections: () => import('./election-operations.ts') },

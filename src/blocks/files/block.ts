@@ -20,6 +20,10 @@ export const files = {
   adapters: { files: () => blobAdapters },
   node: { files: (): NodePlugin => ({ start: (cluster) => new BlockDuties(cluster) }) },
   backup: { files: (): BlockBackup => fileBackup },
+  permissions: {
+    files: { write: ['files/', 'blobs/', 'locks/althing%2Ffiles%2F'] },
+    blobs: { write: ['blobs/'] },
+  },
   data: { files: () => fileInventory },
   reserve: { files: { upkeep: ['files/(swept|[glqst]/)'] } },
   operations: { files: () => import('./file-operations.ts') },

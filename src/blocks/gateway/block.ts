@@ -3,6 +3,7 @@ import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { gatewayInventory } from './gateway-inventory.ts'
 
 export const gateway = {
+  permissions: { gateway: { write: ['gateways/', 'services/gateway/'], read: ['services/'] } },
   data: { gateway: () => gatewayInventory },
   operations: { gateway: () => import('./server/gateway-operations.ts') },
   http: { gateway: (): ServerModule => import('./server/gateway-plugin.ts') },

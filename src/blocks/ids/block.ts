@@ -11,6 +11,7 @@ export const ids = {
       create: (parts) => new IdService({ ...parts, label: parts.program }),
     },
   },
+  permissions: { ids: { write: ['ids/'] } },
   data: { ids: () => idInventory },
   reserve: { ids: { start: ['ids/'] } },
   workloads: { ids: () => import('./sim/ids.ts') },

@@ -11,6 +11,7 @@ export const locks = {
       create: (parts) => new LockService(parts),
     },
   },
+  permissions: { locks: { write: ['locks/NAME/', 'audit/locks/NAME/'] } },
   data: { locks: () => lockInventory },
   reserve: { locks: { upkeep: ['locks/', 'audit/locks/'] } },
   operations: { locks: () => import('./lock-operations.ts') },

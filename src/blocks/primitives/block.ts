@@ -21,6 +21,12 @@ export const primitives = {
     },
     atomics: { needs: () => atomicRequirements, create: (parts) => new Atomics(parts) },
   },
+  permissions: {
+    barriers: { write: ['barriers/NAME/', 'double-barriers/NAME/'] },
+    latches: { write: ['latches/NAME'] },
+    counters: { write: ['counters/NAME'] },
+    atomics: { write: ['atomics/NAME'] },
+  },
   data: {
     atomics: () => atomicInventory,
     barriers: () => barrierInventory,

@@ -20,6 +20,10 @@ export const queues = {
   adapters: { queues: () => queueAdapters },
   nodeCalls: { queues: (): NodePlugin => ({ start: (cluster) => new QueueDuty(cluster) }) },
   movers: { jobs: (options: TopicMoverOptions): JobMover => new QueueMover(options) },
+  permissions: {
+    queues: { write: ['queues/NAME/', 'message-types/'] },
+    bullmq: { write: ['queues/NAME/', 'bullmq/NAME/'] },
+  },
   data: { queues: () => queueInventory },
   reserve: { queues: queueReserve },
   operations: { queues: () => import('./queue-operations.ts') },

@@ -18,6 +18,10 @@ export const resilience = {
         new CallService({ ...parts, secrets: parts.secrets(), resilience: parts.resilience() }),
     },
   },
+  permissions: {
+    resilience: { write: ['resilience/'], read: ['config/current/resilience', 'config/current/*'] },
+    calls: { write: ['resilience/'], read: ['config/current/resilience', 'config/current/*', 'services/'] },
+  },
   data: { resilience: () => resilienceInventory, calls: () => ({ keys: [] }) },
   operations: { resilience: () => import('./resilience-operations.ts') },
   workloads: { resilience: () => import('./sim/resilience.ts') },

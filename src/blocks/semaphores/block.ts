@@ -10,6 +10,7 @@ export const semaphores = {
       create: (parts) => new SemaphoreService(parts),
     },
   },
+  permissions: { semaphores: { write: ['semaphores/NAME/', 'audit/semaphores/NAME/'] } },
   data: { semaphores: () => semaphoreInventory },
   reserve: { semaphores: { upkeep: ['semaphores/', 'audit/semaphores/'] } },
   operations: { semaphores: () => import('./semaphore-operations.ts') },

@@ -11,6 +11,7 @@ export const sessions = {
       create: (parts) => new SessionService(parts),
     },
   },
+  permissions: { sessions: { write: ['sessions/'] } },
   data: { sessions: () => sessionInventory },
   reserve: { sessions: { start: ['sessions/ended/'] } },
   operations: { sessions: () => import('./session-operations.ts') },

@@ -11,6 +11,7 @@ export const streams = {
       create: (parts) => new StreamService({ ...parts, topics: parts.topics() }),
     },
   },
+  permissions: { streams: { write: ['streams/', 'topics/stream.', 'topics/_writers/'] } },
   data: { streams: () => streamInventory },
   reserve: { streams: { upkeep: ['streams/jobs/*/(job|pause)$'] } },
   operations: { streams: () => import('./stream-operations.ts') },

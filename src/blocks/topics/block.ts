@@ -22,6 +22,7 @@ export const topics = {
   node: { topics: (node) => topicPlugin(node) },
   backup: { topics: (): BlockBackup => topicBackup },
   movers: { log: (options: TopicMoverOptions): LogMover => new TopicMover(options) },
+  permissions: { topics: { write: ['topics/NAME/', 'topics/_writers/', 'message-types/'] } },
   data: { topics: () => topicInventory },
   reserve: { topics: { upkeep: ['topics/*/groups/'] } },
   operations: { topics: () => import('./topic-operations.ts') },

@@ -11,6 +11,10 @@ export const transactions = {
       create: (parts) => new TransactionService(parts),
     },
   },
+  permissions: {
+    transactions: { write: ['transactions/', 'queues/transactions%2F'] },
+    idempotency: { write: ['transactions/idempotency/'] },
+  },
   data: { transactions: () => transactionInventory },
   reserve: {
     transactions: {

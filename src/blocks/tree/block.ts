@@ -9,6 +9,7 @@ export const tree = {
       create: (parts) => new Tree(parts),
     },
   },
+  permissions: { tree: { write: ['tree/'] } },
   data: { tree: () => treeInventory },
   reserve: { tree: { upkeep: ['tree/children/'] } },
   workloads: { tree: () => import('./sim/tree.ts') },

@@ -18,6 +18,7 @@ A first set-up:
   althing access enable                               prints a token: keep it, it is shown once
   export ALTHING_TOKEN=alt_...
   althing access role add orders
+  althing access role grant orders --block queues,locks
   althing access role grant orders read,write,lease --prefix orders/
   althing access user add shop --roles orders
   althing access token create shop --label "shop, production"

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import type { Grant } from '../../cluster/access/grants.ts'
 import { prefixEnd, textFromByteString } from '../../core/base/bytes.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { textLines } from '../../core/base/text-lines.ts'
@@ -6,8 +7,11 @@ import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { KeyRange } from '../../core/contracts/store.ts'
 import { keyRange, prefixKeyRange } from '../../server/http/store/key-range.ts'
 import { once } from '../arguments.ts'
-import { addOperatorCommand } from '../cluster/operate.ts'
-import type { Typed } from '../command-form.ts'
+import { addOperatorCommand, operate } from '../cluster/operate.ts'
+import { addCommand, type Typed } from '../command-form.ts'
+import { print } from '../output.ts'
+import { withCluster } from '../target.ts'
+import { blockGrants, blockPermissions, withExistingRights } from './block-grants.ts'
 
 const range = {
   '--prefix <text>': ['every key that starts with this', undefined, once],
@@ -20,9 +24,26 @@ const range = {
   ],
 } as const
 
+const grantForm = {
+  '<name>': 'the role',
+  '[rights]': 'read, write, lease or admin, separated by commas; replaces those on exactly the same keys',
+  '--block <blocks>': [
+    `everything that these blocks need, separated by commas: ${[...blockPermissions.keys()].join(', ')}`,
+    undefined,
+    (value: string, former: string | undefined) => (former === undefined ? value : `${former},${value}`),
+  ],
+  ...range,
+} as const
+
+const grantHelp = `
+Examples:
+  althing access role grant shop --block queues,locks
+  althing access role grant shop --block queues:mails                 only this queue
+  althing access role grant shop read,write,lease --prefix orders/    your own keys`
+
 interface ListedRole {
   readonly name: string
-  readonly grants: readonly (KeyRange & { readonly rights: readonly string[]; readonly group?: string })[]
+  readonly grants: readonly Grant[]
 }
 
 /** `althing access role …` */
@@ -48,7 +69,7 @@ export function registerAccessRoleCommand(access: Command): void {
     call: 'access.role.add',
     progress: 'Adding the role',
     show: (_, { name }) =>
-      `role ${name} is added. To give it rights: althing access role grant ${name} read --prefix …\n`,
+      `role ${name} is added. To grant permissions: althing access role grant ${name} --block …\n`,
   })
   addOperatorCommand(role, 'remove', {
     about: 'remove a role; its users lose its permissions',
@@ -57,18 +78,11 @@ export function registerAccessRoleCommand(access: Command): void {
     progress: 'Removing the role',
     show: (_, { name }) => `role ${name} is removed\n`,
   })
-  addOperatorCommand(role, 'grant', {
-    about: 'grant permissions on keys; replaces earlier permissions on exactly these keys',
-    takes: {
-      '<name>': 'the role',
-      '<rights>': 'read, write, lease or admin, separated by commas',
-      ...range,
-    },
-    call: 'access.role.grant',
-    progress: 'Granting',
-    argument: ({ name, rights, ...keys }) => ({ name, grant: { ...rangeOf(keys), rights: listed(rights) } }),
-    show: (_, { name, rights, ...keys }) =>
-      textLines([`role ${name} grants ${listed(rights).join(', ')} on ${shown(rangeOf(keys))}`]),
+  addCommand(role, 'grant', {
+    about: 'grant the permissions that blocks need, or permissions on keys',
+    takes: grantForm,
+    more: grantHelp,
+    run: (typed) => (typed.block === undefined ? grantKeys(typed) : grantBlocks(typed, typed.block)),
   })
   addOperatorCommand(role, 'revoke', {
     about: 'remove the permissions on exactly these keys',
@@ -79,6 +93,45 @@ export function registerAccessRoleCommand(access: Command): void {
     show: (_, { name, ...keys }) =>
       textLines([`role ${name} grants nothing on ${shown(rangeOf(keys))} any more`]),
   })
+}
+
+async function grantKeys(typed: Typed<typeof grantForm>): Promise<void> {
+  const { name, rights, json } = typed
+  if (rights === undefined)
+    throw new AlthingError(
+      'invalid-argument',
+      'no permissions are given: list some of read, write, lease and admin, or use --block',
+    )
+  const grant = { ...rangeOf(typed), rights: listed(rights) }
+  const answer = await withCluster(typed, 'Granting', (world, url) =>
+    operate(world, url, 'access.role.grant', { name, grant }),
+  )
+  await print(json, answer, textLines([grantLine(name, grant)]))
+}
+
+/** Makes one call for each range, which nodes of every release understand. Running it again completes an interrupted run. */
+async function grantBlocks(typed: Typed<typeof grantForm>, blocks: string): Promise<void> {
+  const { name, rights, prefix, key, all, group, json } = typed
+  if ([rights, prefix, key, all].some((each) => each !== undefined))
+    throw new AlthingError(
+      'invalid-argument',
+      '--block cannot be combined with permissions, --prefix, --key or --all: grant those in a separate command',
+    )
+  const needed = blockGrants(listed(blocks), group)
+  const grants = await withCluster(typed, 'Granting', async (world, url) => {
+    const roles = (await operate(world, url, 'access.role.list', null)) as readonly ListedRole[]
+    const merged = withExistingRights(needed, roles.find((each) => each.name === name)?.grants ?? [])
+    for (const grant of merged) await operate(world, url, 'access.role.grant', { name, grant: { ...grant } })
+    return merged
+  })
+  const lines = grants.map(
+    (grant) => grantLine(name, grant) + (grant.group === undefined ? '' : ` in group ${grant.group}`),
+  )
+  await print(json, { name, grants }, textLines(lines))
+}
+
+function grantLine(role: string, grant: KeyRange & { readonly rights: readonly string[] }): string {
+  return `role ${role} grants ${grant.rights.join(', ')} on ${shown(grant)}`
 }
 
 function listed(rights: string): readonly string[] {

@@ -1,6 +1,6 @@
 import { AlthingError, asAlthingError, invalidArgument, withOutcome } from '../../core/contracts/errors.ts'
 import type { Clock, Random } from '../../core/contracts/world.ts'
-import type { Grant } from './grants.ts'
+import { type Grant, isSameRange } from './grants.ts'
 import type { Passwords } from './passwords.ts'
 import {
   type AccessSettings,
@@ -475,10 +475,6 @@ function rolesFrom(value: unknown): readonly string[] {
     throw invalidArgument('roles', value, 'a list of at most 100 names')
   for (const name of value) validateName('roles', name)
   return [...new Set(value as string[])]
-}
-
-function isSameRange(a: Grant, b: Omit<Grant, 'rights'>): boolean {
-  return a.key === b.key && a.end === b.end && a.group === b.group
 }
 
 /** Without what else the caller may have put in. */

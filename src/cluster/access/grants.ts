@@ -19,6 +19,11 @@ export interface Grant extends KeyRange {
 /** Everything, everywhere: what the built-in role `root` grants. */
 export const rootGrant: Grant = { rights, key: '', end: null, group: '*' }
 
+/** A role holds one grant for each range. */
+export function isSameRange(a: Grant, b: Omit<Grant, 'rights'>): boolean {
+  return a.key === b.key && a.end === b.end && a.group === b.group
+}
+
 interface Interval {
   readonly from: ByteString
   /** Not included; `null`: to the end of the key space. */

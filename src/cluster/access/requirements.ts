@@ -81,7 +81,11 @@ function authorizeOperation(rights: RightSet, operation: Operation): void {
 
 /** Throws `permission-denied`. */
 export function needRange(rights: RightSet, right: Right, range: KeyRange): void {
-  if (!rights.covers(right, range)) throw denied(`it needs the right '${right}' on ${show(range)}`)
+  if (rights.covers(right, range)) return
+  const hint = range.key.startsWith('/althing/')
+    ? '. To grant what a block needs, run `althing access role grant ROLE --block BLOCK`'
+    : ''
+  throw denied(`it needs the right '${right}' on ${show(range)}${hint}`)
 }
 
 function denied(reason: string): AlthingError {
