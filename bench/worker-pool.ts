@@ -17,7 +17,7 @@ export async function withWorkers<T>(
   args: readonly string[],
   use: (pool: WorkerPool) => Promise<T>,
 ): Promise<T> {
-  const { url, members } = await NodeCluster.start(1)
+  const { url, members } = await NodeCluster.startInsecure(1)
   const althing = await open(url)
   const start = () =>
     new ProcessGroup(process.execPath, [command, 'compute', 'work', ...args, '--url', url, '--json'], {

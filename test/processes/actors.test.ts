@@ -18,7 +18,7 @@ let althing: Althing
 let accounts: Accounts
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3)
+  cluster = await NodeCluster.startInsecure(3)
   althing = await open(cluster.url, { timeout })
   accounts = openAccounts(althing)
 })
@@ -121,7 +121,7 @@ test('every call and tell has its effect once, while hosts are killed, paused be
 })
 
 test('a restored backup and a migrated store have the state, and carry out the tells that were owed', async () => {
-  const source = await NodeCluster.start(1)
+  const source = await NodeCluster.startInsecure(1)
   const folder = scratchFolder('actors')
   await using old = await open(source.url, { timeout })
   const letters = (on: Althing, receive: () => unknown) =>

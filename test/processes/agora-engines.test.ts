@@ -37,7 +37,7 @@ afterAll(async () => {
 })
 
 test.concurrent('Agora runs on three nodes, and its services survive a killed worker', async () => {
-  await scenario({ store: (await kept(NodeCluster.start(3))).url }, 'SIGKILL')
+  await scenario({ store: (await kept(NodeCluster.startInsecure(3))).url }, 'SIGKILL')
 })
 
 test.concurrent('Agora runs on etcd, NATS and S3', async ({ skip }) => {

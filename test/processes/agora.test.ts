@@ -18,7 +18,7 @@ afterAll(async () => {
 })
 
 test('a killed worker loses its own sessions only; they go on with another', async () => {
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   const workers = workerNames.map((name) => {
     return Child.script(agoraScript('worker'), ['--store', cluster.url, '--id', name])
   })

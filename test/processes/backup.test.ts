@@ -15,7 +15,7 @@ let old: NodeCluster
 
 beforeAll(async () => {
   folder = scratchFolder('backup')
-  old = await NodeCluster.start(3)
+  old = await NodeCluster.startInsecure(3)
 })
 
 afterAll(async () => {

@@ -16,7 +16,7 @@ let other: Althing
 let folder: string
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3)
+  cluster = await NodeCluster.startInsecure(3)
   other = await open(cluster.url, { world, timeout })
   folder = scratchFolder('blocked')
 })

@@ -35,7 +35,7 @@ function flipBits({ storeFolder }: ClusterMember): number {
 }
 
 test('a blob survives a kill while it is written, flipped bits, and the replacement of a node', async () => {
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   await using althing = await open(cluster.url, { world, timeout: '120s' })
   const blobs = (await althing.raw.openBlobs?.()) as Blobs
   const admin = blobs.admin as BlockAdmin
@@ -76,7 +76,7 @@ test('a blob survives a kill while it is written, flipped bits, and the replacem
 })
 
 test('a writer that was stopped in an append cannot finish it once another has the file', async () => {
-  const cluster = await NodeCluster.start(1)
+  const cluster = await NodeCluster.startInsecure(1)
   await using althing = await open(cluster.url, { world, timeout: '120s' })
   await althing.files.write('/log', 'first\n')
   const stale = Child.script(fixture('file-writer'), [cluster.url, '/log'])

@@ -67,7 +67,7 @@ async function judgedRun(size: number, fireMs: number): Promise<void> {
 }
 
 async function underFire(size: number, fireMs: number, log: string[]): Promise<Aftermath> {
-  const cluster = await NodeCluster.start(size)
+  const cluster = await NodeCluster.startInsecure(size)
   const history = new HistoryRecorder(world.clock)
   const outages = new OutageMeter()
   const ledger = new Map<string, number>()

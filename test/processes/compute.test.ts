@@ -131,7 +131,7 @@ test('the two files on the page of tasks run as they stand', async () => {
 onLinux(
   'each result counts once when workers and the scheduler are killed, and no process or file is left',
   async () => {
-    const { url } = await NodeCluster.start(3)
+    const { url } = await NodeCluster.startInsecure(3)
     await using althing = await open(url, { timeout })
     const { compute, raw } = althing
     const [folder, scratch] = [scratchFolder('text'), scratchFolder('scratch')]

@@ -46,7 +46,7 @@ async function startWriting(cluster: NodeCluster, replication: string) {
 }
 
 test('no acknowledged write is lost when each node is killed in turn', async () => {
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   const loads = await Promise.all(['quorum', 'multi-primary'].map((style) => startWriting(cluster, style)))
   for (const victim of cluster.members) {
     await Promise.all(loads.map((load) => load.served(30)))

@@ -21,7 +21,7 @@ let althing: Althing
 let writes = 0
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3)
+  cluster = await NodeCluster.startInsecure(3)
   althing = await open(cluster.url, { world, clusterId: clusterName, timeout: '30s' })
   for (let i = 0; i < 50; i++) await writeOne()
 })

@@ -13,7 +13,7 @@ let other: Althing
 let live: LiveSet
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3)
+  cluster = await NodeCluster.startInsecure(3)
   other = await open(cluster.url, { world, timeout })
   live = other.discovery.watch('api')
   await live.ready

@@ -130,7 +130,7 @@ test('a full disk: growth is refused, and making room is all it takes', async ({
 })
 
 test('a lost quorum: the last node becomes a new cluster of three', async () => {
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   const terminal = new Terminal(cluster.url)
   await using load = await MixedLoad.start(cluster.url)
   await load.served(10)
@@ -155,7 +155,7 @@ test('a lost quorum: the last node becomes a new cluster of three', async () => 
 })
 
 test('all machines lost: the backup has every write acknowledged before it', async () => {
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   const terminal = new Terminal(cluster.url)
   await using load = await MixedLoad.start(cluster.url)
   await terminal.run('group create billing')
@@ -177,7 +177,7 @@ test('a rolling upgrade: applications of both releases go on, and lose nothing',
   const release = await buildPreviousRelease(scratchFolder('release'), upgradedRelease)
   if ('missing' in release) return skip(release.missing)
   const old = (await import(pathToFileURL(release.entry).href)) as { readonly open: typeof open }
-  const cluster = await NodeCluster.start(3, { script: release.command })
+  const cluster = await NodeCluster.startInsecure(3, { script: release.command })
   const terminal = new Terminal(cluster.url)
   await using load = await MixedLoad.start(cluster.url, [old.open, open])
   await load.served()

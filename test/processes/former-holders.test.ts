@@ -87,7 +87,7 @@ const kinds: readonly Kind[] = [
 ]
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3)
+  cluster = await NodeCluster.startInsecure(3)
   other = await open(cluster.url, { world, timeout })
 })
 

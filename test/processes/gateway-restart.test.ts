@@ -16,7 +16,7 @@ let cluster: NodeCluster
 let gateways: readonly string[]
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(1)
+  cluster = await NodeCluster.startInsecure(1)
   gateways = (await reservePorts(2)).map((port) => `127.0.0.1:${port}`)
 })
 

@@ -25,7 +25,7 @@ test.runIf(hasOpenssl)(
     const authority = new TestAuthority(folder)
     const { certFile, keyFile } = authority.issue('shop')
     const ca = readFileSync(authority.caFile, 'utf8')
-    const cluster = await NodeCluster.start(1)
+    const cluster = await NodeCluster.startInsecure(1)
     const worker = createServer((request, response) => response.end(`shop got ${request.url}`))
     await new Promise<void>((resolve) => worker.listen(0, '127.0.0.1', resolve))
     const althing = await open(cluster.url)

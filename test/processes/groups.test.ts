@@ -19,7 +19,7 @@ const stores = new Map<string, Althing>()
 const storeOf = (name: string): Althing => stores.get(name) as Althing
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3)
+  cluster = await NodeCluster.startInsecure(3)
   load = await Load.start(cluster, [open, open])
 })
 

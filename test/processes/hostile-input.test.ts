@@ -34,7 +34,7 @@ let bystander: NodeClient
 let althing: Althing
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3)
+  cluster = await NodeCluster.startInsecure(3)
   victim = cluster.member(1)
   bystander = await NodeClient.open(world, victim.address, { clusterId: clusterName, timeoutMs: 30_000 })
   althing = await open(cluster.url, { world, clusterId: clusterName, timeout: '30s' })

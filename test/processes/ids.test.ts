@@ -10,7 +10,7 @@ const kills = 6
 let cluster: NodeCluster
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3)
+  cluster = await NodeCluster.startInsecure(3)
 })
 
 afterAll(async () => {

@@ -11,7 +11,7 @@ const waiters = 1_000
 let althing: Althing
 
 beforeAll(async () => {
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   althing = await open(cluster.url, { world, timeout })
 })
 

@@ -17,7 +17,7 @@ beforeAll(async () => {
     NODE_OPTIONS: `--import ${pathToFileURL(fixture('blockable')).href}`,
     ALTHING_TEST_BLOCK_MS: '2000',
   }
-  cluster = await NodeCluster.start(3, { env })
+  cluster = await NodeCluster.startInsecure(3, { env })
 })
 
 afterAll(async () => {

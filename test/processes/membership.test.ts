@@ -39,7 +39,7 @@ async function voters(cluster: NodeCluster): Promise<number[]> {
 
 describe('a cluster under load', () => {
   test('grows, loses its leader to a removal, replaces a killed node, and stays linearizable', async () => {
-    const cluster = await NodeCluster.start(3)
+    const cluster = await NodeCluster.startInsecure(3)
     const load = await Load.start(cluster, clients)
     await load.served(20)
 
@@ -72,7 +72,7 @@ describe('a cluster under load', () => {
   })
 
   test('is drained and restarted node by node without an error for anybody', async () => {
-    const cluster = await NodeCluster.start(3)
+    const cluster = await NodeCluster.startInsecure(3)
     const load = await Load.start(cluster, clients)
     for (const member of cluster.members) {
       await load.served(20)
@@ -93,7 +93,7 @@ describe('a member', () => {
   let althing: Althing
 
   beforeAll(async () => {
-    cluster = await NodeCluster.start(3)
+    cluster = await NodeCluster.startInsecure(3)
     althing = await open(cluster.url, { world, timeout, clusterId: clusterName })
     await althing.store.put('a', 1)
   })

@@ -12,8 +12,8 @@ let old: NodeCluster
 let fresh: NodeCluster
 
 beforeAll(async () => {
-  old = await NodeCluster.start(3)
-  fresh = await NodeCluster.start(1)
+  old = await NodeCluster.startInsecure(3)
+  fresh = await NodeCluster.startInsecure(1)
 })
 
 afterAll(async () => {

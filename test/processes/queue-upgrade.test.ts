@@ -17,7 +17,7 @@ afterAll(removeScratchFolders)
 let built: ReturnType<typeof buildPreviousRelease> | undefined
 const oldRelease = () => (built ??= buildPreviousRelease(scratchFolder('release'), '9de544b'))
 const node = async (script?: string) => ({
-  url: (await NodeCluster.start(1, { script })).url,
+  url: (await NodeCluster.startInsecure(1, { script })).url,
   stop: async () => {},
 })
 
@@ -103,7 +103,7 @@ test('every job has its effect once while the nodes are killed and upgraded', { 
 }) => {
   const release = await oldRelease()
   if ('missing' in release) return skip(release.missing)
-  const cluster = await NodeCluster.start(3, { script: release.command })
+  const cluster = await NodeCluster.startInsecure(3, { script: release.command })
   let upgraded = 0
   const killServer = async (): Promise<void> => {
     const member = cluster.member(++upgraded)

@@ -23,7 +23,7 @@ function single(server: Server, url: string): Engine {
 }
 
 async function cluster(query = ''): Promise<Engine> {
-  const nodes = await NodeCluster.start(3)
+  const nodes = await NodeCluster.startInsecure(3)
   const killServer = async (): Promise<void> => {
     const leader = await nodes.leader()
     await leader.kill()

@@ -14,7 +14,7 @@ let althing: Althing
 let gateway: Gateway
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3)
+  cluster = await NodeCluster.startInsecure(3)
   althing = await open(cluster.url)
   gateway = await createGateway(
     { world: althing.world, http: new NodeHttpProxyHost(), directory: althing.discovery },

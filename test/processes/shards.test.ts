@@ -49,7 +49,7 @@ class Teller {
 test('no transaction is lost, doubled or torn when nodes are killed during splits and merges', async () => {
   // The shards outgrow this cache, so their keys are on disk.
   const args = ['--cache', '1MiB']
-  const cluster = await NodeCluster.start(3, { args })
+  const cluster = await NodeCluster.startInsecure(3, { args })
   const url = `althing://${cluster.members.map(({ address }) => address).join(',')}?shards=bank&count=2`
   await using althing = await open(url, { world, timeout: '120s' })
   await using hasty = await open(url, { world, timeout })

@@ -106,7 +106,7 @@ const shopAt = (gate: string) =>
   eventually(`a shop reaches ${gate}`, () => running().find((shop) => shop.arrivals(gate) > 0))
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(1)
+  cluster = await NodeCluster.startInsecure(1)
   althing = await open(cluster.url, { timeout })
   for (const item of ['lamp', 'vase'] as const) {
     await althing.store.put(`prices/${item}`, prices[item])

@@ -165,7 +165,7 @@ describe('a cluster with its keys on disk', { tags: 'long' }, () => {
   }
 
   test('stops a member that finds damage, and replaces it under load without an election', async () => {
-    const cluster = await NodeCluster.start(3, { args })
+    const cluster = await NodeCluster.startInsecure(3, { args })
     await fill(cluster)
     const damaged = await cluster.follower()
     await damaged.stop()
@@ -198,7 +198,7 @@ describe('a cluster with its keys on disk', { tags: 'long' }, () => {
       const release = await buildPreviousRelease(scratchFolder('release'), commit)
       if ('missing' in release) return skip(release.missing)
       const old = { script: release.command, args: often }
-      const cluster = await NodeCluster.start(3, old)
+      const cluster = await NodeCluster.startInsecure(3, old)
       await fill(cluster)
       const load = await Load.start(cluster, [open, open])
       const upgrade = async (member: ClusterMember): Promise<void> => {

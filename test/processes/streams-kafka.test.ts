@@ -10,7 +10,7 @@ afterAll(() => killAllChildren())
 test.skipIf(kafkaUnavailable() !== undefined)(
   "a stream job on Kafka counts each event once for Java's read-committed consumer, while its processes are killed and frozen",
   async () => {
-    const [cluster, kafka] = await Promise.all([NodeCluster.start(1), KafkaServers.start()])
+    const [cluster, kafka] = await Promise.all([NodeCluster.startInsecure(1), KafkaServers.start()])
     onTestFinished(async () => void (await Promise.all([cluster.stop(), kafka.stop()])))
     await using althing = await open(cluster.url, { log: kafka.url, timeout: '1m' })
     const numbers = althing.topics.topic<number>('numbers', { partitions: 2 })

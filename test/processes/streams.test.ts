@@ -19,7 +19,7 @@ afterAll(async () => {
 })
 
 test('a stream job gives the results of a batch computation, while its processes are killed and join', async () => {
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   onTestFinished(() => cluster.stop())
   await using althing = await open(cluster.url)
   const topics = clickTopics(althing.topics)

@@ -27,7 +27,7 @@ async function inSyncOf(cluster: NodeCluster, name: string): Promise<readonly nu
 }
 
 test('nothing acknowledged is lost when primary, head, middle and tail are killed', async () => {
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   const loads: Load[] = []
   for (const protocol of ['primary-backup', 'chain']) {
     await operator(cluster, 'group', 'create', protocol, '--protocol', protocol, '--min-in-sync', '2')

@@ -35,7 +35,7 @@ function upgrade({ command: script, entry }: PreviousRelease): void {
 
   beforeAll(async () => {
     const old = (await import(pathToFileURL(entry).href)) as { readonly open: typeof open }
-    cluster = await NodeCluster.start(3, { script })
+    cluster = await NodeCluster.startInsecure(3, { script })
     holder = await old.open(cluster.url, { world, timeout, clusterId: clusterName })
     for (let i = 0; i < kept; i++) await holder.store.put(`kept/${i}`, { i })
     load = await Load.start(cluster, [old.open, old.open, open, open])

@@ -61,7 +61,7 @@ async function soakJobs(text: string): Promise<void> {
   const jobs = Number(text)
   if (!Number.isInteger(jobs) || jobs < 1)
     throw new Error(`--jobs is ${text}, but must be a whole number above 0`)
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   const report = await jobStorm(cluster.url, {
     jobs,
     kills: Math.ceil(jobs / 20_000),

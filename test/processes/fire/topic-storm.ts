@@ -65,7 +65,7 @@ type Faults = Readonly<Record<string, () => Promise<unknown>>>
 /** On three nodes. */
 export async function topicStorm(options: TopicStormOptions): Promise<TopicStormReport> {
   const args = ['--snapshot-entries', '500']
-  const cluster = await NodeCluster.start(3, { args })
+  const cluster = await NodeCluster.startInsecure(3, { args })
   const producers = [1, 2].map(() => new Party(cluster.url, 'producer', options.rate / 2))
   const consumers = [1, 2].map(() => new Party(cluster.url, 'consumer'))
   const althing = await open(cluster.url)

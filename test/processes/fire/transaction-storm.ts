@@ -111,7 +111,7 @@ class Clients {
 /** Runs at least `count` transactions. With `stride` 3, only every third moment is tried. */
 export async function transactionStorm(count: number, stride = 1): Promise<TransactionStormReport> {
   const [cluster, server] = await Promise.all([
-    NodeCluster.start(3),
+    NodeCluster.startInsecure(3),
     PostgresServer.start({ max_prepared_transactions: '100' }),
   ])
   for (const table of ['books', 'copies'])

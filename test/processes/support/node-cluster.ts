@@ -1,9 +1,13 @@
+import { randomBytes } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { type Althing, type OpenOptions, open } from 'althing'
 import { NodeClient, type NodeStatus } from 'althing/engines'
-import { createNodeWorld, NodeLogger } from 'althing/world'
+import { clientSecretOf, createNodeWorld, NodeLogger } from 'althing/world'
 import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { slack } from '../../engines/slack.ts'
 import { Child, type ChildOptions, command } from './child.ts'
+import { ClusterAccess, type Login, type Permissions } from './cluster-access.ts'
 import { eventually, Hopeless } from './eventually.ts'
 import { scratchFolder } from './scratch-folder.ts'
 
@@ -36,6 +40,8 @@ export class ClusterMember {
   readonly dataFolder: string
   /** Further arguments of every start of this build from now on. */
   args: readonly string[] = []
+  /** The file with the cluster secret, for every start. */
+  secretFile: string | undefined
   /** Without HTTP a start costs a third less. */
   servesHttp = true
   readonly #launch: readonly string[]
@@ -85,6 +91,7 @@ export class ClusterMember {
   start(options: NodeOptions = {}): Child {
     const { script = command, args = script === command ? this.args : [], ...rest } = options
     const own = ['--data', this.dataFolder, ...(this.servesHttp ? ['--http', this.http] : [])]
+    if (this.secretFile !== undefined) own.push('--secret-file', this.secretFile)
     this.#isPaused = false
     this.#process = Child.script(script, [...this.#launch, ...own, ...args], rest)
     return this.#process
@@ -110,14 +117,18 @@ export class ClusterMember {
     this.process.signal('SIGCONT')
   }
 
+  /** Connects as the operator. */
+  connect(): Promise<NodeClient> {
+    const { world: ownWorld, ...shown } = this.#reach
+    return NodeClient.open(ownWorld, this.address, { clusterId: this.#cluster, timeoutMs: 10_000, ...shown })
+  }
+
   /** What the node says of itself; `undefined` when it does not answer. */
   async status(): Promise<NodeStatus | undefined> {
     if (!this.isUp) return undefined
     let client: NodeClient | undefined
     try {
-      const { world: ownWorld, ...shown } = this.#reach
-      const options = { clusterId: this.#cluster, timeoutMs: 10_000, ...shown }
-      client = await NodeClient.open(ownWorld, this.address, options)
+      client = await this.connect()
       return await client.status()
     } catch {
       return undefined
@@ -128,7 +139,7 @@ export class ClusterMember {
 
   /** From now on it neither hears nor tells the others anything; its clients stay connected. An empty list heals. */
   async cutOffFrom(others: readonly ClusterMember[]): Promise<void> {
-    const client = await NodeClient.open(world, this.address, { clusterId: this.#cluster, timeoutMs: 10_000 })
+    const client = await this.connect()
     try {
       await client.blockPeers(others.filter((other) => other !== this).map(({ id }) => id))
     } finally {
@@ -149,9 +160,11 @@ export class ClusterMember {
 export class NodeCluster {
   readonly #folder: string
   readonly #cluster: string
+  readonly #reach: Reach
   #members: readonly ClusterMember[]
+  #security: { readonly secretFile: string; readonly access: ClusterAccess; readonly app: Login } | undefined
 
-  /** `place.folder` has, or will have, a folder `node-ID` for each. */
+  /** Starts no node. `place.folder` has, or will have, a folder `node-ID` for each. */
   static async create(
     size: number,
     place: {
@@ -180,6 +193,7 @@ export class NodeCluster {
     return new NodeCluster(
       folder,
       cluster,
+      reach,
       ids.map(
         (id) =>
           new ClusterMember({
@@ -195,18 +209,81 @@ export class NodeCluster {
     )
   }
 
-  /** Creates it, starts every node and waits until all are ready. */
-  static async start(size: number, options: NodeOptions = {}): Promise<NodeCluster> {
+  /**
+   * Starts a cluster as the production checklist prescribes: with a secret and access control. Applications sign in through
+   * {@link open} or {@link env}, and have only `permissions`.
+   */
+  static async start(
+    size: number,
+    permissions: Permissions,
+    options: NodeOptions = {},
+  ): Promise<NodeCluster> {
+    if (permissions?.blocks === undefined)
+      throw new Error(
+        "name the application's permissions, as in { blocks: ['queues'] }, or use startInsecure",
+      )
+    const cluster = await NodeCluster.create(size)
+    await cluster.start(permissions, options)
+    return cluster
+  }
+
+  /** Starts a cluster without a secret or access control, for tests of the nodes themselves. */
+  static async startInsecure(size: number, options: NodeOptions = {}): Promise<NodeCluster> {
     const cluster = await NodeCluster.create(size)
     for (const member of cluster.members) member.start(options)
     await cluster.ready()
     return cluster
   }
 
-  private constructor(folder: string, cluster: string, members: readonly ClusterMember[]) {
+  private constructor(folder: string, cluster: string, reach: Reach, members: readonly ClusterMember[]) {
+    this.#reach = reach
     this.#folder = folder
     this.#cluster = cluster
     this.#members = members
+  }
+
+  /** As the static `start`, for a cluster from {@link create}. */
+  async start(permissions: Permissions, options: NodeOptions = {}): Promise<void> {
+    const clusterSecret = randomBytes(32).toString('hex')
+    const secretFile = join(this.#folder, 'cluster.secret')
+    writeFileSync(secretFile, clusterSecret, { mode: 0o600 })
+    const secret = clientSecretOf(clusterSecret)
+    this.#reach.world = createNodeWorld({ dataFolder: '.', logger: world.logger, tls: { secret } })
+    for (const member of this.members) {
+      member.secretFile = secretFile
+      member.start(options)
+    }
+    await this.ready()
+    const access = await ClusterAccess.enable(this, secret)
+    this.#reach.credentials = { token: access.root.token }
+    this.#security = { secretFile, access, app: await access.addApplication(permissions) }
+  }
+
+  get access(): ClusterAccess {
+    if (this.#security === undefined) throw new Error('this cluster has no access control')
+    return this.#security.access
+  }
+
+  /** The environment of an application's process. */
+  get env(): Login['env'] {
+    return this.#security?.app.env ?? {}
+  }
+
+  /** The environment of an operator's command. */
+  get operatorEnv(): Login['env'] {
+    return this.#security?.access.root.env ?? {}
+  }
+
+  /** Opens the store as the application. */
+  open(options: OpenOptions = {}, url = this.url): Promise<Althing> {
+    return open(url, { world: this.#reach.world, token: this.#security?.app.token, ...options })
+  }
+
+  /** The audit log's lines for refused calls. They include those whose errors no caller saw. */
+  denials(): readonly string[] {
+    return this.members
+      .flatMap(({ dataFolder }) => readFileSync(join(dataFolder, 'audit.log'), 'utf8').split('\n'))
+      .filter((line) => line.includes('"denied"'))
   }
 
   /** Those that were not taken out. */
@@ -230,7 +307,9 @@ export class NodeCluster {
       dataFolder: folder ?? join(this.#folder, `node-${id}-${port}`),
       launch: ['join', token, '--listen', address],
       cluster: this.#cluster,
+      reach: this.#reach,
     })
+    member.secretFile = this.#security?.secretFile
     member.args = args
     member.start()
     this.#members = [...this.#members, member]

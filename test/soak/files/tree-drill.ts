@@ -31,7 +31,7 @@ export async function treeDrill(tree: string, report: (text: string) => void): P
     return result
   }
   const expected = await digestsBelow(tree)
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   const copied = await step('copy in', () => copy(cluster, `${tree}/.`, 'fs:/tree/'))
   for (const member of cluster.members)
     await step(`replace node ${member.id}`, () => replace(cluster, member))

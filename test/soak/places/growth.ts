@@ -42,7 +42,7 @@ const restMs = 10
 const tellEveryMs = 10_000
 
 export async function growth(options: GrowthOptions): Promise<GrowthReport> {
-  const cluster = await NodeCluster.start(3)
+  const cluster = await NodeCluster.startInsecure(3)
   const own = await open(cluster.url, { world, timeout })
   const althing = await open(`${cluster.url}?shards=${name}&count=${options.shards}`, { world, timeout })
   const admin = (await own.raw.openShards?.()) as ShardAdmin
