@@ -21,6 +21,8 @@ const copiedBytesMax = 32 * 1024
 const lingerMs = 1_000
 /** After so long without a byte the system asks whether the other machine is still there. */
 const keepAliveMs = 30_000
+/** Peers hold idle connections without heartbeats, such as the monitors of actor hosts. */
+const peerKeepAliveMs = 2_000
 
 /** A TCP connection that carries frames. Exists from the first byte on; `opened` says that the other side has shown its preface. */
 export class NodeConnection implements Connection {
@@ -59,7 +61,7 @@ export class NodeConnection implements Connection {
     this.localAddress = formatAddress(socket.localAddress, socket.localPort)
     this.isLocal = socket.remoteAddress !== undefined && socket.remoteAddress === socket.localAddress
     socket.setNoDelay(true)
-    socket.setKeepAlive(true, keepAliveMs)
+    socket.setKeepAlive(true, identity?.peerKeyId === undefined ? keepAliveMs : peerKeepAliveMs)
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('error', (error) => {
       this.#error ??= error
@@ -71,6 +73,10 @@ export class NodeConnection implements Connection {
 
   get queuedBytes(): number {
     return this.#frameBytes + this.#writtenBytes
+  }
+
+  get receivedBytes(): number {
+    return this.#socket.bytesRead
   }
 
   handle(handler: ConnectionHandler): void {

@@ -7,14 +7,18 @@ import type {
   ConnectionIdentity,
   ConnectOptions,
   Listener,
+  ListenOptions,
   Logger,
   Network,
 } from '../core/contracts/world.ts'
 import { NodeConnection } from './connection.ts'
 import { speaksTls } from './framing.ts'
 import { ownPort } from './listen-options.ts'
+import { localHostFor } from './local-host.ts'
+import { peerIdentity, peerPreface, peerSecurity, readPeerPreface } from './peer-security.ts'
+import { pskClientOptions, supportsPreSharedKeys } from './pre-shared-keys.ts'
 import { dialReason, listenFailure } from './system-errors.ts'
-import type { TransportSecurity } from './transport-security.ts'
+import type { ServerSecurity, TransportSecurity } from './transport-security.ts'
 
 const connectTimeoutMsDefault = 5_000
 /** Connections that have not yet shown what they are; more are turned away. */
@@ -22,6 +26,7 @@ export const handshakesMax = 1_024
 
 /** Frames over TCP, or over TLS where connections are secured. */
 export class NodeNetwork implements Network {
+  readonly localHostFor = localHostFor
   readonly #logger: Logger
   readonly #security: TransportSecurity | undefined
 
@@ -34,26 +39,40 @@ export class NodeNetwork implements Network {
     return this.#security !== undefined
   }
 
+  get supportsPeerKeys(): boolean {
+    return supportsPreSharedKeys
+  }
+
+  hasCertificateFor(ip: string): boolean {
+    return this.#security?.hasCertificateFor?.(ip) === true
+  }
+
   /** Looks now whether certificates or secrets have changed, not only at one of the next connections. */
   reload(): void {
     this.#security?.reload()
   }
 
-  async listen(address: string, accept: (connection: Connection) => void): Promise<Listener> {
+  async listen(
+    address: string,
+    accept: (connection: Connection) => void,
+    { peerKeys }: ListenOptions = {},
+  ): Promise<Listener> {
     const { host, port } = parseAddress(address)
-    const listener = new NodeListener(this.#logger, accept, this.#security)
+    const peers = peerKeys !== undefined && this.supportsPeerKeys ? peerSecurity(peerKeys) : undefined
+    const listener = new NodeListener(this.#logger, accept, this.#security, peers)
     await listener.listen(host, port)
     return listener
   }
 
   async connect(address: string, options: ConnectOptions = {}): Promise<Connection> {
     const { host, port } = parseAddress(address)
-    const { signal, timeoutMs = connectTimeoutMsDefault } = options
+    const { signal, peerKey, timeoutMs = connectTimeoutMsDefault } = options
     if (signal?.aborted === true) throw aborted(address)
-    const security = this.#security
+    const security = peerKey === undefined ? this.#security : undefined
+    const hint = (): string => (peerKey === undefined ? (security?.refusalHint() ?? secureHint) : peerHint)
     const secured = security?.clientOptions(host, options.as ?? 'client')
     return new Promise((resolve, reject) => {
-      const socket =
+      let socket =
         secured === undefined
           ? net.connect({ host, port, noDelay: true })
           : process.getBuiltinModule('node:tls').connect({ host, port, ...secured })
@@ -67,43 +86,66 @@ export class NodeNetwork implements Network {
         reject(error as AlthingError)
       }
       const abort = (): void => end(aborted(address))
-      const refuse = (error: Error): void => end(unreachable(address, error, security))
+      const refuse = (error: Error): void => end(unreachable(address, error, hint()))
       const timer = setTimeout(() => {
         end(new AlthingError('timeout', `no connection with ${address} within ${timeoutMs} ms`))
       }, timeoutMs)
       signal?.addEventListener('abort', abort, { once: true })
       socket.once('error', refuse)
-      socket.once(secured === undefined ? 'connect' : 'secureConnect', () => {
-        const identity = security?.dialled(socket as tls.TLSSocket, options.as ?? 'client')
+      const greet = (identity: ConnectionIdentity | undefined): void => {
         const opened = (connection: NodeConnection): void => end(undefined, connection)
         const connection = new NodeConnection(socket, this.#logger, opened, identity)
-        connection.onEnd((error) => end(unreachable(address, error, security)))
+        connection.onEnd((error) => end(unreachable(address, error, hint())))
+      }
+      socket.once(secured === undefined ? 'connect' : 'secureConnect', () => {
+        if (peerKey === undefined)
+          return greet(security?.dialled(socket as tls.TLSSocket, options.as ?? 'client'))
+        socket.write(peerPreface, (error) => {
+          if (error || socket.destroyed) return
+          socket = process
+            .getBuiltinModule('node:tls')
+            .connect({ socket, ...pskClientOptions(peerKey.id, peerKey.bytes) })
+          socket.once('error', refuse).once('secureConnect', () => greet(peerIdentity(peerKey)))
+        })
       })
     })
   }
 }
 
+/** Takes over an accepted socket. */
+type Handshake = (socket: net.Socket) => void
+
 class NodeListener implements Listener {
   readonly #server: net.Server
-  readonly #security: TransportSecurity | undefined
-  /** Makes the handshakes; it listens on nothing itself. */
-  readonly #tls: tls.Server | undefined
+  readonly #handshake: Handshake
   readonly #logger: Logger
   readonly #accept: (connection: Connection) => void
   readonly #connections = new Set<NodeConnection>()
   /** By remote address: those that have not yet shown what they are. */
   readonly #greeting = new Set<string>()
-  /** What lies below secured connections. */
+  /** The TCP sockets, below any TLS. */
   readonly #raw = new Set<net.Socket>()
   #handshakes = 0
   #address = ''
   #closing: Promise<void> | undefined
 
-  constructor(logger: Logger, accept: (connection: Connection) => void, security?: TransportSecurity) {
+  constructor(
+    logger: Logger,
+    accept: (connection: Connection) => void,
+    security?: ServerSecurity,
+    peers?: ServerSecurity,
+  ) {
     this.#logger = logger
     this.#accept = accept
-    this.#security = security
-    this.#tls = security === undefined ? undefined : this.#createTls(security)
+    const usual: Handshake =
+      security === undefined
+        ? (socket) => this.#greet(socket)
+        : this.#createTls(security, peers === undefined ? 'node' : 'client')
+    const keyed = peers && this.#createTls(peers, 'client')
+    this.#handshake =
+      keyed === undefined
+        ? usual
+        : (socket) => readPeerPreface(socket, (isPeer) => (isPeer ? keyed : usual)(socket))
     this.#server = net.createServer({ noDelay: true }, (socket) => this.#admit(socket))
   }
 
@@ -134,15 +176,19 @@ class NodeListener implements Listener {
     return this.#closing
   }
 
-  #createTls(security: TransportSecurity): tls.Server {
-    const server = process.getBuiltinModule('node:tls').createServer(security.serverOptions(), (socket) => {
+  /** The TLS server only makes handshakes; it listens on nothing itself. */
+  #createTls(security: ServerSecurity, as: 'client' | 'node'): Handshake {
+    const server = process.getBuiltinModule('node:tls').createServer(security.serverOptions(as), (socket) => {
       const identity = security.identify(socket)
       if (typeof identity !== 'string') this.#greet(socket, identity)
       else this.#turnAway(socket, identity)
     })
     server.on('tlsClientError', (error, socket) => this.#turnAway(socket, dialReason(error, callerHint)))
     security.refresh(server)
-    return server
+    return (socket) => {
+      security.refresh(server)
+      server.emit('connection', socket)
+    }
   }
 
   #turnAway(socket: net.Socket, reason: string): void {
@@ -164,13 +210,9 @@ class NodeListener implements Listener {
     const name = nameOf(socket)
     this.#greeting.add(name)
     socket.once('close', () => this.#greeted(name))
-    if (this.#tls === undefined) this.#greet(socket)
-    else {
-      this.#security?.refresh(this.#tls)
-      this.#raw.add(socket)
-      socket.once('close', () => this.#raw.delete(socket))
-      this.#tls.emit('connection', socket)
-    }
+    this.#raw.add(socket)
+    socket.once('close', () => this.#raw.delete(socket))
+    this.#handshake(socket)
   }
 
   #greet(socket: net.Socket, identity?: ConnectionIdentity): void {
@@ -192,11 +234,11 @@ function nameOf(socket: net.Socket): string {
   return formatAddress(socket.remoteAddress, socket.remotePort)
 }
 
-function unreachable(address: string, cause: Error | undefined, security?: TransportSecurity): AlthingError {
+function unreachable(address: string, cause: Error | undefined, hint: string): AlthingError {
   const isForeign = isAlthingError(cause, 'corrupt')
   const reason = isForeign
     ? `${cause.message}: ${cause.message.endsWith(speaksTls) ? secureHint : 'is it the address for HTTP?'}`
-    : dialReason(cause, security?.refusalHint() ?? secureHint)
+    : dialReason(cause, hint)
   const isRefused = (cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
   return new AlthingError('unavailable', `${address}: ${reason}`, {
     cause,
@@ -205,6 +247,7 @@ function unreachable(address: string, cause: Error | undefined, security?: Trans
 }
 
 const secureHint = 'does it ask for a secret (ALTHING_SECRET_FILE) or for certificates (ALTHING_TLS_CA)?'
+const peerHint = 'has it restarted, or does another program listen there?'
 const callerHint =
   'has it another secret or authority, or no certificate that counts here, or does it not speak TLS?'
 

@@ -6,6 +6,7 @@ import type { ConnectionIdentity, Logger } from '../core/contracts/world.ts'
 import { type KeyRole, keysOf, type SharedKey } from './cluster-secret.ts'
 import { FreshFiles } from './fresh-files.ts'
 import { readPlainBytes } from './input-file.ts'
+import { pskClientOptions, PskServer } from './pre-shared-keys.ts'
 import { certificateReason } from './tls-reasons.ts'
 import {
   type CertificateTls,
@@ -15,14 +16,19 @@ import {
   validateTls,
 } from './tls-options.ts'
 
-/** How sockets become secured connections: what TLS is told, and what it has found out about the other side. */
-export interface TransportSecurity {
-  /** Throws `invalid-argument` when what is configured does not suffice to accept connections. */
-  serverOptions(): tls.TlsOptions
+/** How a listener secures the sockets that it accepts. */
+export interface ServerSecurity {
+  /** Throws `invalid-argument` when a node, the default, lacks its certificate or the cluster secret. */
+  serverOptions(as?: KeyRole): tls.TlsOptions
   /** Brings a server up to what the files hold now. */
   refresh(server: tls.Server): void
   /** Who is at the other end of an accepted connection; a text: why it is refused. */
   identify(socket: tls.TLSSocket): ConnectionIdentity | string
+}
+
+/** How sockets become secured connections: what TLS is told, and what it has found out about the other side. */
+export interface TransportSecurity extends ServerSecurity {
+  hasCertificateFor?(ip: string): boolean
   /** Throws `invalid-argument` when what is configured does not suffice to dial so. */
   clientOptions(host: string, as: KeyRole): tls.ConnectionOptions
   /** Who was dialled: the handshake has checked it. */
@@ -41,11 +47,12 @@ export function createTransportSecurity(options: TlsOptions, logger: Logger): Tr
   return isSecretTls(options) ? new SecretSecurity(options, logger) : new CertificateSecurity(options, logger)
 }
 
-/** TLS 1.3 with pre-shared keys (RFC 8446, section 4.2.11, mode psk_dhe_ke): both sides prove the key, and past traffic stays sealed when it leaks. */
 class SecretSecurity implements TransportSecurity {
   readonly #keys: FreshFiles<readonly SharedKey[]>
-  /** Which key a caller has chosen. It counts only once the handshake is over: then the caller has proved it. */
-  readonly #chosen = new WeakMap<tls.TLSSocket, SharedKey>()
+  readonly #server = new PskServer(
+    (identity) => this.#keys.value.find((each) => each.identity === identity),
+    ({ key }) => key,
+  )
 
   constructor(options: SecretTls, logger: Logger) {
     const { secret, secretFile } = options
@@ -55,37 +62,22 @@ class SecretSecurity implements TransportSecurity {
     this.#keys = new FreshFiles(paths, ([text]) => keysOf(text ?? secret ?? ''), logger, read)
   }
 
-  serverOptions(): tls.TlsOptions {
-    this.#keyFor('node')
-    return {
-      ...pskOnly,
-      handshakeTimeout: handshakeMsMax,
-      pskCallback: (socket, identity) => {
-        const key = this.#keys.value.find((each) => each.identity === identity)
-        if (key === undefined) return null
-        this.#chosen.set(socket as tls.TLSSocket, key)
-        return key.key
-      },
-    } as tls.TlsOptions
+  serverOptions(as: KeyRole = 'node'): tls.TlsOptions {
+    this.#keyFor(as)
+    return { ...this.#server.options, handshakeTimeout: handshakeMsMax }
   }
 
   /** The keys are looked up for each handshake. */
   refresh(): void {}
 
   identify(socket: tls.TLSSocket): ConnectionIdentity | string {
-    const key = this.#chosen.get(socket)
-    // A resumed session would come without its key having been asked for.
+    const key = this.#server.provedBy(socket)
     return key === undefined ? 'it has shown no key' : identityOf(key.role)
   }
 
   clientOptions(_host: string, as: KeyRole): tls.ConnectionOptions {
     const { key, identity } = this.#keyFor(as)
-    return {
-      ...pskOnly,
-      pskCallback: () => ({ psk: key, identity }),
-      // There is no certificate: that the other side knows the key is the proof.
-      checkServerIdentity: () => undefined,
-    }
+    return pskClientOptions(identity, key)
   }
 
   /** One that knows the clients' key may be another client: only the nodes' key proves a node. */
@@ -107,8 +99,6 @@ class SecretSecurity implements TransportSecurity {
     throw invalidArgument('secret', 'a client secret', 'the cluster secret: this is a node')
   }
 }
-
-const pskOnly = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const
 
 function identityOf(role: KeyRole): ConnectionIdentity {
   return { kind: 'secret', name: role, isNode: role === 'node' }
@@ -146,9 +136,13 @@ class CertificateSecurity implements TransportSecurity {
     )
   }
 
-  serverOptions(): tls.TlsOptions {
+  hasCertificateFor(ip: string): boolean {
+    return this.#files.value.own?.checkIP(ip.replace(/%.*/, '')) !== undefined
+  }
+
+  serverOptions(as: KeyRole = 'node'): tls.TlsOptions {
     const { context } = this.#files.value
-    if (context.cert === undefined)
+    if (as === 'node' && context.cert === undefined)
       throw invalidArgument('tls.certFile', undefined, 'the certificate of this node, to listen with')
     return {
       ...context,

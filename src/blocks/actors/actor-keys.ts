@@ -26,11 +26,14 @@ export interface PartsRecord {
 
 /** A host gets a new id and a new secret with each lease. */
 export interface HostRecord {
+  /** For callers without peer keys. Usually the same as `tlsAddress`. */
   readonly address: string
+  /** Where it accepts its peer key. Absent for hosts of releases 0.1 and 0.2. */
+  readonly tlsAddress?: string | undefined
   readonly program: string
   /** Callers prove that they have read it. */
   readonly secret: string
-  /** Frames are encrypted, because they may leave the machine. */
+  /** Callers without peer keys encrypt their frames, which may leave the machine. */
   readonly isSealed: boolean
   /** Absent for hosts of older releases, which close silent connections. */
   readonly acceptsMonitors?: boolean | undefined

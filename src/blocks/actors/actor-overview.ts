@@ -51,10 +51,10 @@ async function readKind(
   const awake = new Map(
     figures.kvs.map(({ key, value }) => [key, objectFromBytes<FiguresRecord>(value)?.awake]),
   )
-  const hosts = view.hosts.map(({ id, program, address }) => ({
+  const hosts = view.hosts.map(({ id, program, address, tlsAddress }) => ({
     id,
     program,
-    address,
+    address: tlsAddress ?? address,
     partitions: view.owners.filter((owner) => owner?.host.id === id).length,
     awake: awake.get(keys.figures + id) ?? 0,
   }))

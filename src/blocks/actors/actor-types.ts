@@ -42,7 +42,7 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
 }
 
 export interface ActorHostOptions {
-  /** Where other processes reach this host. Default `127.0.0.1:0`. Beyond loopback, the traffic is encrypted. */
+  /** Where other processes reach this host. Default: a free port on the address through which this process reaches the store. */
   readonly listen?: string
   /** The address that others dial, if it is not the one in `listen`. Port 0 stands for the port that was bound. */
   readonly advertise?: string

@@ -50,6 +50,7 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
   for (const { key, value, lease } of byCreation(kvs.filter(({ key }) => key.startsWith(keys.hosts)))) {
     const {
       address,
+      tlsAddress,
       secret,
       program = '',
       isSealed = true,
@@ -57,7 +58,7 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
     } = objectFromBytes<HostRecord>(value) ?? {}
     const id = key.slice(keys.hosts.length)
     if (typeof address === 'string' && typeof secret === 'string')
-      hosts.set(id, { id, lease, address, secret, program, isSealed, acceptsMonitors })
+      hosts.set(id, { id, lease, address, tlsAddress, secret, program, isSealed, acceptsMonitors })
   }
   const byKey = new Map(kvs.map((kv) => [kv.key, kv]))
   const owners = Array.from({ length: partitions }, (_, partition) => {

@@ -1,13 +1,4 @@
-// How calls travel between processes.
-//
-//     host    challenge: 16 random bytes
-//     caller  hello:     version, 16 random bytes, proof, its name
-//     host    welcome:   proof
-//     then JSON arrays of requests and of replies; an empty array asks for a sign of life, and is one
-//
-// A monitor's name is the address that it has reached. It sends nothing after its hello.
-// Both proofs and the key of the connection come from the host's secret, which travels only through the store.
-import { createHmac, timingSafeEqual } from 'node:crypto'
+// How calls travel after the handshake: JSON arrays of requests and of replies. An empty array is a ping, and its answer.
 import { isError } from '../../core/base/any-realm.ts'
 import { overloaded } from '../../core/admission/overloaded.ts'
 import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
@@ -15,12 +6,21 @@ import { errorText } from '../../core/base/error-text.ts'
 import { parseExactJson } from '../../core/base/exact-json.ts'
 import { type ErrorJson, errorFromJson, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { valueJson, resultJson } from '../../core/contracts/values.ts'
-import type { Connection, Timers, World } from '../../core/contracts/world.ts'
+import type { Connection, Timers } from '../../core/contracts/world.ts'
 import { actorLimits } from './actor-parts.ts'
 
-export const wireVersion = 1
-export const nonceBytes = 16
-export const proofBytes = 32
+interface Session {
+  /** Encrypts the frames of a connection that has no peer key. */
+  readonly key?: Uint8Array | undefined
+}
+
+/** Takes the host's frames until the handshake is over. */
+export type ReadWelcome = (frame: Uint8Array) => Session | 'pending' | 'refused'
+
+/** Takes the caller's first frame. `undefined` refuses the caller. */
+export type ReadHello = (
+  frame: Uint8Array,
+) => (Session & { readonly name: Uint8Array; readonly welcome: Uint8Array }) | undefined
 
 /** Absent fields are 0. */
 export type WireRequest = readonly [
@@ -43,36 +43,6 @@ export type WireReply = readonly [number: number, answer: number, value?: unknow
 const frameCharsMax = 256 * 1024
 const cipher = new NodeAesGcm()
 const nothing = new Uint8Array()
-
-export function derive(
-  secret: string,
-  purpose: 'hello' | 'welcome' | 'key',
-  ...parts: Uint8Array[]
-): Uint8Array {
-  const hmac = createHmac('sha256', secret).update(purpose)
-  for (const part of parts) hmac.update(part)
-  return hmac.digest()
-}
-
-export function isProof(given: Uint8Array, expected: Uint8Array): boolean {
-  return given.length === expected.length && timingSafeEqual(given, expected)
-}
-
-/** Answers the host's challenge. Returns the nonces of both sides. */
-export function sendHello(
-  connection: Connection,
-  { random }: Pick<World, 'random'>,
-  secret: string,
-  challenge: Uint8Array,
-  name: Uint8Array,
-): Uint8Array {
-  const own = random.bytes(nonceBytes)
-  const nonces = Buffer.concat([challenge, own])
-  connection.send(
-    Buffer.concat([Uint8Array.of(wireVersion), own, derive(secret, 'hello', nonces, name), name]),
-  )
-  return nonces
-}
 
 /** No caller's name begins with it. */
 export const monitorMark = '@'

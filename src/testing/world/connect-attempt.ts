@@ -80,9 +80,13 @@ export class ConnectAttempt {
     this.#isAnswered = true
     const answerUs = drawDelayUs(back, network.random)
     const socket = network.socketAt(this.#address, this.#toHost)
-    const client = socket === undefined ? undefined : this.#establish(socket, answerUs)
+    const { peerKey } = this.#options
+    const isWrongKey = peerKey !== undefined && socket?.peerKeys?.has(peerKey.id) === false
+    const client = socket === undefined || isWrongKey ? undefined : this.#establish(socket, answerUs)
     this.#loop.dispatchAfter(answerUs, 'connect', client ?? this, () => {
-      if (client === undefined)
+      if (isWrongKey)
+        this.#fail(new AlthingError('unavailable', `${this.#address}: the secure handshake failed`))
+      else if (client === undefined)
         this.#fail(
           new AlthingError('unavailable', `connection to ${this.#address} refused`, {
             details: { isRefused: true },
@@ -95,13 +99,16 @@ export class ConnectAttempt {
   #establish(socket: ListeningSocket, answerUs: number): SimulatedConnection | undefined {
     const network = this.#network
     const delivery = this.#options.delivery ?? 'stream'
+    const peerKeyId = socket.peerKeys && this.#options.peerKey?.id
     const clientOptions: SideOptions = {
+      peerKeyId,
       localHost: this.#fromHost,
       remoteHost: this.#toHost,
       remoteAddress: this.#address,
       delivery,
     }
     const serverOptions: SideOptions = {
+      peerKeyId,
       localHost: this.#toHost,
       remoteHost: this.#fromHost,
       remoteAddress: `${this.#fromHost}:${network.freePort(this.#fromHost)}`,

@@ -1,5 +1,11 @@
 import { AlthingError } from '../../core/contracts/errors.ts'
-import type { ConnectOptions, Connection, Listener, Network } from '../../core/contracts/world.ts'
+import type {
+  ConnectOptions,
+  Connection,
+  Listener,
+  ListenOptions,
+  Network,
+} from '../../core/contracts/world.ts'
 import { ConnectAttempt } from './connect-attempt.ts'
 import { machineAddress } from './machine-address.ts'
 import { SimulatedConnection } from './simulated-connection.ts'
@@ -21,10 +27,18 @@ export class NetworkPort implements Network {
     this.#host = host
   }
 
-  async listen(address: string, accept: (connection: Connection) => void): Promise<Listener> {
+  get supportsPeerKeys(): boolean {
+    return true
+  }
+
+  async listen(
+    address: string,
+    accept: (connection: Connection) => void,
+    options: ListenOptions = {},
+  ): Promise<Listener> {
     const { host, port } = machineAddress(address, this.#host)
     const bound = port === 0 ? this.#network.freePort(host) : port
-    const listener = new SimulatedListener(this.#loop, this.#network, `${host}:${bound}`, accept)
+    const listener = new SimulatedListener(this.#loop, this.#network, `${host}:${bound}`, accept, options)
     return this.#soon((resolve, reject) => {
       const isFree = host === this.#host && this.#network.listen(listener.address, listener)
       if (!isFree)
@@ -62,6 +76,7 @@ class SimulatedListener implements Listener {
   readonly loop: SimulatedLoop
   readonly #network: SimulatedNetwork
   readonly #accept: (connection: Connection) => void
+  readonly peerKeys: ListenOptions['peerKeys']
   readonly #accepted = new Set<SimulatedConnection>()
   #waitingCount = 0
   #isClosed = false
@@ -72,7 +87,9 @@ class SimulatedListener implements Listener {
     network: SimulatedNetwork,
     address: string,
     accept: (connection: Connection) => void,
+    options: ListenOptions,
   ) {
+    this.peerKeys = options.peerKeys
     this.loop = loop
     this.#network = network
     this.address = address

@@ -1,5 +1,10 @@
 import { AlthingError } from '../../core/contracts/errors.ts'
-import { type Connection, type ConnectionHandler, maxFrameBytes } from '../../core/contracts/world.ts'
+import {
+  type Connection,
+  type ConnectionHandler,
+  type ConnectionIdentity,
+  maxFrameBytes,
+} from '../../core/contracts/world.ts'
 import { digest } from './event-log.ts'
 import { drawDelayUs, drawRetransmissionUs, type LinkConditions } from './network-links.ts'
 import type { SeededRandom } from './seeded-random.ts'
@@ -32,11 +37,13 @@ export interface SideOptions {
   readonly remoteHost: string
   readonly remoteAddress: string
   readonly delivery: 'stream' | 'datagram'
+  readonly peerKeyId?: string | undefined
 }
 
 /** One end of a connection. */
 export class SimulatedConnection implements Connection {
   readonly options: SideOptions
+  readonly identity?: ConnectionIdentity
   readonly #loop: SimulatedLoop
   readonly #carrier: Carrier
   #peer: SimulatedConnection | undefined
@@ -60,6 +67,8 @@ export class SimulatedConnection implements Connection {
     this.#loop = loop
     this.#carrier = carrier
     this.options = options
+    const { peerKeyId } = options
+    if (peerKeyId !== undefined) this.identity = { kind: 'secret', name: 'peer', isNode: false, peerKeyId }
     loop.ref()
     this.#forgetEnd = loop.onEnd((cause) => this.#die(cause))
   }

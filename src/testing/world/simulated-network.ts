@@ -10,6 +10,8 @@ export type Undo = () => void
 
 /** One listening address. */
 export interface ListeningSocket {
+  /** By id. Without them a caller's key is ignored, so that a simulated proxy can forward frames. */
+  readonly peerKeys?: ReadonlyMap<string, unknown> | undefined
   readonly loop: SimulatedLoop
   /** Hands over an incoming connection; false when too many wait to be accepted. */
   accept(connection: SimulatedConnection): boolean

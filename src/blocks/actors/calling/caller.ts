@@ -6,10 +6,12 @@ import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import type { Clock, Timer } from '../../../core/contracts/world.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
+import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 import { partitionOf } from '../actor-keys.ts'
 import { actorLimits, type ActorParts, type Receiver } from '../actor-parts.ts'
 import type { ActorCallOptions } from '../actor-types.ts'
 import { followViews, type LiveHost, type View } from '../directory.ts'
+import { addressOptions } from '../handshake.ts'
 import { Call, type CallOwner } from './call.ts'
 import { HostLink } from './host-link.ts'
 
@@ -201,7 +203,10 @@ export class Caller implements CallOwner {
     if (this.view.hosts.length === 0) return 'no process hosts these actors; call host() in at least one'
     const host = this.view.owners[partitionOf(call.id, this.view.owners.length)]?.host
     const trouble = host && this.#links.get(host.id)?.trouble
-    if (trouble !== undefined) return `its host at ${host?.address} cannot be reached (${trouble})`
+    if (host !== undefined && trouble !== undefined) {
+      const address = host.tlsAddress ?? host.address
+      return `its host at ${address} cannot be reached (${trouble}); ${unreachableAdvice(address, addressOptions)}`
+    }
     if (!call.isOut) return 'the actor is moving to another host'
     return 'the store or a method is slow, or actors wait for each other in a cycle (use tell for the way back)'
   }

@@ -5,15 +5,14 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import { formatTraceparent } from '../../../core/contracts/trace-context.ts'
 import type { Connection, Timer, World } from '../../../core/contracts/world.ts'
 import type { LiveHost } from '../directory.ts'
+import { dialHost, greet } from '../handshake.ts'
 import {
   answers,
   Channel,
-  derive,
   errorOfWire,
-  isProof,
   messageJson,
   refusalOfWire,
-  sendHello,
+  type ReadWelcome,
   type WireReply,
 } from '../wire.ts'
 import type { Call } from './call.ts'
@@ -40,6 +39,7 @@ export class HostLink {
   #channel: Channel | undefined
   #check: Timer | undefined
   #silentChecks = 0
+  #receivedBytes = 0
   #dialAtMs = 0
 
   constructor(world: World, caller: string, host: LiveHost) {
@@ -93,18 +93,16 @@ export class HostLink {
     this.#silentChecks = 0
     this.#checkLater()
     try {
-      const connection = await this.#world.network.connect(this.#host.address, { signal: dial.signal })
+      const connection = await dialHost(this.#world, this.#host, { signal: dial.signal })
       if (dial.signal.aborted) return connection.close()
       this.#connection = connection
-      let nonces: Uint8Array | undefined
+      const readWelcome = greet(this.#world, connection, this.#host, this.#caller)
       connection.handle({
         frame: (frame) => {
           if (dial.signal.aborted) return
           this.#silentChecks = 0
           if (this.#channel !== undefined) this.#onReplies(this.#channel.read(frame))
-          else if (nonces === undefined)
-            nonces = sendHello(connection, this.#world, this.#host.secret, frame, this.#caller)
-          else this.#onWelcome(connection, frame, nonces)
+          else this.#onWelcome(connection, readWelcome(frame))
         },
         closed: (error) => {
           if (!dial.signal.aborted) this.close(error?.message ?? 'it closed the connection')
@@ -115,11 +113,10 @@ export class HostLink {
     }
   }
 
-  #onWelcome(connection: Connection, proof: Uint8Array, nonces: Uint8Array): void {
-    const { secret, isSealed } = this.#host
-    if (!isProof(proof, derive(secret, 'welcome', nonces))) return this.close('another program answers there')
-    const key = isSealed ? derive(secret, 'key', nonces) : undefined
-    this.#channel = new Channel(connection, this.#world.timers, 'caller', key)
+  #onWelcome(connection: Connection, welcome: ReturnType<ReadWelcome>): void {
+    if (welcome === 'pending') return
+    if (welcome === 'refused') return this.close('another program answers there')
+    this.#channel = new Channel(connection, this.#world.timers, 'caller', welcome.key)
     this.trouble = undefined
     for (const { call, json } of this.#unsent.splice(0)) {
       if (call.isOver) continue
@@ -148,6 +145,10 @@ export class HostLink {
 
   #checkLater(): void {
     this.#check = this.#world.timers.after(checkMs, () => {
+      // A large reply on a slow network is not silence.
+      const receivedBytes = this.#connection?.receivedBytes ?? 0
+      if (receivedBytes > this.#receivedBytes) this.#silentChecks = 0
+      this.#receivedBytes = receivedBytes
       const isAwaited = this.#sent.size + this.#unsent.length > 0
       if (++this.#silentChecks > silentChecksMax) return this.close(isAwaited ? 'it is silent' : undefined)
       if (isAwaited) this.#channel?.ping()

@@ -5,24 +5,21 @@ import { beginOperation, type Operation } from '../../../core/contracts/tracing.
 import type { Connection, Timer } from '../../../core/contracts/world.ts'
 import type { HostRecord } from '../actor-keys.ts'
 import { actorLimits, type ActorParts, type Receiver, type Request } from '../actor-parts.ts'
+import { receive } from '../handshake.ts'
 import {
   answers,
   Channel,
-  derive,
   errorJson,
-  isProof,
   messageJson,
   monitorMark,
   monitorName,
-  nonceBytes,
-  proofBytes,
+  type ReadHello,
   type WireRequest,
-  wireVersion,
 } from '../wire.ts'
 
 interface Guest {
   readonly connection: Connection
-  readonly challenge: Uint8Array
+  readonly readHello: ReadHello
   readonly kind: string
   heardMs: number
   isGone?: boolean
@@ -53,8 +50,8 @@ export class HostPort {
 
   accept(connection: Connection): void {
     const { world, kind } = this.#parts
-    const challenge = world.random.bytes(nonceBytes)
-    const guest: Guest = { connection, challenge, kind: kind.name, heardMs: world.clock.monotonicMs() }
+    const readHello = receive(world, connection, this.#record)
+    const guest: Guest = { connection, readHello, kind: kind.name, heardMs: world.clock.monotonicMs() }
     this.#guests.add(guest)
     connection.handle({
       frame: (frame) => this.#onFrame(guest, frame),
@@ -64,7 +61,6 @@ export class HostPort {
       // Strangers that hold connections open must not keep callers out.
       this.#drop([...this.#guests].find(({ channel }) => channel === undefined) ?? guest)
     }
-    connection.send(challenge)
     this.#sweepLater()
   }
 
@@ -107,30 +103,25 @@ export class HostPort {
       this.#receiver.receive(new RemoteRequest(guest, channel, request, nowMs), request[1], request[2])
   }
 
-  #onHello(guest: Guest, hello: Uint8Array): void {
-    const { secret, isSealed } = this.#record
-    if (hello[0] !== wireVersion || hello.length > helloBytesMax) return this.#drop(guest)
-    const proofAt = 1 + nonceBytes
-    const nonces = Buffer.concat([guest.challenge, hello.subarray(1, proofAt)])
-    const name = hello.subarray(proofAt + proofBytes)
-    if (!isProof(hello.subarray(proofAt, proofAt + proofBytes), derive(secret, 'hello', nonces, name)))
-      return this.#drop(guest)
+  #onHello(guest: Guest, frame: Uint8Array): void {
+    const hello = frame.length > helloBytesMax ? undefined : guest.readHello(frame)
+    if (hello === undefined) return this.#drop(guest)
+    const { name, key, welcome } = hello
     guest.name = byteStringFromBytes(name)
-    if (guest.name.startsWith(monitorMark)) return this.#onMonitor(guest, nonces)
+    if (guest.name.startsWith(monitorMark)) return this.#onMonitor(guest, welcome)
     // The caller repeats what it sent on an older connection. The first attempts must not arrive after that.
     for (const other of this.#guests) if (other !== guest && other.name === guest.name) this.#drop(other)
-    const key = isSealed ? derive(secret, 'key', nonces) : undefined
     guest.channel = new Channel(guest.connection, this.#parts.world.timers, 'host', key)
-    guest.connection.send(derive(secret, 'welcome', nonces))
+    guest.connection.send(welcome)
   }
 
   /** Through a proxy the addresses differ, and the proxy's death would look like this host's. */
-  #onMonitor(guest: Guest, nonces: Uint8Array): void {
+  #onMonitor(guest: Guest, welcome: Uint8Array): void {
     const isDirect = guest.name === monitorName(guest.connection.localAddress ?? '')
     if (!isDirect || this.#monitors.size >= guestsMax) return this.#drop(guest)
     this.#guests.delete(guest)
     this.#monitors.add(guest)
-    guest.connection.send(derive(this.#record.secret, 'welcome', nonces))
+    guest.connection.send(welcome)
   }
 }
 

@@ -7,19 +7,21 @@ import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError, pause, pollUntil, untilFired } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import type { Connection, Listener } from '../../../core/contracts/world.ts'
+import type { Connection, Listener, PeerKey } from '../../../core/contracts/world.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { leaseTtlMs, randomId } from '../../../core/block/names.ts'
+import { defaultPeerAddress, loopbackAddress } from '../../../core/peers/peer-address.ts'
 import type { HostRecord, PartsRecord } from '../actor-keys.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import type { ActorHost, ActorHostOptions } from '../actor-types.ts'
 import type { Caller, LocalHost } from '../calling/caller.ts'
 import type { View } from '../directory.ts'
+import { addressOptions, hostKey } from '../handshake.ts'
 import { HostPort } from './host-port.ts'
 import { Tenure, type TenureSettings } from './tenure.ts'
 
 interface Settings extends TenureSettings {
-  readonly listen: string
+  readonly listen: string | undefined
   readonly advertise: string | undefined
   readonly ttlMs: number
 }
@@ -41,7 +43,10 @@ export class Host implements ActorHost, LocalHost {
   readonly #settings: Settings
   readonly #onClosed: () => void
   readonly #closing = new AbortController()
+  readonly #peerKeys = new Map<string, PeerKey>()
   #listener: Listener | undefined
+  #legacyListener: Listener | undefined
+  #isSealed = true
   #term: Term | undefined
   #viewError: unknown
   #serving: Promise<void> | undefined
@@ -112,7 +117,6 @@ export class Host implements ActorHost, LocalHost {
 
   async #start(throwIfEnded: () => void): Promise<void> {
     const { world } = this.#parts
-    const { listen, advertise } = this.#settings
     const until = (isSo: () => boolean) =>
       pollUntil(
         world,
@@ -122,10 +126,7 @@ export class Host implements ActorHost, LocalHost {
         },
         { everyMs: 2, timeoutMs: startMsMax },
       )
-    this.#listener = await world.network.listen(listen, (connection) => this.#accept(connection))
-    const bound = parseAddress(this.#listener.address)
-    const { host, port } = advertise === undefined ? bound : parseAddress(advertise)
-    this.address = formatAddress(host, port === 0 ? bound.port : port)
+    await this.#listen()
     this.#caller.local = this
     this.#caller.follow()
     // A host with the wrong settings must not be listed, or others would hand actors to it.
@@ -133,6 +134,25 @@ export class Host implements ActorHost, LocalHost {
     await this.#join()
     this.#serving = this.#serve()
     await until(() => this.receiver?.isSettled === true)
+  }
+
+  async #listen(): Promise<void> {
+    const { world, store } = this.#parts
+    const { network } = world
+    const { listen: given, advertise } = this.#settings
+    const open = (address: string): Promise<Listener> =>
+      network.listen(address, (connection) => this.#accept(connection), { peerKeys: this.#peerKeys })
+    const hosts = advertise !== undefined && isLoopback(advertise) ? [] : store.serverHosts
+    const listen = given ?? (await defaultPeerAddress(world, hosts, addressOptions))
+    this.#listener = await open(listen)
+    const bound = parseAddress(this.#listener.address)
+    const { host, port } = advertise === undefined ? bound : parseAddress(advertise)
+    this.address = formatAddress(host, port === 0 ? bound.port : port)
+    this.#isSealed = ![listen, this.address].every(isLoopback)
+    if ((given ?? advertise) !== undefined) return
+    // Older callers check the certificate against the address, which used to default to loopback.
+    if (network.hasCertificateFor?.('127.0.0.1') === true && !network.hasCertificateFor(host))
+      this.#legacyListener = await open(loopbackAddress)
   }
 
   #accept(connection: Connection): void {
@@ -145,14 +165,16 @@ export class Host implements ActorHost, LocalHost {
     const { store, world, keeper, kind, program } = this.#parts
     const { signal } = this.#closing
     const lease = await keeper.keep(this.#settings.ttlMs, { signal })
-    const isSealed = ![this.#settings.listen, this.address].every(isLoopback)
     const record: HostRecord = {
-      address: this.address,
+      address: this.#legacyListener?.address ?? this.address,
+      tlsAddress: world.network.supportsPeerKeys === true ? this.address : undefined,
       program,
       secret: randomId(world, 32),
-      isSealed,
+      isSealed: this.#isSealed,
       acceptsMonitors: true,
     }
+    const peerKey = hostKey(record)
+    this.#peerKeys.set(peerKey.id, peerKey)
     const tenure = new Tenure(this.#parts, lease, this.#settings)
     this.#term = { lease, tenure, port: new HostPort(this.#parts, record, tenure) }
     const key = kind.keys.hosts + tenure.id
@@ -204,6 +226,7 @@ export class Host implements ActorHost, LocalHost {
   async #endTerm(): Promise<void> {
     const term = this.#term
     this.#term = undefined
+    this.#peerKeys.clear()
     term?.tenure.end('the host was closed')
     term?.port.close()
     // If the store cannot be reached, the lease ends by itself.
@@ -216,6 +239,7 @@ export class Host implements ActorHost, LocalHost {
     await this.receiver?.leave()
     await this.#endTerm()
     await this.#listener?.close()
+    await this.#legacyListener?.close()
     if (this.#caller.local === this) this.#caller.local = undefined
     this.#onClosed()
   }
@@ -223,10 +247,10 @@ export class Host implements ActorHost, LocalHost {
 
 function settingsOf(options: ActorHostOptions): Settings {
   assertKnownOptions(options, ['listen', 'advertise', 'ttl', 'idle', 'awakeMax', 'linger', 'signal'])
-  const { listen = '127.0.0.1:0', advertise, ttl = '5s', idle = '1m', awakeMax = 100_000 } = options
+  const { listen, advertise, ttl = '5s', idle = '1m', awakeMax = 100_000 } = options
   const lingerMs = durationArgument('linger', options.linger ?? '8ms')
   if (lingerMs > 1_000) throw invalidArgument('linger', options.linger, 'at most 1s')
-  const bound = parseAddress(listen, 'listen')
+  const bound = parseAddress(listen === undefined ? loopbackAddress : listen, 'listen')
   const { host } = advertise === undefined ? bound : parseAddress(advertise, 'advertise')
   if (host === '0.0.0.0' || host === '::')
     throw invalidArgument(

@@ -4,13 +4,17 @@ import { insist } from '../../../core/block/insist.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { Connection } from '../../../core/contracts/world.ts'
+import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import type { LiveHost, View } from '../directory.ts'
-import { derive, isProof, monitorName, sendHello } from '../wire.ts'
+import { addressOptions, dialHost, greet } from '../handshake.ts'
+import { monitorName } from '../wire.ts'
 
 /** Each host monitors this many of the hosts after it, so that a few can die together. */
 const monitoredCount = 3
 const redialMs = { min: 250, max: 30_000 }
+/** Failed dials in a row before a warning. They take longer than a dead host's default lease. */
+const reportedFailures = 6
 /** A dying process may close its listener a moment after its connections. */
 const probe = { count: 5, gapMs: 20, timeoutMs: 500 }
 
@@ -57,10 +61,12 @@ export class Monitors {
 
   async #monitor(host: LiveHost, signal: AbortSignal): Promise<void> {
     const { world, store, kind } = this.#parts
-    const fields = { actors: kind.name, address: host.address }
+    const fields = { actors: kind.name, address: host.tlsAddress ?? host.address }
+    let failures = 0
     for (let gapMs = redialMs.min; !signal.aborted; gapMs = Math.min(redialMs.max, 2 * gapMs)) {
       try {
-        const end = await this.#hold(await world.network.connect(host.address, { signal }), host, signal)
+        const end = await this.#hold(await dialHost(world, host, { signal }), host, signal)
+        failures = 0
         if (end !== 'turned-away') gapMs = redialMs.min
         if (end === 'closed' && (await this.#isRefused(host, signal))) {
           await insist(world, signal, () => store.revokeLease(host.lease))
@@ -68,7 +74,15 @@ export class Monitors {
         }
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'lease-not-found')) return
-        world.logger.log('debug', 'a host cannot be monitored', { ...fields, error: errorText(error) })
+        world.logger.log(
+          ++failures === reportedFailures ? 'warn' : 'debug',
+          'cannot reach another actor host',
+          {
+            ...fields,
+            error: errorText(error),
+            advice: unreachableAdvice(fields.address, addressOptions),
+          },
+        )
       }
       await pause(world, gapMs, signal)
     }
@@ -76,22 +90,20 @@ export class Monitors {
 
   #hold(
     connection: Connection,
-    { secret }: LiveHost,
+    host: LiveHost,
     signal: AbortSignal,
   ): Promise<'turned-away' | 'broken' | 'closed'> {
     const name = bytesFromText(monitorName(connection.remoteAddress))
     const close = (): void => connection.close()
-    let nonces: Uint8Array | undefined
+    const readWelcome = greet(this.#parts.world, connection, host, name)
     let isWelcome = false
     return new Promise((resolve) => {
       signal.addEventListener('abort', close)
       connection.handle({
         frame: (frame) => {
-          if (nonces === undefined) nonces = sendHello(connection, this.#parts.world, secret, frame, name)
-          else {
-            isWelcome = isProof(frame, derive(secret, 'welcome', nonces))
-            if (!isWelcome) close()
-          }
+          const welcome = readWelcome(frame)
+          isWelcome = typeof welcome === 'object'
+          if (welcome === 'refused') close()
         },
         closed: (error) => {
           signal.removeEventListener('abort', close)
@@ -103,11 +115,11 @@ export class Monitors {
     })
   }
 
-  async #isRefused({ address }: LiveHost, signal: AbortSignal): Promise<boolean> {
+  async #isRefused(host: LiveHost, signal: AbortSignal): Promise<boolean> {
     const { world } = this.#parts
     for (let left = probe.count; left > 0 && !signal.aborted; left--) {
       try {
-        const connection = await world.network.connect(address, { signal, timeoutMs: probe.timeoutMs })
+        const connection = await dialHost(world, host, { signal, timeoutMs: probe.timeoutMs })
         connection.handle({ frame: () => {}, closed: () => {} })
         connection.close()
       } catch (error) {

@@ -62,7 +62,7 @@ export async function openNodeMachine(world: World, options: MachineOptions): Pr
     capacity,
     functions:
       module === undefined ? namesIn(here.exports) : await namesOf(module, capacity.memory, options.signal),
-    // Chunks are sealed, so a worker needs no certificate to serve them.
+    // Workers use peer keys. Older releases fetch sealed chunks over plain TCP, even on a secured cluster.
     network: new NodeNetwork(world.logger),
     disk,
     files: here.files,

@@ -41,7 +41,7 @@ export interface MapReduceOptions extends Omit<TaskOptions, 'near' | 'keepFor'> 
   readonly cache?: boolean
   /** Deflates what travels. Worth it on a slow network. Default false. */
   readonly compress?: boolean
-  /** `HOST:PORT` at which workers on other machines fetch an iterable's values from this process. */
+  /** `HOST:PORT` at which workers on other machines fetch an iterable's values from this process. The default is as for a worker. */
   readonly address?: string
   readonly onProgress?: (stages: readonly StageProgress[]) => void
   readonly signal?: AbortSignal

@@ -1,4 +1,6 @@
 import { AlthingError } from '../../../core/contracts/errors.ts'
+import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
+import { addressOption } from './shelf-link.ts'
 import type { StepOutput, StepResult } from './step.ts'
 
 export const lossesMax = 10
@@ -53,7 +55,7 @@ export class Part {
 }
 
 export function unreachable(address: string): AlthingError {
-  const advice = 'on several machines, each worker and the caller need an `address` that the others can reach'
+  const advice = unreachableAdvice(address, addressOption)
   return new AlthingError(
     'unavailable',
     `data could not be fetched ${lossesMax} times, last from ${address}; ${advice}`,

@@ -1,9 +1,14 @@
 // How chunks travel. A request is the text `FILE/INDEX`; the reply is the sealed chunk, or one byte if there is none.
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
-import type { Connection, Network, Timers } from '../../../core/contracts/world.ts'
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import type { Connection, Network, PeerKey, Timer, Timers } from '../../../core/contracts/world.ts'
 
-const timeoutMs = 15_000
+export const addressOption = '`address` in work() or mapReduce()'
+
+const checkMs = 1_000
+/** Checks in a row without a byte, after which a request is repeated on a new connection, and after which it fails. */
+const silentChecks = { hedge: 2, max: 15 }
 const idleMax = 64
 const requestBytesMax = 64
 const queuedBytesMax = 1024 * 1024
@@ -39,7 +44,7 @@ export class ChunkClient {
   readonly #network: Network
   readonly #timers: Timers
   readonly #links = new Set<Link>()
-  #isClosed = false
+  readonly #closing = sharedAbortController()
 
   constructor(network: Network, timers: Timers) {
     this.#network = network
@@ -47,14 +52,43 @@ export class ChunkClient {
   }
 
   /** `undefined` when there is no answer. */
-  async ask(address: string, name: string): Promise<Uint8Array | undefined> {
-    const idle = [...this.#links].find((link) => link.address === address && link.waiting === undefined)
-    // An idle connection may have broken unnoticed.
-    const reply = idle && (await this.#askOver(idle, name))
+  async ask(address: string, name: string, peerKey?: PeerKey): Promise<Uint8Array | undefined> {
+    const link = this.#idleTo(address)[0] ?? (await this.#dial(address, peerKey))
+    if (link === undefined) return undefined
+    const silent = createDeferred<undefined>()
+    const first = this.#askOver(link, name, () => silent.resolve(undefined))
+    const reply = await Promise.race([first, silent.promise])
     if (reply !== undefined || this.#isClosed) return reply
-    const connection = await this.#network.connect(address).catch(() => undefined)
+    // A firewall may have dropped all of these connections. Or the worker is only busy, so the first request stays open.
+    for (const idle of this.#idleTo(address)) this.#drop(idle)
+    const second = this.#dial(address, peerKey).then((fresh) => fresh && this.#askOver(fresh, name))
+    return (await Promise.race([first, second])) ?? (await first) ?? (await second)
+  }
+
+  close(): void {
+    this.#closing.abort()
+    for (const { connection } of this.#links) connection.close()
+  }
+
+  get #isClosed(): boolean {
+    return this.#closing.signal.aborted
+  }
+
+  #idleTo(address: string): Link[] {
+    return [...this.#links].filter((link) => link.address === address && link.waiting === undefined)
+  }
+
+  #drop(link: Link): void {
+    this.#links.delete(link)
+    link.connection.close()
+  }
+
+  async #dial(address: string, peerKey: PeerKey | undefined): Promise<Link | undefined> {
+    const { signal } = this.#closing
+    const connection = await this.#network.connect(address, { peerKey, signal }).catch(() => undefined)
     if (connection === undefined) return undefined
-    const link: Link = { address, connection }
+    // It starts out busy, so that no other request takes it.
+    const link: Link = { address, connection, waiting: () => {} }
     this.#links.add(link)
     connection.handle({
       frame: (frame) => link.waiting?.(frame),
@@ -63,26 +97,26 @@ export class ChunkClient {
         link.waiting?.(undefined)
       },
     })
-    return await this.#askOver(link, name)
+    return link
   }
 
-  close(): void {
-    this.#isClosed = true
-    for (const { connection } of this.#links) connection.close()
-  }
-
-  async #askOver(link: Link, name: string): Promise<Uint8Array | undefined> {
+  async #askOver(link: Link, name: string, onSilent?: () => void): Promise<Uint8Array | undefined> {
+    const { connection } = link
     const answered = createDeferred<Uint8Array | undefined>()
     link.waiting = (reply) => answered.resolve(reply)
-    const timer = this.#timers.after(timeoutMs, () => answered.resolve(undefined))
-    link.connection.send(bytesFromText(name))
-    const reply = await answered.promise
-    timer.cancel()
-    link.waiting = undefined
-    if (reply === undefined || this.#isClosed || this.#links.size > idleMax) {
-      this.#links.delete(link)
-      link.connection.close()
+    let timer: Timer | undefined
+    const check = (count: number): void => {
+      if (count === silentChecks.max) return answered.resolve(undefined)
+      if (count === silentChecks.hedge) onSilent?.()
+      const before = connection.receivedBytes
+      timer = this.#timers.after(checkMs, () => check(connection.receivedBytes === before ? count + 1 : 0))
     }
+    check(0)
+    connection.send(bytesFromText(name))
+    const reply = await answered.promise
+    timer?.cancel()
+    link.waiting = undefined
+    if (reply === undefined || this.#isClosed || this.#links.size > idleMax) this.#drop(link)
     return reply
   }
 }

@@ -1,19 +1,18 @@
 import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { parseAddress } from '../../../core/contracts/address.ts'
+import { isLoopback, parseAddress } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import type { Listener, World } from '../../../core/contracts/world.ts'
+import type { Listener, PeerKey, World } from '../../../core/contracts/world.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
+import { defaultPeerAddress } from '../../../core/peers/peer-address.ts'
+import { peerKeyOf } from '../../../core/peers/peer-key.ts'
 import { keys } from '../compute-keys.ts'
 import type { Machine, ShelfFile, TaskServices } from '../workers/machine.ts'
 import { OpenFiles } from './open-files.ts'
-import { ChunkClient, serveChunks } from './shelf-link.ts'
-
-/** Serves on one machine. */
-export const ownAddress = '127.0.0.1:0'
+import { addressOption, ChunkClient, serveChunks } from './shelf-link.ts'
 
 export interface ShelfOptions {
   readonly store: Store
@@ -28,8 +27,11 @@ interface Stored {
   readonly job: string | undefined
   readonly chunks: (Uint8Array | { readonly offset: number; readonly length: number })[]
   diskBytes: number
+  peerKey?: PeerKey | undefined
 }
 
+/** Starts the name of a file that is served over TLS. Older releases pass names on unchanged, and their own are hexadecimal. */
+const tlsMark = 't'
 const tidyMs = 2_000
 const cipher = new NodeAesGcm()
 const nothing = new Uint8Array()
@@ -38,10 +40,11 @@ const nothing = new Uint8Array()
  * The intermediate data of one process, which others fetch from it. Nothing is synced: lost data are computed again.
  *
  * Each file is sealed with a key of its own that travels only through the store. So a chunk is of no use to others on the network, and damage is noticed.
+ * Off loopback, a connection uses TLS with a peer key derived from the first file that it fetches.
  */
 export class Shelf {
   readonly #options: ShelfOptions
-  readonly #address: string
+  readonly #peerKeys = new Map<string, PeerKey>()
   readonly #client: ChunkClient
   readonly #open: OpenFiles
   readonly #files = new Map<string, Stored>()
@@ -51,13 +54,18 @@ export class Shelf {
 
   /** Listens only once it has data. Throws `invalid-argument`. */
   constructor(options: ShelfOptions) {
-    const { address = ownAddress, machine, world } = options
-    if (['0.0.0.0', '::'].includes(parseAddress(address).host))
+    const { address, machine, world } = options
+    if (address !== undefined && ['0.0.0.0', '::'].includes(parseAddress(address).host))
       throw invalidArgument('address', address, "one that other machines can reach, such as '10.0.0.5:7500'")
     this.#options = options
-    this.#address = address
     this.#open = new OpenFiles(machine.disk)
     this.#client = new ChunkClient(machine.network, world.timers)
+  }
+
+  /** Where it listens, or will listen. */
+  async address(): Promise<string> {
+    const { address, world, store } = this.#options
+    return address ?? (await defaultPeerAddress(world, store.serverHosts, addressOption))
   }
 
   /** Appends to one new file, one chunk at a time. The file is removed when its job is gone. */
@@ -69,6 +77,8 @@ export class Shelf {
       made ??= await this.#newFile()
       if (stored.chunks.length > 0 && !this.#files.has(made.file)) throw new Error('its job is gone')
       this.#files.set(made.file, stored)
+      stored.peerKey ??= this.#peerKeyOf(made)
+      if (stored.peerKey !== undefined) this.#peerKeys.set(stored.peerKey.id, stored.peerKey)
       const sealed = cipher.seal(
         Buffer.from(made.secret, 'base64'),
         nonceOf(stored.chunks.length),
@@ -89,9 +99,12 @@ export class Shelf {
   }
 
   /** `undefined`: it cannot be reached, is gone, or is damaged. */
-  async fetch({ address, file, secret }: ShelfFile, index: number): Promise<Uint8Array | undefined> {
+  async fetch(from: ShelfFile, index: number): Promise<Uint8Array | undefined> {
+    const { address, file, secret } = from
     const name = `${file}/${index}`
-    const sealed = await (this.#files.has(file) ? this.#read(name) : this.#client.ask(address, name))
+    const sealed = await (this.#files.has(file)
+      ? this.#read(name)
+      : this.#client.ask(address, name, this.#peerKeyOf(from)))
     return sealed && cipher.open(Buffer.from(secret, 'base64'), nonceOf(index), sealed, nothing)
   }
 
@@ -100,6 +113,11 @@ export class Shelf {
     this.#client.close()
     await (await this.#listener?.catch(() => undefined))?.close()
     for (const [file, stored] of this.#files) await this.#remove(file, stored)
+  }
+
+  #peerKeyOf({ file, secret }: ShelfFile): PeerKey | undefined {
+    const usesTls = file.startsWith(tlsMark) && this.#options.machine.network.supportsPeerKeys === true
+    return usesTls ? peerKeyOf('compute', secret) : undefined
   }
 
   async #newFile(): Promise<ShelfFile> {
@@ -112,13 +130,20 @@ export class Shelf {
     this.#closing.signal.throwIfAborted()
     // Each time: systems remove old temporary folders.
     await machine.disk.makeDirectory('shelf')
-    return { address, file: randomId(world), secret: Buffer.from(world.random.bytes(32)).toString('base64') }
+    const mark = machine.network.supportsPeerKeys === true && !isLoopback(address) ? tlsMark : ''
+    return {
+      address,
+      file: mark + randomId(world),
+      secret: Buffer.from(world.random.bytes(32)).toString('base64'),
+    }
   }
 
   async #listen(): Promise<Listener> {
     const { network } = this.#options.machine
-    const listener = await network.listen(this.#address, (connection) =>
-      serveChunks(connection, (name) => this.#read(name)),
+    const listener = await network.listen(
+      await this.address(),
+      (connection) => serveChunks(connection, (name) => this.#read(name)),
+      { peerKeys: this.#peerKeys },
     )
     void this.#keepTidy()
     return listener
@@ -151,9 +176,10 @@ export class Shelf {
     }
   }
 
-  async #remove(file: string, { chunks }: Stored): Promise<void> {
+  async #remove(file: string, { chunks, peerKey }: Stored): Promise<void> {
     const { machine, world } = this.#options
     if (!this.#files.delete(file)) return
+    if (peerKey !== undefined) this.#peerKeys.delete(peerKey.id)
     for (const chunk of chunks) if (chunk instanceof Uint8Array) this.#keptBytes -= chunk.length
     await this.#open.close(`shelf/${file}`)
     await machine.disk.remove(`shelf/${file}`).catch((error: unknown) => {

@@ -17,7 +17,7 @@ import { checkedName, leaseTtlMs, randomId } from '../../../core/block/names.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import type { FileService } from '../../files/file-service.ts'
 import { keys, runKey } from '../compute-keys.ts'
-import { ownAddress, Shelf } from '../map-reduce/shelf.ts'
+import { Shelf } from '../map-reduce/shelf.ts'
 import type { Labels, RunRecord, WorkerRecord } from '../records.ts'
 import { resourceNames } from '../resources.ts'
 import type { FitScore } from '../scheduling/fit-score.ts'
@@ -34,7 +34,7 @@ export interface ComputeWorkerOptions extends MachineOptions {
   readonly labels?: Labels
   /** The programs that tasks may start here, with any arguments. Default: none. */
   readonly commands?: readonly string[]
-  /** `HOST:PORT` at which other workers fetch map-reduce data. Its host tells which blocks of files are near. Default `'127.0.0.1:0'`, which serves on one machine. */
+  /** `HOST:PORT` at which other workers fetch map-reduce data. Its host tells which blocks of files are near. Default: a free port on the address through which it reaches the store. */
   readonly address?: string
   /** After its death, its tasks go to others within this time. Default `'10s'`. */
   readonly ttl?: Duration
@@ -136,7 +136,8 @@ export class ComputeWorker {
 
   async #serve(lease: KeptLease, ended: AbortSignal): Promise<void> {
     const { store, world } = this.#parts
-    const { name, commands, host = '' } = this.#facts
+    const { name, commands } = this.#facts
+    const host = hostOf(await this.#shelf.address())
     const worker = `${name.replace(/[^\w.-]+/g, '_').slice(0, 64)}-${randomId(world).slice(0, 8)}`
     const over = sharedAbortController()
     ended.addEventListener('abort', () => over.abort(), { once: true })
@@ -148,7 +149,7 @@ export class ComputeWorker {
     try {
       const range = prefixRange(runKey(worker, ''))
       await Promise.race([
-        this.#report(worker, lease.id, over.signal),
+        this.#report(worker, host, lease.id, over.signal),
         followRange({ store, world, range, signal: over.signal, onState }),
       ])
     } catch (error) {
@@ -187,13 +188,14 @@ export class ComputeWorker {
   }
 
   /** Tells the store what it measures, whenever that has changed noticeably. */
-  async #report(worker: string, lease: LeaseId, signal: AbortSignal): Promise<void> {
+  async #report(worker: string, host: string, lease: LeaseId, signal: AbortSignal): Promise<void> {
     const { store, world, machine } = this.#parts
     signal.addEventListener('abort', () => this.#hurry.abort(), { once: true })
     for (let told = ''; !signal.aborted; await pause(world, measureMs, this.#hurry.signal, true)) {
       this.#hurry = new AbortController()
       const record: WorkerRecord = {
         ...this.#facts,
+        host,
         isDraining: this.#isDraining,
         measured: machine.measure(),
       }
@@ -211,7 +213,7 @@ function factsOf(
   { machine, program }: WorkerParts,
   options: ComputeWorkerOptions,
 ): Omit<WorkerRecord, 'isDraining' | 'measured'> {
-  const { name = machine.name, zone, commands = [], score, address = ownAddress } = options
+  const { name = machine.name, zone, commands = [], score } = options
   const { functions, capacity } = machine
   if (!Array.isArray(commands))
     throw invalidArgument('commands', commands, "a list of programs, such as ['ffmpeg']")
@@ -225,7 +227,6 @@ function factsOf(
   return {
     name: checkedName('name', name),
     program,
-    host: hostOf(address),
     readsColumns: true,
     zone: zone === undefined ? undefined : checkedName('zone', zone),
     labels: checkedLabels(options.labels),
