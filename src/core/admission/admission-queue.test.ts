@@ -12,6 +12,7 @@ interface Call {
 /** An event loop in virtual time, with a handler that computes for 4 ms: 250 calls a second. */
 class Server {
   nowMs = 0
+  costMs = 4
   readonly calls: Call[] = []
   readonly served: Call[] = []
   readonly queue: AdmissionQueue
@@ -41,7 +42,7 @@ class Server {
       this.at(this.nowMs, ended)
     }
     const start = (): void => {
-      this.nowMs += 4
+      this.nowMs += this.costMs
       this.served.push(call)
       end(this.nowMs - atMs > timeoutMs ? 'late' : 'ok')
     }
@@ -164,6 +165,15 @@ describe('admission refuses nothing', () => {
     const server = new Server()
     const ended = (): void => void (server.nowMs < 20_000 && server.call({ timeoutMs: 5_000, ended }))
     for (let caller = 0; caller < 1_000; caller++) ended()
+    server.run()
+    expect(server.failed).toEqual([])
+  })
+
+  it.each([1_000, 2_000, 3_500])('during a slow spell of %i ms that every caller can wait out', (spellMs) => {
+    const server = new Server()
+    server.costMs = 200
+    server.at(spellMs, () => (server.costMs = 1))
+    server.offer(0.2, 0, 10_000, () => ({ timeoutMs: 5_000 }))
     server.run()
     expect(server.failed).toEqual([])
   })

@@ -59,9 +59,10 @@ export class OverloadDetector {
     const vote = expectedMs * (this.#isLate ? 2 : 1) > leftMs ? 1 : -1
     this.#votes = Math.max(-maxVotes, Math.min(maxVotes, this.#votes + vote))
     if (this.#growth === 0) this.#growsSinceMs = nowMs - targetMs
+    // The forecast assumes that work stays this slow, but a cold cache warms up. So a known timeout is mostly used before it counts.
+    const lookMs = leftMs * (leftMs === deadlineMs - nowMs ? 0.75 : 0.2)
     if (expectedMs < Math.min(targetMs, leftMs / 2)) this.#isStanding = false
-    // Reading a burst slows the work down, so a forecast that reaches far needs a long look.
-    else if (vote > 0 && this.#votes > 0 && this.#isGrowing && nowMs - this.#growsSinceMs >= leftMs / 5) {
+    else if (vote > 0 && this.#votes > 0 && this.#isGrowing && nowMs - this.#growsSinceMs >= lookMs) {
       this.#untilMs = nowMs + holdMs
       this.#growth = 0
     }
