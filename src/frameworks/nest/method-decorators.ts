@@ -5,7 +5,7 @@ import { nameRank } from '../../core/base/name-rank.ts'
 import type { Cache, WrapOptions } from '../../blocks/cache/cache-types.ts'
 import { keyOfArguments } from '../../blocks/cache/cache-keys.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { assertKnownOptions, warnOnce } from '../../core/contracts/known-options.ts'
 import type { Lock } from '../../blocks/locks/lock-types.ts'
 import { checkLockRules, type LockRules, RouteLock } from '../locks/route-lock.ts'
 import { metadata } from './metadata.ts'
@@ -25,6 +25,8 @@ interface CachedMethod {
 }
 
 const cachedKey = 'althing/cached'
+/** For each cache, the methods that several classes have under one name. */
+const clashes = new WeakMap<object, Set<string>>()
 const locks = new AsyncLocalStorage<Lock>()
 
 /** Injects a queue of `AlthingModule.forFeature`. */
@@ -74,7 +76,7 @@ export function Cached<Given extends readonly unknown[]>(
     cacheToken(cache),
     async (values, given, call, method, owner) => {
       // Classes of lazy modules are not there at the start.
-      if (key === undefined) assertOwnKeys(values, cache, method, owner)
+      if (key === undefined && isAmbiguous(values, cache, method, owner)) return await call()
       return await values.getOrLoad(key?.(...given) ?? `${method}${keyOfArguments(...given)}`, call, keep)
     },
   )
@@ -85,12 +87,14 @@ export function Cached<Given extends readonly unknown[]>(
   }
 }
 
-/** Throws `invalid-argument` if two classes of one name would get each other's results. */
-export function assertCachedApart(instances: readonly unknown[]): void {
+/** Finds classes of one name before either can get the other's results. */
+export function findCachedClashes(instances: readonly unknown[]): void {
   for (const instance of instances) {
     if (typeof instance !== 'object' || instance === null) continue
-    for (const { cache, method } of cachedOf(instance))
-      assertOwnKeys(instances, cache, methodName(instance, method), instance.constructor)
+    for (const { cache, method } of cachedOf(instance)) {
+      const values = Reflect.get(instance, Symbol.for(cacheToken(cache))) as object | undefined
+      isAmbiguous(values ?? instances, cache, methodName(instance, method), instance.constructor)
+    }
   }
 }
 
@@ -99,12 +103,15 @@ function cachedOf(target: object): readonly CachedMethod[] {
 }
 
 /** Numbering the classes would not do: after a release that reorders them, one would read the other's entries. */
-function assertOwnKeys(scope: object, cache: string, method: string, owner: object): void {
-  if (nameRank(scope, `${method} ${cache}`, owner) === 0) return
-  throw refusal(
-    'invalid-argument',
-    `two classes have @Cached('${cache}') on ${method}, and would share results: rename one, or give it a key or another cache`,
+function isAmbiguous(values: object, cache: string, method: string, owner: object): boolean {
+  if (nameRank(values, `${method} ${cache}`, owner) === 0) return clashes.get(values)?.has(method) === true
+  clashes.set(values, (clashes.get(values) ?? new Set<string>()).add(method))
+  warnOnce(
+    'ALTHING_AMBIGUOUS_CACHE_KEY',
+    `${method} ${cache}`,
+    `two classes have @Cached('${cache}') on ${method}, so neither is cached: rename one, or give it a key or another cache`,
   )
+  return true
 }
 
 function methodName(instance: object, key: string | symbol): string {

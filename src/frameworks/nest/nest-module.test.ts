@@ -13,7 +13,7 @@ import {
 import { NestFactory, REQUEST } from '@nestjs/core'
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { FastifyAdapter } from '@nestjs/platform-fastify'
-import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Althing, open, shutdown } from 'althing'
 import type { Cache } from 'althing/cache'
 import type { Delivery, Queue } from 'althing/messaging'
@@ -256,16 +256,28 @@ test('says what is wrong at the start', async () => {
   expect(() => Cron({ name: 'a', schedule: 'daily' })).toThrow('schedule')
 })
 
-test('classes of one name share a cache only with keys of their own', async () => {
-  const rooms = (key?: () => string) => {
-    class Rooms {
-      @Cached('names', { key })
-      async list() {}
-    }
-    return Rooms
+test("classes of one name never get each other's results, and are cached with keys of their own", async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  const resultsWith = async (keys: ((() => string) | undefined)[]) => {
+    let calls = 0
+    const providers = keys.map((key) => {
+      class Rooms {
+        @Cached('names', { key })
+        async list() {
+          return ++calls
+        }
+      }
+      return Rooms
+    })
+    const { app } = await contextOf({ providers })
+    const results = []
+    for (const type of [...providers, ...providers]) results.push(await app.get(type).list())
+    return results
   }
-  await expect(contextOf({ providers: [rooms(), rooms()] })).rejects.toThrow("@Cached('names') on Rooms.list")
-  await contextOf({ providers: [rooms(), rooms(() => 'staff')] })
+  expect(await resultsWith([undefined, () => 'staff'])).toEqual([1, 2, 1, 2])
+  expect(await resultsWith([undefined, undefined])).toEqual([1, 2, 3, 4])
+  expect(warn.mock.calls).toMatchObject([[expect.stringContaining("@Cached('names') on Rooms.list"), {}]])
 })
 
 test('shared limits are apart for classes of one name, and for two on one route', async () => {

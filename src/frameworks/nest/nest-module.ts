@@ -4,7 +4,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { QueueOptions } from '../../blocks/queues/queue.ts'
 import { Althing } from '../../blocks/althing.ts'
-import { assertCachedApart } from './method-decorators.ts'
+import { findCachedClashes } from './method-decorators.ts'
 import { type AlthingModuleOptions, NestRoot } from './nest-root.ts'
 import { NestWorkers, wrappersOf } from './nest-workers.ts'
 import { cacheToken, queueToken, rootToken } from './tokens.ts'
@@ -75,7 +75,7 @@ export class AlthingModule {
 
 function rootModule(root: Provider): NestModule {
   const lifecycle = (made: NestRoot, host: HttpAdapterHost, modules: ModulesContainer, ref: ModuleRef) => ({
-    onModuleInit: () => assertCachedApart(wrappersOf(modules).map(({ instance }) => instance)),
+    onModuleInit: () => findCachedClashes(wrappersOf(modules).map(({ instance }) => instance)),
     ...made.attach(host, new NestWorkers(made.althing, modules, ref)),
   })
   return {
