@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import { chosenCompatibility } from '../core/contracts/compatibility.ts'
+import { chosenCompatibility, withCompatibility } from '../core/contracts/compatibility.ts'
 import { reportPlaces } from '../core/admission/place-reports.ts'
 import { detached } from '../core/base/async-context.ts'
 import type { Duration } from '../core/base/duration.ts'
@@ -9,7 +9,7 @@ import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { warnOfUnknownOptions } from '../core/contracts/known-options.ts'
 import type { Store } from '../core/contracts/store.ts'
 import { keepingAlive } from '../core/contracts/waiting.ts'
-import type { Compatibility, World } from '../core/contracts/world.ts'
+import type { World } from '../core/contracts/world.ts'
 import { Service } from '../core/block/service.ts'
 import { AcceptanceNotices } from '../core/block/accepted-weaknesses.ts'
 import type { MasterKey } from '../core/contracts/secret-keys.ts'
@@ -60,11 +60,6 @@ export interface OpenOptions extends EngineOptions {
   readonly traces?: boolean | TraceOptions
   /** Sends what is logged with `althing.logs` where traces go, under the same names. Default false. */
   readonly logs?: boolean
-  /**
-   * Set `'0.1'` to run a program written for Althing 0.1 unchanged. docs/operations/upgrades.md lists the differences.
-   * Default: `ALTHING_COMPATIBILITY`, or else `'0.2'`.
-   */
-  readonly compatibility?: Compatibility
 }
 
 const optionNames = Object.keys({
@@ -222,9 +217,8 @@ export class Althing {
     this.#pairedBlobs = pairedBlobs
     this.#sentLogs = options.startLogs?.({ store: raw, world: given })
     this.logs = this.#sentLogs ?? ownLog(given.logger)
-    const { compatibility } = options
     const logging = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
-    const world = compatibility === undefined ? logging : { ...logging, compatibility }
+    const world = withCompatibility(logging, options)
     this.world = world
     this.store = new TypedStore(raw, plainCodec, world.clock)
     this.#parts = {

@@ -1,3 +1,4 @@
+import { keeps } from '../core/contracts/compatibility.ts'
 import { assertKnownOptions } from '../core/contracts/known-options.ts'
 import { createDeferred, type Deferred } from '../core/base/deferred.ts'
 import type { Duration } from '../core/base/duration.ts'
@@ -60,8 +61,9 @@ export class RequestGuard<Native> {
   /** Throws `invalid-argument`. */
   constructor(options: MiddlewareOptions<Native>) {
     assertKnownOptions(options, middlewareOptionNames)
-    const { althing, limit, health, trustedProxies = [], shedLoad = true, keepScope = true } = options
+    const { althing, limit, health, trustedProxies = [], keepScope = true } = options
     if (althing?.world === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+    const { shedLoad = !keeps(althing.world, 'shed-load') } = options
     if (typeof shedLoad !== 'boolean') throw invalidArgument('shedLoad', shedLoad, 'true or false')
     if (typeof keepScope !== 'boolean') throw invalidArgument('keepScope', keepScope, 'true or false')
     const isDraining = (): boolean => this.#isDraining || althing.isLeaving === true

@@ -1,3 +1,4 @@
+import { keeps } from '../core/contracts/compatibility.ts'
 import type { RateLimitOptions } from '../cluster/access/rate-limits.ts'
 import type { NodeLocation } from '../core/contracts/location.ts'
 import type { World } from '../core/contracts/world.ts'
@@ -120,7 +121,8 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   })
   const prepared = plugins.map((prepare) => prepare(options, given, metrics))
   const { world, recovery } = observe(options, given, vitals, metrics, prepared)
-  const endProbes = answerProbes(world.timers, recovery, options.http, httpTlsOf(options))
+  const probed = keeps(world, 'health-while-loading') ? undefined : options.http
+  const endProbes = answerProbes(world.timers, recovery, probed, httpTlsOf(options))
   const read = (): NodeVitals => ({ ...vitals.read(), heap: heapUse(), recovery: recovery.progress })
   // It loads while the disks work.
   if (options.http !== undefined) void Promise.all([import('./http/http-server.ts'), loadBlockMetrics()])

@@ -3,6 +3,8 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 
 // Listeners that pile up on an emitter are a leak, and fail the run. So does an unknown option.
 process.on('warning', (warning) => {
+  // Tests open the data of earlier releases on purpose.
+  if (Reflect.get(warning, 'code') === 'ALTHING_COMPATIBILITY') return
   if (['MaxListenersExceededWarning', 'AlthingWarning'].includes(warning.name)) throw warning
 })
 

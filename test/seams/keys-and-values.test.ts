@@ -3,7 +3,7 @@ import { type Althing, jsonCodec, open, textCodec } from 'althing'
 import { BloomFilter } from 'althing/cache'
 import { createKeyHash, HashRing, Rendezvous } from 'althing/traffic'
 import fc from 'fast-check'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ActorService } from '../../src/blocks/actors/actor-service.ts'
 import { keyOfArguments } from '../../src/blocks/cache/cache-keys.ts'
 import type { TaskContext } from '../../src/blocks/compute/workers/perform.ts'
@@ -125,7 +125,7 @@ describe('values', () => {
     [Buffer.of(1), { type: 'Buffer', data: [1] }],
   ]
 
-  test.each(Object.entries(carriers))('%s: exact, as JSON gives it, or refused', async (_, start) => {
+  test.each(Object.entries(carriers))('%s: exact, as JSON gives it, or refused', async (name, start) => {
     const carry = await start()
     await fc.assert(
       fc.asyncProperty(pair, async ([sent, arrives]) => {
@@ -133,15 +133,15 @@ describe('values', () => {
       }),
       { seed: 7, numRuns: 20, examples: edges.map((edge) => [edge]) },
     )
-    for (const field of [
-      Number.NaN,
-      Infinity,
-      new Map([[1, 2]]),
-      new Set([1]),
-      Promise.resolve(),
-      5n,
-      2n ** 1024n,
-    ])
+    const lossy = [Number.NaN, Infinity, new Map([[1, 2]]), new Set([1]), new Error('no'), Promise.resolve()]
+    const isStored = /^(store|atomic|cache)/.test(name)
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    for (const field of isStored ? [] : lossy)
+      expect(await carry({ good: 1, field })).toEqual(JSON.parse(JSON.stringify({ good: 1, field })))
+    if (name === 'queue')
+      expect(warn).toHaveBeenCalledWith(expect.stringContaining('a Promise (data.field)'), expect.anything())
+    for (const field of [...(isStored ? lossy : []), 5n, 2n ** 1024n])
       await expect(carry({ field })).rejects.toMatchObject({
         code: 'invalid-argument',
         message: expect.stringContaining('.field is'),

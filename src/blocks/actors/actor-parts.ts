@@ -1,3 +1,4 @@
+import type { AsyncContext } from '../../core/base/async-context.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { Operation } from '../../core/contracts/tracing.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -11,6 +12,8 @@ export interface ActorParts {
   readonly keeper: LeaseKeeper
   readonly program: string
   readonly kind: ActorKind
+  /** For the user's functions, unless a local caller brings its own. */
+  readonly context: AsyncContext
 }
 
 /** A call or a tell on its way through a host. It gets exactly one of the four answers. */
@@ -39,7 +42,7 @@ export interface Request {
   /** Names the call among all calls of all processes. */
   serial(): string
   /** Starts the method, in the caller's trace if there is one. */
-  around(work: () => unknown): unknown
+  around(work: () => unknown, ofKind: AsyncContext): unknown
   /** `json` is the result as JSON, if the host has made that already. */
   succeed(result: unknown, json: string | undefined): void
   /** The method threw. */

@@ -1,3 +1,4 @@
+import { handlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import { refusal } from '../../core/contracts/errors.ts'
@@ -51,8 +52,9 @@ export class ActorService extends Service {
     this.assertOpen()
     const kind = new ActorKind(name, options as unknown as AnyOptions)
     const { store, world, keeper } = this
-    const actors = new OpenActors({ store, world, keeper, program: this.#program, kind }, () =>
-      this.held.delete(actors),
+    const actors = new OpenActors(
+      { store, world, keeper, program: this.#program, kind, context: detached },
+      () => this.held.delete(actors),
     )
     this.held.set(actors, () => actors.close())
     return actors as Actors<Methods>
@@ -104,9 +106,10 @@ class OpenActors {
     const forget = (): void => {
       if (this.#host === starting) this.#host = undefined
     }
+    const parts = { ...this.#parts, context: handlerContext(this.#parts.world) }
     const starting = this.#load().then(async (caller) => {
       const { Host } = await lateModule(() => import('./hosting/host.ts'))
-      return await detached(() => Host.start(this.#parts, caller, options, forget))
+      return await detached(() => Host.start(parts, caller, options, forget))
     })
     this.#host = starting
     starting.catch(forget)

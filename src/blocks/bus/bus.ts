@@ -1,3 +1,4 @@
+import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { type Place, placeOf } from '../../core/admission/places.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -106,7 +107,8 @@ export class BusService extends Service {
     options: SubscribeOptions = {},
   ): Promise<Subscription> {
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
-    const inbox = this.#inbox(pattern, options, (message) => handler(shownMessage<Data>(message)))
+    const handle = inHandlerContext(this.world, handler)
+    const inbox = this.#inbox(pattern, options, (message) => handle(shownMessage<Data>(message)))
     const remove = this.#subscribers.add(pattern, inbox)
     try {
       await this.#listen(options.signal)
@@ -148,10 +150,11 @@ export class BusService extends Service {
   ): Promise<Subscription> {
     wordsOf('pattern', pattern, true)
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
+    const handle = inHandlerContext(this.world, handler)
     const inbox = this.#inbox(
       pattern,
       options,
-      (message) => this.#requests.answer(message, () => handler(shownMessage<Data>(message))),
+      (message) => this.#requests.answer(message, () => handle(shownMessage<Data>(message))),
       placeOf(this.world.clock, `bus ${pattern}`),
     )
     await this.#listen(options.signal)

@@ -1,3 +1,4 @@
+import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { refuseFence } from '../../core/contracts/known-options.ts'
@@ -56,7 +57,8 @@ export class CronService extends Service {
    */
   async schedule(options: ScheduleOptions): Promise<CronSchedule> {
     const definition = cronDefinition(options)
-    const { name, run, signal } = options
+    const { name, signal } = options
+    const run = inHandlerContext(this.world, options.run)
     if (signal?.aborted === true) throw abortedError(signal)
     this.assertOpen()
     if (this.#participantIn(name) !== undefined) throw takesPartAlready(name)

@@ -1,4 +1,4 @@
-import { detached } from '../../core/base/async-context.ts'
+import { handlerContext } from '../../core/block/handler-context.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { WaitLimit, pause, untilAborted } from '../../core/contracts/waiting.ts'
@@ -22,7 +22,7 @@ export interface HealthCheckerOptions {
 
 /** Runs a check again and again until the signal fires. Never rejects: whatever the check does is a result. */
 export function runHealthChecks(options: HealthCheckerOptions): Promise<void> {
-  return detached(() => keepChecking(options))
+  return handlerContext(options.world)(() => keepChecking(options))
 }
 
 async function keepChecking(options: HealthCheckerOptions): Promise<void> {

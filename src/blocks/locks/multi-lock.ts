@@ -38,6 +38,7 @@ export class MultiLockHandle implements MultiLock {
   readonly lost: AbortSignal
   readonly stamp: FenceStamp
   readonly #store: Store
+  readonly #world: World
   readonly #holds: readonly ExclusiveHold[]
   readonly #announcements: readonly Announcement[]
   readonly #onEnd: () => void
@@ -49,6 +50,7 @@ export class MultiLockHandle implements MultiLock {
     this.lost = anySignal(holds.map((hold) => hold.lost))
     this.stamp = { token: this.token }
     this.#store = store
+    this.#world = world
     this.#holds = holds
     this.#announcements = holds.map((hold) => new Announcement(world, hold, () => entry))
     this.#onEnd = onEnd
@@ -71,7 +73,7 @@ export class MultiLockHandle implements MultiLock {
   }
 
   guard(operations: EndWrites): TxnRequest {
-    const { compare, then } = endTxn(operations)
+    const { compare, then } = endTxn(this.#world, operations)
     return { compare: [...this.fences.map(fenceCompare), ...compare], then }
   }
 
@@ -80,7 +82,7 @@ export class MultiLockHandle implements MultiLock {
     const ended = this.fences.find((_, i) => this.#isReleased || this.#holds[i]?.isHeld !== true)
     if (ended !== undefined) throw staleToken(ended)
     await assertSameStore(request, this.fences[0] as Fence, this.#store, options)
-    return await fencedTxn(this.#store, this.fences, userTxn(request), options)
+    return await fencedTxn(this.#store, this.fences, userTxn(this.#world, request), options)
   }
 
   async release(): Promise<void> {

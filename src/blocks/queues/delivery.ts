@@ -158,7 +158,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   readonly txn = async (request: TxnRequest, options?: CallOptions): Promise<TxnReply> => {
     const check = assertSameStore(request, this.fence, this.#link.store, options)
     if (check !== undefined) await check
-    return await fencedTxn(this.#link.store, this.fence, userTxn(request), options)
+    return await fencedTxn(this.#link.store, this.fence, userTxn(this.#link.world, request), options)
   }
 
   readonly complete = async (transaction: SqlTransaction, result?: unknown): Promise<void> => {
@@ -176,8 +176,8 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
 
   readonly atEnd = (writes: EndWrites, compare: readonly Compare[] = []): void => {
     if (this.staged !== undefined) throw refusal('invalid-argument', twoEnds)
-    const request = endTxn(writes)
-    this.compare.push(...request.compare, ...endTxn({ compare }).compare)
+    const request = endTxn(this.#link.world, writes)
+    this.compare.push(...request.compare, ...endTxn(this.#link.world, { compare }).compare)
     this.operations.push(...request.then)
     const check = assertSameStore(writes, this.fence, this.#link.store)
     if (check !== undefined) this.checks.push(check)

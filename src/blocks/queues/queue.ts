@@ -1,3 +1,4 @@
+import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-txn.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
@@ -224,7 +225,7 @@ export class Queue<Payload = unknown> {
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     warnOfUnknownOptions(options, ['concurrency', 'prefetch', 'timeout'])
     const { concurrency, prefetch, timeout } = withDefaults({ concurrency: 1, prefetch: 0 }, options)
-    return this.#parts.work(handler, {
+    return this.#parts.work(inHandlerContext(this.#parts.link.world, handler), {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
       prefetch: wholeNumber('prefetch', prefetch, 0, 10_000),
       timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout),

@@ -1,3 +1,4 @@
+import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
@@ -54,6 +55,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   readonly #parts: WorkerSessionsParts
   readonly #options: SessionsOptions<State>
   readonly #settings: SessionSettings
+  readonly #receive: (session: Session<State>, data: unknown) => unknown
   readonly #worker: string
   readonly #keys: SessionKeys
   readonly #store: SessionStore
@@ -75,6 +77,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     this.#parts = parts
     this.#options = options
     this.#settings = sessionSettings(options)
+    this.#receive = inHandlerContext(world, (session, data) => this.#options.receive(session, data))
     this.#worker = randomId(world)
     this.#keys = new SessionKeys(name)
     this.#store = new SessionStore({
@@ -150,7 +153,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   receive(session: Session<State>, data: unknown): unknown {
-    return this.#options.receive(session, data)
+    return this.#receive(session, data)
   }
 
   async save({ id, ownership }: LiveSession<State>, record: SessionRecord): Promise<boolean> {

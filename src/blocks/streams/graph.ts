@@ -57,6 +57,8 @@ export interface OperatorNode {
   readonly inputs: readonly (Path & { readonly side: number })[]
   /** Senders may add up the events of each key and pane. */
   readonly combining?: Combining | undefined
+  /** The aggregate of a sliding window, if it can merge panes. */
+  readonly mergeable?: Aggregate<unknown, unknown, unknown> | undefined
   create(parts: OperatorParts): Operator
 }
 
@@ -74,6 +76,8 @@ export interface SinkNode {
 export interface Graph {
   readonly operators: OperatorNode[]
   readonly sinks: SinkNode[]
+  /** The default of its sources. */
+  readonly maxAheadMs?: number
 }
 
 /** An error is laid at the event that the failing step was given. */

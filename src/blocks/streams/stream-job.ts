@@ -1,4 +1,5 @@
-import { detached } from '../../core/base/async-context.ts'
+import { handlerContext } from '../../core/block/handler-context.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
@@ -32,7 +33,11 @@ export class StreamJob implements AsyncDisposable {
   ): Promise<StreamJob> {
     checkFunction('build', build)
     const settings = jobSettings(options)
-    const graph: Graph = { operators: [], sinks: [] }
+    const graph: Graph = {
+      operators: [],
+      sinks: [],
+      maxAheadMs: keeps(parts.world, 'max-ahead') ? 3_600_000 : 0,
+    }
     await build(new Flow(graph))
     return new StreamJob(parts, await openJob(parts, name, graph, settings, call))
   }
@@ -50,7 +55,7 @@ export class StreamJob implements AsyncDisposable {
           { job: this.name, topic },
         ),
       )
-    this.done = detached(() => this.#run(parts, job)).finally(() => {
+    this.done = handlerContext(parts.world)(() => this.#run(parts, job)).finally(() => {
       signal?.removeEventListener('abort', leave)
       ended.abort()
     })

@@ -31,7 +31,10 @@ export class Flow {
   }
 
   from<Data>(topic: Topic<Data>, options: SourceOptions<Data> = {}): Stream<Data> {
-    const origin = { topic, settings: sourceSettings(options as SourceOptions<unknown>) }
+    const origin = {
+      topic,
+      settings: sourceSettings(options as SourceOptions<unknown>, this.#graph.maxAheadMs),
+    }
     return new Stream(this.#graph, [{ origin, steps: [], isPartitioned: true }])
   }
 }

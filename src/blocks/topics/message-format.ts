@@ -1,11 +1,10 @@
 import { textFromBytes } from '../../core/base/bytes.ts'
-import { parseExactJson } from '../../core/base/exact-json.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { logLimits, type NewRecord, type TopicSettings } from '../../core/contracts/log.ts'
 import { recordBytes } from '../../core/contracts/log-arguments.ts'
 import { isTraced } from '../../core/contracts/tracing.ts'
-import { valueJson } from '../../core/contracts/values.ts'
-import type { Random } from '../../core/contracts/world.ts'
+import { sharedJsonParser, valueJson } from '../../core/contracts/values.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { Codec } from '../../core/store/codecs.ts'
 import { currentTraceparent } from '../../core/messages/message.ts'
 import { acceptedData } from '../../core/messages/types/checked-data.ts'
@@ -30,7 +29,7 @@ export function allSoon<T>(values: readonly Soon<T>[]): Soon<readonly T[]> {
 
 const loneSurrogate = /\p{Surrogate}/u
 
-const json: Codec<unknown> = {
+const json = (parse: (text: string) => unknown): Codec<unknown> => ({
   encode: (data) => {
     const text = valueJson('data', data, 'shared')
     if (text === '') throw invalidArgument('data', data, 'a JSON value')
@@ -38,8 +37,8 @@ const json: Codec<unknown> = {
     return Buffer.from(text)
   },
   // Producers on .NET may begin with a byte order mark.
-  decode: (bytes) => parseExactJson(textFromBytes(hasBom(bytes) ? bytes.subarray(3) : bytes), 'shared'),
-}
+  decode: (bytes) => parse(textFromBytes(hasBom(bytes) ? bytes.subarray(3) : bytes)),
+})
 
 function hasBom(bytes: Uint8Array): boolean {
   return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf
@@ -51,10 +50,10 @@ export class MessageFormat<Data> {
   readonly #codec: Codec<Data>
   #turn: number
 
-  constructor(options: TopicOptions<Data>, random: Random) {
+  constructor(options: TopicOptions<Data>, world: World) {
     this.#options = options
-    this.#codec = options.codec ?? (json as Codec<Data>)
-    this.#turn = options.partitioner === 'round-robin' ? random.integer(0, logLimits.partitionsMax) : 0
+    this.#codec = options.codec ?? (json(sharedJsonParser(world)) as Codec<Data>)
+    this.#turn = options.partitioner === 'round-robin' ? world.random.integer(0, logLimits.partitionsMax) : 0
   }
 
   /** Fails with `invalid-argument` or `too-large`. */

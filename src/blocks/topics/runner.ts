@@ -1,5 +1,5 @@
+import { handlerContext } from '../../core/block/handler-context.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
-import { detached } from '../../core/base/async-context.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { failureText } from '../../core/base/failure-text.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
@@ -27,7 +27,9 @@ export class Runner {
     this.#parts = parts
     this.#stop = new LinkedSignal([signal, parts.closing])
     parts.held.set(this, () => this.close())
-    this.#ended = detached(() => this.#run(what, work)).finally(() => parts.held.delete(this))
+    this.#ended = handlerContext(parts.world)(() => this.#run(what, work)).finally(() =>
+      parts.held.delete(this),
+    )
   }
 
   /** Why its last step failed; `undefined` once it gets on again. */

@@ -99,7 +99,7 @@ export class TopicService extends Service {
       name,
       catalog: this.#catalog,
       wanted: options,
-      format: new MessageFormat(options, world.random),
+      format: new MessageFormat(options, world),
       whileOpen: (signal, work) => this.whileOpen(signal, work),
       producer: () => this.#producerOf(name, options),
       consumer: (group, consuming) => this.#consumer(parts, group, consuming),

@@ -6,7 +6,7 @@ export function jsonText(field: string, value: unknown, bytesMax?: number): stri
   return textFromBytes(boundedResult(field, value, bytesMax))
 }
 
-/** The same for an argument, which is refused if JSON would lose a part. */
+/** The same for an argument. */
 export function inputText(field: string, value: unknown, bytesMax?: number): string {
   return textFromBytes(boundedJson(field, value, bytesMax))
 }

@@ -1,7 +1,7 @@
+import { handlerContext } from '../../core/block/handler-context.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
-import { detached } from '../../core/base/async-context.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -356,7 +356,7 @@ export class TransactionService extends Service {
   #inBackground(work: (signal: AbortSignal) => Promise<void>): Running {
     this.assertOpen()
     const stop = new AbortController()
-    const running = detached(() => work(stop.signal))
+    const running = handlerContext(this.world)(() => work(stop.signal))
     const close = async (): Promise<void> => {
       stop.abort()
       await running

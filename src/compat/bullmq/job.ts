@@ -487,8 +487,8 @@ export function newJob(queue: QueueData, { name, data = {}, opts = {} }: BulkJob
     throw refusal('too-large', `The size of job ${name} exceeds the limit ${opts.sizeLimit} bytes`)
   const id = opts.jobId
     ? String(opts.jobId as string | number)
-    : sharedLane(opts) === undefined
+    : sharedLane(opts) === undefined && !queue.hasUuids
       ? ''
       : queue.ids.v7()
-  return { queue: queue.name, id, name, data: text, opts }
+  return { queue: queue.name, id, name, data: text, opts, keepsPlace: queue.keepsPlaces || undefined }
 }

@@ -1,3 +1,4 @@
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Hold } from './storage/hold.ts'
 import type { QueueData } from './storage/queue-data.ts'
@@ -29,10 +30,14 @@ export class ManualFetcher implements JobSink {
   next(token: string, isBlocking: boolean): Promise<Job | undefined> {
     const request = { ...createDeferred<Job | undefined>(), token, isBlocking }
     const waitMs = (this.#worker.opts.drainDelay ?? 5) * 1_000
-    const timer = this.#data.world.timers.after(waitMs, () => this.#dismiss([request]))
+    const { world } = this.#data
+    const timer =
+      isBlocking && keeps(world, 'bullmq-fetch')
+        ? undefined
+        : world.timers.after(waitMs, () => this.#dismiss([request]))
     this.#requests.add(request)
     this.#resize()
-    return request.promise.finally(() => timer.cancel())
+    return request.promise.finally(() => timer?.cancel())
   }
 
   async work(job: Job, hold: Hold): Promise<void> {

@@ -13,6 +13,7 @@ import {
   type Scheduler,
   schedulerJson,
 } from './storage/job-schedulers.ts'
+import { listNativeSchedulers } from './storage/native-schedulers.ts'
 import { type RateLimit, readLimits } from './storage/queue-limits.ts'
 import { type Metrics, readMetrics } from './storage/queue-metrics.ts'
 import { nodeOf, readFlow } from './flow-reader.ts'
@@ -166,18 +167,22 @@ export class QueueGetters<
   }
 
   async getJobSchedulers(start = 0, end = -1, asc = false): Promise<JobSchedulerJson<Data>[]> {
-    const found = await listSchedulers(await this.data())
+    const data = await this.data()
+    const native = data.hasNativeSchedulers ? await listNativeSchedulers(data) : []
+    const found = [...(await listSchedulers(data)), ...native].sort((a, b) => a.nextMs - b.nextMs)
     return sliceOf(asc ? found : found.toReversed(), start, end).map(schedulerJson)
   }
 
   async getJobScheduler(id: string): Promise<JobSchedulerJson<Data> | undefined> {
-    const { editor, keys } = await this.data()
+    const { editor, keys, hasNativeSchedulers } = await this.data()
+    if (hasNativeSchedulers) return (await this.getJobSchedulers()).find(({ key }) => key === id)
     const found = await editor.run((edit) => edit.read<Scheduler>(keys.of('schedulers', id)))
     return found && schedulerJson(found)
   }
 
   async getJobSchedulersCount(): Promise<number> {
-    const { link, keys } = await this.data()
+    const { link, keys, hasNativeSchedulers } = await this.data()
+    if (hasNativeSchedulers) return (await this.getJobSchedulers()).length
     return (await link.store.range({ ...keys.range('schedulers'), countOnly: true })).count
   }
 

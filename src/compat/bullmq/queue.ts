@@ -14,6 +14,11 @@ import {
   removeScheduler,
   upsertScheduler,
 } from './storage/job-schedulers.ts'
+import {
+  fitsNativeRepeat,
+  removeNativeScheduler,
+  upsertNativeScheduler,
+} from './storage/native-schedulers.ts'
 import { newEntry } from './storage/new-job.ts'
 import type { QueueData } from './storage/queue-data.ts'
 import { changeLimits, checkedRate, holdQueue, readLimits } from './storage/queue-limits.ts'
@@ -97,18 +102,24 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
         if (opts[option]) throw lacking(`the option ${option} of a job scheduler`)
       const template = { ...newJob(data, { name, data: jobTemplate.data, opts }), id }
       const strategy = this.opts.settings?.repeatStrategy
-      const next = await data.editor.run(
-        (edit) => upsertScheduler(edit, template, repeat, strategy),
-        schedulerLane(id),
-      )
+      const isNative = data.hasNativeSchedulers && strategy === undefined && fitsNativeRepeat(repeat)
+      const next = isNative
+        ? await upsertNativeScheduler(data, template, repeat)
+        : await data.editor.run(
+            (edit) => upsertScheduler(edit, template, repeat, strategy),
+            schedulerLane(id),
+          )
+      if (data.hasNativeSchedulers && !isNative) await removeNativeScheduler(data, id)
       trace?.set({ 'job.scheduler.id': id, 'job.id': next?.id })
       return (next && Job.fromEntry(this, newEntry(next, data.nowMs))) as Job<DataType, ResultType, NameType>
     })
   }
 
   async removeJobScheduler(id: string): Promise<boolean> {
-    const { editor, name: queue } = await this.data()
-    return await editor.run((edit) => removeScheduler(edit, { queue, id }), schedulerLane(id))
+    const data = await this.data()
+    const wasNative = data.hasNativeSchedulers && (await removeNativeScheduler(data, id))
+    const place = { queue: data.name, id }
+    return (await data.editor.run((edit) => removeScheduler(edit, place), schedulerLane(id))) || wasNative
   }
 
   addJobLog(jobId: string, logRow: string, keepLogs?: number): Promise<number> {

@@ -1,3 +1,4 @@
+import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -72,8 +73,12 @@ export class Worker<
     super(name, checkedWorkerOptions(options), workerOptionNames)
     this.#concurrency = checkedConcurrency(this.opts.concurrency as number)
     if (processor && typeof processor !== 'function') this.#sandboxes = new SandboxPool(processor, options)
+    const { connection } = options
+    const world = typeof connection === 'object' && 'raw' in connection ? connection.world : {}
     this.#processor =
-      typeof processor === 'function' ? (processor as Processor<Any, Any, Any>) : this.#sandboxes?.process
+      typeof processor === 'function'
+        ? inHandlerContext(world, processor as Processor<Any, Any, Any>)
+        : this.#sandboxes?.process
     this.#opened = detached(() => this.#open())
     const started = processor && this.opts.autorun ? this.run() : this.#opened
     started.catch((error: unknown) => this.report(error))

@@ -1,6 +1,5 @@
 import { textFromBytes } from '../../core/base/bytes.ts'
-import { parseExactJson } from '../../core/base/exact-json.ts'
-import { valueJson } from '../../core/contracts/values.ts'
+import { sharedJsonParser, valueJson } from '../../core/contracts/values.ts'
 import type { Headers } from '../../core/messages/message.ts'
 import type { BridgedMessage } from '../../blocks/queues/bridges/bridge-end.ts'
 
@@ -44,6 +43,7 @@ export function fromRabbit(
   { content, properties, fields }: RabbitMessage,
   nowMs: number,
   newId: () => string,
+  parse = sharedJsonParser({}),
 ): BridgedMessage {
   const { messageId, type, appId, correlationId, priority, expiration } = properties
   const { traceparent, dataversion, ...others } = properties.headers ?? {}
@@ -51,7 +51,7 @@ export function fromRabbit(
   const version = typeof dataversion === 'number' && dataversion >= 1 ? Math.floor(dataversion) : undefined
   for (const [property, name] of keptNames)
     if (properties[property] !== undefined) headers[name] = properties[property]
-  const { data, contentType } = dataIn(content, properties)
+  const { data, contentType } = dataIn(content, properties, parse)
   return {
     id: messageId === undefined || messageId === '' ? newId() : messageId,
     header: {
@@ -111,6 +111,7 @@ function kindOf({ contentType, contentEncoding }: RabbitProperties): Kind {
 function dataIn(
   content: Buffer,
   properties: RabbitProperties,
+  parse: (text: string) => unknown,
 ): { readonly data: unknown; readonly contentType: string | undefined } {
   const { contentType } = properties
   const kind = kindOf(properties)
@@ -124,7 +125,7 @@ function dataIn(
   }
   if (kind === 'text') return { data: text, contentType }
   try {
-    return { data: parseExactJson(text, 'shared'), contentType }
+    return { data: parse(text), contentType }
   } catch {
     return { data: text, contentType: 'text/plain' }
   }

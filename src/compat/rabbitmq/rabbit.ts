@@ -1,4 +1,5 @@
 import type { ConsumeMessage, Options } from 'amqplib'
+import { sharedJsonParser } from '../../core/contracts/values.ts'
 import { anySignal, withAnySignal } from '../../core/base/any-signal.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
@@ -158,7 +159,12 @@ class RabbitEnd implements BridgeEnd {
 
   #bridged(message: ConsumeMessage): BridgedMessage {
     try {
-      return fromRabbit(message, this.#world.clock.wallMs(), () => randomId(this.#world))
+      return fromRabbit(
+        message,
+        this.#world.clock.wallMs(),
+        () => randomId(this.#world),
+        sharedJsonParser(this.#world),
+      )
     } catch (cause) {
       throw invalidArgument('headers', errorText(cause), 'what JSON can say')
     }

@@ -77,9 +77,13 @@ export class ExclusiveHold {
     return Math.min(...this.#leases.map((lease) => lease.validUntilMs()))
   }
 
+  get world(): World {
+    return this.#options.world
+  }
+
   async txn(given: TxnRequest, options?: CallOptions): Promise<TxnReply> {
     this.#assertHeld()
-    const request = userTxn(given)
+    const request = userTxn(this.world, given)
     const check = assertSameStore(given, this.fence, this.#options.store, options)
     if (check !== undefined) await check
     try {

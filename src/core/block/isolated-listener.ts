@@ -1,13 +1,15 @@
+import { inHandlerContext } from './handler-context.ts'
 import { callListener, logUserError } from '../contracts/log-user-error.ts'
 import type { World } from '../contracts/world.ts'
 
 /** Logs what a program's listener throws, so that it disturbs neither other listeners nor the watch that calls them. */
 export function isolatedListener<T>(
-  world: Pick<World, 'logger' | 'isSimulated'>,
+  world: Pick<World, 'logger' | 'isSimulated' | 'compatibility'>,
   service: string,
   listener: (state: T) => void,
 ): (state: T) => void {
   const failed = (error: unknown): void =>
     logUserError(world, 'error', 'a listener has thrown', error, { service })
-  return (state) => callListener(() => listener(state), failed)
+  const listen = inHandlerContext(world, listener)
+  return (state) => callListener(() => listen(state), failed)
 }

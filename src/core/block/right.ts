@@ -62,7 +62,7 @@ export class RightHandle implements KeyRight {
   }
 
   guard(operations: EndWrites): TxnRequest {
-    const { compare, then } = endTxn(operations)
+    const { compare, then } = endTxn(this.#hold.world, operations)
     return { compare: [this.compare(), ...compare], then }
   }
 

@@ -1,5 +1,6 @@
 // Where two releases contradict each other, the newer is the default and one setting selects the older (docs/decisions/0077-one-compatibility-setting.md).
 import { invalidArgument } from './errors.ts'
+import { warnOnce } from './known-options.ts'
 import type { Compatibility, World } from './world.ts'
 
 /** Every difference that the setting controls. The table in docs/operations/upgrades.md is checked against it. */
@@ -7,6 +8,71 @@ export const differences = {
   'compensation-key': {
     '0.1': "A compensation gets its step's `key`.",
     '0.2': "It gets its own `key`, and the step's as `stepKey`.",
+  },
+  'saga-errors': {
+    '0.1': "Any error of a saga's function rolls the saga back.",
+    '0.2': 'A `TypeError` or the like suspends it until the code is fixed.',
+  },
+  'saga-replay': {
+    '0.1': 'Saga code may add, remove or rename steps that a saga has passed.',
+    '0.2': 'Such a change parks the saga, unless `saga.patched` guards it.',
+  },
+  'repeated-signal': {
+    '0.1': 'A repeated or late signal is dropped, and the call returns false.',
+    '0.2': 'It is queued, unless its `key` is a repeat.',
+  },
+  'large-integers': {
+    '0.1': 'Integers beyond 2^53 from topics, RabbitMQ and service replies are numbers.',
+    '0.2': 'They are `bigint`s.',
+  },
+  'transaction-keys': {
+    '0.1': 'Keys in the operations of a lock, job or task are byte strings.',
+    '0.2': 'They are text, stored as UTF-8.',
+  },
+  'handler-context': {
+    '0.1': 'Handlers inherit the `AsyncLocalStorage` of the code that registered them.',
+    '0.2': 'They inherit none.',
+  },
+  'invalid-bytes': {
+    '0.1': 'Map-reduce replaces bytes that do not decode.',
+    '0.2': 'It fails, unless you set `encoding` or `invalidBytes`.',
+  },
+  'max-ahead': {
+    '0.1': "A stream source's `maxAhead` defaults to an hour.",
+    '0.2': 'It defaults to 0.',
+  },
+  'shed-load': {
+    '0.1': "The middleware's `shedLoad` defaults to false.",
+    '0.2': 'It answers 503 under sustained overload.',
+  },
+  'health-while-loading': {
+    '0.1': 'A node answers no probe until it has loaded its data.',
+    '0.2': '`/health` passes meanwhile, and `/ready` fails.',
+  },
+  'nats-sync': {
+    '0.1': 'On NATS, a server that syncs makes any stream count as durable.',
+    '0.2': 'A stream in memory or with `persist_mode: async` needs `accept`.',
+  },
+  'bullmq-ids': {
+    '0.1': '`althing/bullmq` gives jobs UUIDs.',
+    '0.2': 'It numbers the jobs of each queue.',
+  },
+  'bullmq-order': {
+    '0.1': 'Its retried and delayed jobs keep their place.',
+    '0.2': 'They go to the back.',
+  },
+  'bullmq-fetch': {
+    '0.1': 'Its `getNextJob` waits until a job comes.',
+    '0.2': 'It gives up after `drainDelay`.',
+  },
+  'bullmq-log': {
+    '0.1': 'Its `log()` succeeds on a removed job.',
+    '0.2': 'It throws.',
+  },
+  'bullmq-schedulers': {
+    '0.1':
+      'Its schedulers use UTC and multiples of `every`. They have no delayed job, and native workers advance them too.',
+    '0.2': 'They follow BullMQ, and only its own workers advance them.',
   },
 } as const satisfies Record<string, Record<Compatibility, string>>
 
@@ -23,4 +89,19 @@ export function chosenCompatibility(option?: unknown): Compatibility | undefined
 /** Whether to behave as 0.1 did. The name ties each caller to a row of {@link differences}. May read the environment, so ask once. */
 export function keeps(world: Pick<World, 'compatibility'>, _difference: Difference): boolean {
   return chosenCompatibility(world.compatibility) === '0.1'
+}
+
+/** The world that carries the option to the engine and the blocks. */
+export function withCompatibility(world: World, { compatibility }: Pick<World, 'compatibility'>): World {
+  return compatibility === undefined || compatibility === world.compatibility
+    ? world
+    : { ...world, compatibility }
+}
+
+/** Names the setting to a program that has found old data, unless it has chosen a release. */
+export function warnOfEarlierRelease(world: Pick<World, 'compatibility'>, finding: string): void {
+  if (chosenCompatibility(world.compatibility) !== undefined) return
+  const advice =
+    "To run a program written for 0.1 unchanged, pass compatibility: '0.1' to open(), or set ALTHING_COMPATIBILITY=0.1"
+  warnOnce('ALTHING_COMPATIBILITY', finding, `${finding}. ${advice} (docs/operations/upgrades.md)`)
 }

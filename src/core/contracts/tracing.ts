@@ -64,7 +64,7 @@ export interface Sampler {
 type Method = (this: unknown, ...args: unknown[]) => unknown
 
 const published = channel(operationsChannel)
-const current = new Ambient<Operation>()
+const current = new Ambient<Operation | undefined>()
 /** Of the process, like the channel. The first one decides. */
 const samplers: Sampler[] = []
 const mark = Symbol('traced')
@@ -232,6 +232,11 @@ export function annotate(attributes: Readonly<Record<string, AttributeValue>>): 
 export function currentOperation(): Operation | undefined {
   const operation = current.value
   return operation?.sample?.isOver === true ? undefined : operation
+}
+
+/** Runs work as part of this operation, or of none. */
+export function withinOperation<T>(operation: Operation | undefined, work: () => T): T {
+  return operation === undefined ? current.runHeld(undefined, work) : operation.run(work)
 }
 
 /** The place in its trace of what is under way, to be sent along with what it asks of others. */

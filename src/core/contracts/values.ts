@@ -1,12 +1,27 @@
 // The one rule for users' values: see docs/guides/store.md. Each function throws `invalid-argument`, naming the place, and gives '' for `undefined`.
+import { keeps } from './compatibility.ts'
 import { errorText } from '../base/error-text.ts'
 import { exactJson, type JsonDialect, type Misfit, parseExactJson } from '../base/exact-json.ts'
 import { AlthingError, invalidArgument, isAlthingError } from './errors.ts'
 import { warnOnce } from './known-options.ts'
+import type { World } from './world.ts'
 
-/** For what a caller stores or sends. Refuses a part whose content JSON would lose. */
+/** For a value in the store, which later updates build on. Refuses a part whose content JSON would lose. */
+export function storedJson(field: string, value: unknown): string {
+  return checkedJson(field, value, 'store', ({ kind }) => kind === 'converted')
+}
+
+/** For a job, message or input. Like `JSON.stringify` it writes a `NaN` as `null` and a `Map` as `{}`, but it warns of each such loss once. */
 export function valueJson(field: string, value: unknown, dialect: JsonDialect = 'internal'): string {
-  return checkedJson(field, value, dialect, ({ kind }) => kind === 'converted')
+  return checkedJson(field, value, dialect, (misfit) => {
+    if (misfit.kind === 'lost') warnOfLoss(field, misfit)
+    return misfit.kind !== 'unwritable'
+  })
+}
+
+/** The parser for JSON that other programs write too. */
+export function sharedJsonParser(world: Pick<World, 'compatibility'>): (text: string) => unknown {
+  return keeps(world, 'large-integers') ? JSON.parse : (text) => parseExactJson(text, 'shared')
 }
 
 /** For state that lives on in memory, and must be the same when it is loaded. Refuses a `Date` too. */
@@ -14,12 +29,12 @@ export function unchangedJson(field: string, value: unknown, dialect: JsonDialec
   return checkedJson(field, value, dialect, () => false)
 }
 
-/** For what a handler returns. Its work is done, and a refusal would repeat or undo it: so a loss is a warning, once for each field. */
+/** For what a handler returns. Handlers often return an object by accident, so only lost entries and numbers get a warning. */
 export function resultJson(field: string, value: unknown): string {
-  return checkedJson(field, value, 'internal', ({ kind, part, place, shown, allowed }) => {
+  return checkedJson(field, value, 'internal', (misfit) => {
+    const { kind, part } = misfit
     const hasContent = part instanceof Map || part instanceof Set ? part.size > 0 : typeof part === 'number'
-    if (kind === 'lost' && hasContent)
-      warnOnce('ALTHING_LOST_ENTRIES', field, `JSON loses ${shown} (${field}${place}); use ${allowed}`)
+    if (kind === 'lost' && hasContent) warnOfLoss(field, misfit)
     return kind !== 'unwritable'
   })
 }
@@ -33,6 +48,14 @@ export function asStored<Value>(value: Value): Value {
   } catch {
     return value
   }
+}
+
+function warnOfLoss(field: string, { place, shown, allowed }: Misfit): void {
+  warnOnce(
+    'ALTHING_LOST_ENTRIES',
+    `${field} ${shown}`,
+    `JSON loses ${shown} (${field}${place}); use ${allowed}`,
+  )
 }
 
 function checkedJson(

@@ -1,7 +1,7 @@
 import { bytesFromText, textFromBytes } from '../base/bytes.ts'
 import { parseExactJson } from '../base/exact-json.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import { valueJson } from '../contracts/values.ts'
+import { storedJson } from '../contracts/values.ts'
 
 /** Turns values into bytes and back. */
 export interface Codec<Value> {
@@ -13,7 +13,7 @@ export interface Codec<Value> {
 /** JSON. A whole number beyond 2^53 is a `bigint`, so ids keep all their digits. What JSON would lose is refused: a `Map`, `NaN`. */
 export const jsonCodec: Codec<unknown> = {
   encode: (value) => {
-    const text = valueJson('value', value, 'store')
+    const text = storedJson('value', value)
     if (text === '') throw invalidArgument('value', value, 'a JSON value')
     return bytesFromText(text)
   },

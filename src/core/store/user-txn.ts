@@ -1,36 +1,55 @@
 // Transactions that users hand to a lock, a job or a task.
+import { keeps } from '../contracts/compatibility.ts'
 import { invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
-import type { CallOptions, Compare, Fence, Operation, Store, TxnRequest } from '../contracts/store.ts'
-import { withEncodedKeys } from './keys.ts'
+import type {
+  CallOptions,
+  Compare,
+  Fence,
+  KeyRange,
+  Operation,
+  Store,
+  TxnRequest,
+} from '../contracts/store.ts'
+import type { World } from '../contracts/world.ts'
+import { hasByteKeys, withEncodedKeys } from './keys.ts'
 import { Transaction } from './typed-store.ts'
+
+type Setting = Pick<World, 'compatibility'>
 
 /** A list of operations, a `store.transaction()`, or a request such as that of `queue.writes()`. */
 export type EndWrites = readonly Operation[] | TxnRequest | { readonly request: TxnRequest }
 
 /** The request for the engine. Throws `invalid-argument`, also for a promise that nobody awaited. */
-export function userTxn(given: EndWrites, field = 'request'): TxnRequest {
+export function userTxn(world: Setting, given: EndWrites, field = 'request'): TxnRequest {
+  const encoded = <Part extends KeyRange>(part: Part): Part => {
+    const asText = withEncodedKeys(part)
+    return asText !== part && hasByteKeys(part) && keeps(world, 'transaction-keys') ? part : asText
+  }
   if (typeof given === 'object' && given !== null) {
     if ('request' in given) return given.request
-    if (Symbol.iterator in given) return { then: Array.from(given, withEncodedKeys) }
+    if (Symbol.iterator in given) return { then: Array.from(given, encoded) }
     const { compare = [], then = [], else: otherwise = [] } = given
     const isRequest =
       'then' in given || 'compare' in given || 'else' in given || Object.keys(given).length === 0
     if (isRequest && [compare, then, otherwise].every(Array.isArray))
       return {
-        compare: compare.map(withEncodedKeys),
-        then: then.map(withEncodedKeys),
-        else: otherwise.map(withEncodedKeys),
+        compare: compare.map(encoded),
+        then: then.map(encoded),
+        else: otherwise.map(encoded),
       }
   }
   throw invalidArgument(field, given, 'a list of operations, or a store.transaction()')
 }
 
 /** The same for writes that join another commit, which has no place for an `else` branch. */
-export function endTxn(writes: EndWrites): {
+export function endTxn(
+  world: Setting,
+  writes: EndWrites,
+): {
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]
 } {
-  const { compare = [], then = [], else: otherwise = [] } = userTxn(writes, 'writes')
+  const { compare = [], then = [], else: otherwise = [] } = userTxn(world, writes, 'writes')
   if (otherwise.length === 0) return { compare, then }
   throw invalidArgument(
     'writes',

@@ -1,5 +1,6 @@
 import { isAbsolute, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { withCompatibility } from '../../core/contracts/compatibility.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { lateModule } from '../../core/base/late-module.ts'
@@ -8,7 +9,7 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { type AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { warnOnce } from '../../core/contracts/known-options.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { Compatibility, World } from '../../core/contracts/world.ts'
 import type { LocalStoreOptions } from '../local/local-store.ts'
 import { expandHome } from '../../world/home-folder.ts'
 import { NodeLogger } from '../../world/logger.ts'
@@ -25,6 +26,11 @@ import type { EngineAdapters } from '../engine-adapters.ts'
 export interface EngineOptions extends ClientSecurity {
   /** Where it runs. Default: this machine. It also says how connections are secured: `secret` and `tls` are for the default world. */
   readonly world?: World
+  /**
+   * Set `'0.1'` to run a program written for Althing 0.1 unchanged. docs/operations/upgrades.md lists the differences.
+   * Default: `ALTHING_COMPATIBILITY`, or else `'0.2'`.
+   */
+  readonly compatibility?: Compatibility
   /** `althing://` only: the cluster's id, to be sure not to talk to another. */
   readonly clusterId?: string
   /** `althing://` only: the region that this program runs in, as the nodes name it. Leaders of shards can then follow the writers. */
@@ -139,7 +145,7 @@ function outside(
   return {
     schemes,
     async open(url, options, adapters) {
-      const world = options.world ?? quietWorld('.')
+      const world = withCompatibility(options.world ?? quietWorld('.'), options)
       return {
         world,
         store: await openStore(world, { url, timeoutMs: timeoutMsOf(options) }, options, adapters),
@@ -182,7 +188,8 @@ async function openLocal(url: string, options: EngineOptions, adapters: EngineAd
   const place = localPlaceOf(url, options)
   const cacheBytes = options.cacheBytes === undefined ? undefined : checkCacheBytes(options.cacheBytes)
   const { startLocalStore } = await lateModule(() => import('../local/local-store.ts'))
-  return { store: await startLocalStore({ ...place, cacheBytes }, adapters), world: place.world }
+  const world = withCompatibility(place.world, options)
+  return { store: await startLocalStore({ ...place, world, cacheBytes }, adapters), world }
 }
 
 export async function openCluster(
@@ -191,7 +198,7 @@ export async function openCluster(
   adapters: EngineAdapters,
 ): Promise<Engine> {
   const { endpoints, group, shards, region = options.region } = parseClusterUrl(url)
-  const world = worldOf(options)
+  const world = withCompatibility(worldOf(options), options)
   const credentials = credentialsOf(options)
   const cluster = {
     endpoints,

@@ -69,7 +69,8 @@ export class Child {
         this.#isOver = true
         resolve({ code, signal })
         // Listeners that pile up, or an unknown option: nobody catches it, so it fails the run.
-        if (/MaxListenersExceededWarning|AlthingWarning/.test(this.#errors)) throw new Error(this.#errors)
+        if (/MaxListenersExceededWarning|(?<!\[ALTHING_COMPATIBILITY\] )AlthingWarning/.test(this.#errors))
+          throw new Error(this.#errors)
       })
     })
     this.ended.catch(() => {})

@@ -1,4 +1,4 @@
-import { detached } from '../../../core/base/async-context.ts'
+import type { AsyncContext } from '../../../core/base/async-context.ts'
 import { byteStringFromBytes } from '../../../core/base/bytes.ts'
 import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
 import { beginOperation, type Operation } from '../../../core/contracts/tracing.ts'
@@ -185,9 +185,9 @@ class RemoteRequest implements Request {
     return `${this.#guest.name}.${this.#number}`
   }
 
-  around(work: () => unknown): unknown {
+  around(work: () => unknown, context: AsyncContext): unknown {
     const { operation } = this
-    return detached(operation === undefined ? work : () => operation.run(work))
+    return context(operation === undefined ? work : () => operation.run(work))
   }
 
   succeed(result: unknown, json: string | undefined): void {

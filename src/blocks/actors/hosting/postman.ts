@@ -1,4 +1,3 @@
-import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
@@ -180,8 +179,8 @@ export class Postman {
       mailKey: key,
       hops,
       serial: () => key,
-      around: (work) =>
-        detached(() =>
+      around: (work, context) =>
+        context(() =>
           traceOperation({ name: 'althing.actors.tell', subject, kind: 'consumer', remote }, work),
         ),
       succeed: done,

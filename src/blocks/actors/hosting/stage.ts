@@ -222,7 +222,9 @@ export class Stage {
     }
     let memory: unknown
     try {
-      memory = detached(() => this.#parts.kind.wake?.({ id: cell.id, state, token: cell.partition.token }))
+      memory = this.#parts.context(() =>
+        this.#parts.kind.wake?.({ id: cell.id, state, token: cell.partition.token }),
+      )
     } catch (error) {
       return failed(error)
     }
@@ -264,7 +266,7 @@ export class Stage {
     let result: unknown
     this.#depth++
     try {
-      result = request.around(() => method(turn, request.input))
+      result = request.around(() => method(turn, request.input), this.#parts.context)
     } catch (error) {
       return this.#finish(cell, request, turn, true, error)
     } finally {
@@ -351,7 +353,7 @@ export class Stage {
   #saySleep(cell: Cell): void {
     const warn = (error: unknown): void => this.#warn("an actor's sleep function failed", cell, error)
     try {
-      const result: unknown = detached(() =>
+      const result: unknown = this.#parts.context(() =>
         this.#parts.kind.sleep?.({
           id: cell.id,
           state: this.#packer.stateOf(cell),

@@ -2,6 +2,7 @@ import { rm, stat } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { inHandlerContext } from '../../../core/block/handler-context.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import type { Machine, MachineOptions } from '../workers/machine.ts'
 import { failed, namesIn, performHere } from '../workers/perform.ts'
@@ -57,6 +58,7 @@ export async function openNodeMachine(world: World, options: MachineOptions): Pr
   const pool = module && new ExecutorPool(world, warden, module, capacity.memory)
   const here = { exports: isModule ? {} : tasks, files: inputFiles(folders) }
   const disk = new ScratchDisk(join(parent, `althing-compute-${randomId(world)}`))
+  const perform = inHandlerContext(world, performHere)
   return {
     name: hostname(),
     capacity,
@@ -71,7 +73,7 @@ export async function openNodeMachine(world: World, options: MachineOptions): Pr
       if (call.task.args !== undefined) return runCommand(world, warden, call, signal).catch(failed)
       return (
         pool?.run(call, services, signal).catch(failed) ??
-        meter.runHere(() => performHere(world, here, call, services, signal))
+        meter.runHere(() => perform(world, here, call, services, signal))
       )
     },
     close: async () => {

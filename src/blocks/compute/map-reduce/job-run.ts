@@ -1,3 +1,4 @@
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { byteCount, type ByteSize } from '../../../core/contracts/byte-size.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -17,7 +18,7 @@ import type { Machine, OpenMachine } from '../workers/machine.ts'
 import type { Chunk, ChunkStyle, Pairs } from './chunk-format.ts'
 import { ChunkWriter, LostData, readSegment } from './chunks.ts'
 import { copyItems, lengthOf } from './column.ts'
-import { checkedFormat } from './file-format.ts'
+import { checkedFormat, type FileFormat } from './file-format.ts'
 import { checkSplitCount, fileSplits, type JobInput, storedSplits, valueSplits } from './job-input.ts'
 import { JobPresence, type PresenceParts } from './job-presence.ts'
 import { lossesMax, Part, unreachable } from './lineage.ts'
@@ -209,9 +210,10 @@ export class JobRun {
       )
     }
     const bytes = splitSize === undefined ? undefined : byteCount('splitSize', splitSize)
+    const defaults: FileFormat = keeps(this.#parts.world, 'invalid-bytes') ? { invalidBytes: 'replace' } : {}
     if ('stored' in given) {
       const stored = await storedSplits(this.#parts.files(), [given.stored].flat(), bytes, signal)
-      const format = checkedFormat(given)
+      const format = checkedFormat({ ...defaults, ...given })
       return stored.map(({ ranges, near }) => {
         const part = new Part([], () => map(withFormat({ kind: 'stored', ranges }, format), near))
         if (near?.hosts !== undefined) this.#hosts.set(part, near.hosts)
@@ -221,7 +223,7 @@ export class JobRun {
     const splits =
       'files' in given
         ? await fileSplits(this.#machine.files, [given.files].flat(), bytes, {
-            format: checkedFormat(given),
+            format: checkedFormat({ ...defaults, ...given }),
             inputs,
           })
         : await valueSplits(

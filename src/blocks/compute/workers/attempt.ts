@@ -80,6 +80,7 @@ export class Attempt {
         token: this.fence.token,
         input: input?.value ?? new Uint8Array(),
         saved: saved?.value,
+        compatibility: world.compatibility,
       }
       const waitedMs = Math.max(0, this.#run.atMs - (task.retry ?? task).atMs)
       const traced = { id, header: task, destination: task.name, waitedMs }

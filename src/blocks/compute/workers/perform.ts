@@ -85,7 +85,7 @@ export async function perform(
       fence: { key: runKey(worker, id), token },
       checkpoint: checkpointOver(call.saved, (state) => services.save(state)),
       atEnd: (operations) => {
-        const request = endTxn(operations)
+        const request = endTxn(call, operations)
         compare.push(...request.compare)
         writes.push(...request.then)
         checks.push(assertSameStore(operations, context.fence))

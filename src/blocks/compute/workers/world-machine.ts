@@ -1,3 +1,4 @@
+import { inHandlerContext } from '../../../core/block/handler-context.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { noResources, type Resources, resourcesFrom } from '../resources.ts'
@@ -23,6 +24,7 @@ export function worldMachine(world: World, options: MachineOptions): Machine {
       yield (await disk.read(path)).subarray(offset)
     },
   }
+  const perform = inHandlerContext(world, performHere)
   return {
     name: 'worker',
     capacity,
@@ -33,7 +35,7 @@ export function worldMachine(world: World, options: MachineOptions): Machine {
     measure: () => ({ use: noResources, available: capacity, loopDelayMs: 0, heap: 0, tasks: {} }),
     run: async (call, services, signal) =>
       call.task.args === undefined
-        ? await performHere(world, { exports, files, isSimulated }, call, services, signal)
+        ? await perform(world, { exports, files, isSimulated }, call, services, signal)
         : failed('programs cannot be started in the simulator'),
     close: async () => {},
   }

@@ -1,4 +1,4 @@
-import { detached } from '../../../core/base/async-context.ts'
+import { handlerContext } from '../../../core/block/handler-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
@@ -36,8 +36,9 @@ export class Bridge {
   constructor(world: World, from: BridgeEnd, to: BridgeEnd, concurrency: number) {
     this.#world = world
     this.#ends = [from, to]
-    this.#running = detached(() =>
-      from.receive((message, lost) => detached(() => this.#move(to, message, lost)), {
+    const context = handlerContext(world)
+    this.#running = context(() =>
+      from.receive((message, lost) => context(() => this.#move(to, message, lost)), {
         concurrency,
         signal: this.#closing.signal,
       }),

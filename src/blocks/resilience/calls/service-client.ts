@@ -1,7 +1,7 @@
 import { channel } from 'node:diagnostics_channel'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
-import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { sharedJsonParser } from '../../../core/contracts/values.ts'
 import { AlthingError, invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import type { HttpAnswer, HttpClient } from '../../../core/contracts/http-client.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
@@ -45,7 +45,7 @@ export interface InstanceContext extends CallContext {
 }
 
 export interface ServiceClientParts {
-  readonly world: Pick<World, 'clock'>
+  readonly world: Pick<World, 'clock' | 'compatibility'>
   readonly http: HttpClient
   readonly policy: Policy
   readonly balancer: () => Promise<ServiceBalancer>
@@ -203,7 +203,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
 
   #parsed(text: string): unknown {
     try {
-      return parseExactJson(text, 'shared')
+      return sharedJsonParser(this.#parts.world)(text)
     } catch (cause) {
       const message = `${this.service} sent an answer that is no JSON, though it says so: ${errorText(cause)}`
       throw new AlthingError('corrupt', message, { cause, outcome: 'unknown' })

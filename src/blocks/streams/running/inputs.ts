@@ -60,7 +60,7 @@ export class ShuffleInput implements Input {
     })
     this.#receivedBytes = [...saved.receivedBytes]
     this.#committedOffset = saved.offset
-    this.#reader = readerOf({ ...parts, format: new MessageFormat({ codec: bytesCodec }, world.random) })
+    this.#reader = readerOf({ ...parts, format: new MessageFormat({ codec: bytesCodec }, world) })
   }
 
   get isReady(): boolean {

@@ -23,11 +23,13 @@ const conflictsMax = 30
 /** Reads and writes JSON values of `althing.store`. The writes happen together at the end; if a value that was read has changed, the function runs again. */
 export class StoreChanges {
   readonly #store: Pick<Store, 'range' | 'txn'>
+  readonly #world: Pick<World, 'compatibility'>
   readonly #values = new Map<string, Uint8Array | undefined>()
   readonly #writes = new Map<string, Operation>()
   readonly #compare: Compare[] = []
 
-  constructor(store: Pick<Store, 'range' | 'txn'>) {
+  constructor(store: Pick<Store, 'range' | 'txn'>, world: Pick<World, 'compatibility'> = {}) {
+    this.#world = world
     this.#store = store
   }
 
@@ -52,7 +54,7 @@ export class StoreChanges {
 
   /** Takes a `store.transaction()`, or conditions and writes such as those of `queue.writes()`. */
   add(writes: EndWrites): void {
-    const { compare, then } = endTxn(writes)
+    const { compare, then } = endTxn(this.#world, writes)
     this.#compare.push(...compare)
     for (const write of then) {
       // A read would replace the write of its key.
@@ -83,7 +85,7 @@ export class StoreLedger implements Ledger<StoreChanges> {
     for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
       const found = await readKeys(this.#store, places, { signal })
       const known = found[0] ?? found[1]
-      const changes = new StoreChanges(this.#store)
+      const changes = new StoreChanges(this.#store, this.#world)
       const entry = await decide(known && recordIn<{ entry: LedgerEntry }>(known).entry, changes)
       changes.add({
         compare: places.map((key, i) => writtenAt(key, found[i]?.modRevision ?? 0)),

@@ -10,7 +10,15 @@ import { Attempt } from './attempt.ts'
 import type { Call } from './call.ts'
 import type { Pass } from './pass.ts'
 import type { RunningStep } from './saga.ts'
-import { type Effort, keyOf, type StepRecord, stepKeyOf, valueBytesMax, valueIn } from './saga-record.ts'
+import {
+  type Effort,
+  keyOf,
+  sagaKeeps,
+  type StepRecord,
+  stepKeyOf,
+  valueBytesMax,
+  valueIn,
+} from './saga-record.ts'
 
 /** A step, or its compensation. */
 export interface Work {
@@ -142,6 +150,7 @@ export class Efforts {
    */
   #useUndoKeys(): void {
     const { record } = this.#pass
+    if (sagaKeeps(record, 'compensation-key')) return
     record.stepNonce ??= record.nonce
     record.nonce = `undo-${record.stepNonce}`
   }
@@ -208,7 +217,10 @@ export class Efforts {
     const attempt = new Attempt(world, timeoutMs, work.heartbeatMs)
     const heart = this.#heart(task, attempt)
     const context: RunningStep = {
-      key: effort === step ? stepKeyOf(record, step) : keyOf(record.nonce, step),
+      key:
+        effort === step || record.stepNonce === undefined
+          ? stepKeyOf(record, step)
+          : keyOf(record.nonce, step),
       attempt: effort.attempts,
       token: journal.job.fence.token,
       progress: valueIn(effort.progress),

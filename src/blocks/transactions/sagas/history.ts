@@ -66,6 +66,7 @@ export class History {
     const steps = [...this.#byName.values()].sort((a, b) => a.index - b.index)
     for (const { result = '' } of steps) this.resultBytes += Buffer.byteLength(result)
     this.record = { ...head, input, steps }
+    if (head.checkedFrom === undefined && steps.length > 0) this.record.rules = '0.1'
   }
 
   get(name: string): StepRecord | undefined {

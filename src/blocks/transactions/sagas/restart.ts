@@ -99,6 +99,7 @@ function restarted({ world }: SagaParts, record: SagaRecord, count: number): Sag
     ...{ kind, input, atMs, keepMs, queue, run, shared },
     ...(hasEnded(record) ? {} : { parent, locks, takenSignals, timer, timerMs }),
     nonce: randomId(world, 16),
+    rules: record.rules,
     seed: record.seed ?? stepNonceOf(record),
     deadlineMs: deadlineMs === undefined ? undefined : world.clock.wallMs() + deadlineMs - atMs,
     state: 'running',

@@ -1,3 +1,4 @@
+import type { Difference } from '../../../core/contracts/compatibility.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
@@ -111,6 +112,8 @@ export interface SagaRecord {
   /** In the order of their starts. */
   readonly steps: StepRecord[]
   pages?: number
+  /** Begun by version 0.1.0, or with `compatibility: '0.1'`. It ends under those rules, whichever process drives it. */
+  rules?: '0.1' | undefined
   /** A replay must reach the steps from this index on. Absent until a worker newer than 0.1.0 has driven it. */
   checkedFrom?: number
   /** Each with the number of steps before it. */
@@ -188,4 +191,9 @@ export function stepKeyOf(record: SagaRecord, step: StepRecord): string {
 
 export function newEffort(): Effort {
   return { state: 'open', attempts: 0, failures: 0 }
+}
+
+/** Like `keeps`, for the differences that a saga carries with it. */
+export function sagaKeeps({ rules }: SagaRecord, _difference: Difference): boolean {
+  return rules === '0.1'
 }

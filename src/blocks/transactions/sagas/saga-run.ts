@@ -1,5 +1,7 @@
+import { keeps, warnOfEarlierRelease } from '../../../core/contracts/compatibility.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { World } from '../../../core/contracts/world.ts'
 import { wishOf } from '../../queues/job-errors.ts'
 import { jsonText } from '../json-text.ts'
 import { isBug, type Stage } from './bugs.ts'
@@ -7,7 +9,7 @@ import type { Journal } from './journal.ts'
 import { Pass } from './pass.ts'
 import { Replay } from './replay.ts'
 import { SagaContext } from './saga-context.ts'
-import { type SagaRecord, type StepRecord, valueBytesMax, valueIn } from './saga-record.ts'
+import { sagaKeeps, type SagaRecord, type StepRecord, valueBytesMax, valueIn } from './saga-record.ts'
 
 export interface SagaDefinition {
   body(saga: SagaContext, input: unknown): unknown
@@ -36,7 +38,8 @@ export class SagaRun {
 
   constructor(journal: Journal, definition: SagaDefinition) {
     const { record } = journal
-    if (record.checkedFrom === undefined) upgrade(record)
+    if (record.checkedFrom === undefined) upgrade(record, journal.parts.world)
+    if (sagaKeeps(record, 'saga-replay')) record.checkedFrom = record.steps.length
     this.journal = journal
     this.#record = record
     this.#definition = definition
@@ -119,7 +122,7 @@ export class SagaRun {
 
   #bodyFailed(error: unknown): void {
     const record = this.#record
-    if (isBug(error, this.#stage)) return this.#suspend(error)
+    if (!sagaKeeps(record, 'saga-errors') && isBug(error, this.#stage)) return this.#suspend(error)
     if (record.state !== 'running') return
     const { error: text, stack } = this.#pass.failureOf(error)
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
@@ -191,7 +194,9 @@ export class SagaRun {
 }
 
 /** Version 0.1.0 matched steps by name alone, and left received signals in the store. */
-function upgrade(record: SagaRecord): void {
+function upgrade(record: SagaRecord, world: World): void {
+  if (keeps(world, 'compensation-key')) record.rules = '0.1'
+  if (record.steps.length > 0) warnOfEarlierRelease(world, 'this store has sagas that Althing 0.1 began')
   const received = record.steps.filter(({ kind, state }) => kind === 'wait' && state === 'done')
   record.checkedFrom = record.steps.length
   if (received.length > 0) record.takenSignals = received.map(({ name }) => name)

@@ -1,3 +1,4 @@
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import {
   deleteKey,
@@ -10,6 +11,7 @@ import {
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue } from '../../../core/contracts/store.ts'
 import { digestOf } from '../digest.ts'
+import { History } from './history.ts'
 import { jobOfMail, mailKey, putMail } from './mailbox.ts'
 import type { Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
@@ -39,6 +41,7 @@ export async function sendSignal(
   const { store, jobs, world } = parts
   const { name, value, key, start } = signal
   const sentId = key === undefined ? undefined : digestOf([path, name, key])
+  const isOncePerName = (key ?? start) === undefined && keeps(world, 'repeated-signal')
   const wanted = [keys.open, keys.ended, keys.signals, keys.mailboxes].map((prefix) => prefix + path)
   if (sentId !== undefined) wanted.push(keys.sent + sentId)
   for (;;) {
@@ -56,7 +59,12 @@ export async function sendSignal(
     }
     const id = jobs.newId()
     const wake = { queue: record.queue, path, id, isNewWork: open === undefined }
-    const oldForm = open !== undefined && mailbox === undefined && oldWrite(path, open, old, signal)
+    if (isOncePerName && open !== undefined) {
+      const step = (await History.read(store, open, options))?.get(name)
+      if (signalsIn(old).has(name) || (step !== undefined && step.state !== 'open')) return 'dropped'
+    }
+    const mayBeOld = isOncePerName || (mailbox ?? key ?? start ?? record.checkedFrom) === undefined
+    const oldForm = open !== undefined && mayBeOld && oldWrite(path, open, old, signal)
     if (oldForm) {
       if (await jobs.write(oldForm, wake, options)) return 'sent'
       continue
@@ -96,10 +104,10 @@ function oldWrite(
   old: KeyValue | undefined,
   signal: Signal,
 ): Write | undefined {
-  const { name, value, key, start } = signal
+  const { name, value } = signal
   const signals = signalsIn(old)
   const fits = (old?.value.length ?? 0) + value.length < oldBytesMax && !signals.has(name)
-  if (!fits || (key ?? start ?? recordIn<SagaRecord>(open).checkedFrom) !== undefined) return undefined
+  if (!fits) return undefined
   return {
     compare: [writtenAt(open.key, open.modRevision), writtenAt(keys.signals + path, old?.modRevision ?? 0)],
     then: [putJson(keys.signals + path, [...signals.set(name, value)])],

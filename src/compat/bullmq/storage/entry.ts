@@ -31,6 +31,8 @@ export interface BullFields {
   readonly opts: JobsOptions
   readonly parent?: (JobPlace & { readonly family?: string }) | undefined
   readonly scheduler?: string | undefined
+  /** Added with `compatibility: '0.1'`. */
+  readonly keepsPlace?: true | undefined
   /** Of the old layout: its children are listed under `pending/`. */
   readonly hasChildren?: true | undefined
   /** Of the old layout: see `deferredFailure`. */
@@ -184,7 +186,8 @@ export class Entry implements JobPlace {
 
   toWaiting(isFirst = this.bull.opts.lifo === true && this.priority === 0): this {
     this.tell('waiting', this.stored === undefined ? {} : { prev: this.bullState })
-    return this.set({ state: 'waiting', place: isFirst ? 'front' : 'back' })
+    const isReturning = this.stored?.state === 'active' && this.#keepsPlace
+    return this.set({ state: 'waiting', place: isFirst ? 'front' : isReturning ? undefined : 'back' })
   }
 
   /** Without `delayMs` it is due at `dueMs` by the engine's clock. */
@@ -192,7 +195,12 @@ export class Entry implements JobPlace {
     if (this.stored !== undefined) this.note.delay = delayMs ?? 0
     this.tell('delayed', { delay: dueMs })
     this.set(delayMs === undefined ? { atMs: Math.ceil(dueMs) } : { delayMs: Math.ceil(delayMs) })
-    return this.set({ state: 'delayed', place: 'back-when-due' })
+    return this.set({ state: 'delayed', place: this.#keepsPlace ? undefined : 'back-when-due' })
+  }
+
+  /** A job follows the rules under which it was added. */
+  get #keepsPlace(): boolean {
+    return this.bull.keepsPlace === true || this.bull.layout === undefined
   }
 
   asAddition(): JobToAdd {

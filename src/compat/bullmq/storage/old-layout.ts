@@ -11,7 +11,6 @@ import { readKeys, writtenAt } from '../../../core/block/key-operations.ts'
 import { keysIn } from '../../../core/block/range-pages.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { bodyOf, headerOf } from '../../../blocks/queues/job-record.ts'
-import { getNextMillis } from '../repeat-times.ts'
 import { lastName } from './bull-keys.ts'
 import type { Edit } from './edit.ts'
 import { type BullHeader, Entry } from './entry.ts'
@@ -19,6 +18,7 @@ import { erase } from './erase.ts'
 import { childFailed, childrenOf, releaseIfReady } from './job-family.ts'
 import { editEach } from './job-lists.ts'
 import { schedule } from './job-schedulers.ts'
+import { schedulerOfRepeat } from './native-schedulers.ts'
 import { newEntry } from './new-job.ts'
 import type { QueueData } from './queue-data.ts'
 
@@ -31,14 +31,6 @@ interface OldEnded {
   readonly finishedOn: number
 }
 
-interface OldRepeat {
-  readonly cron?: string
-  readonly timeZone?: string
-  readonly everyMs?: number
-  readonly lastMs: number
-  readonly job: BullHeader
-}
-
 /** False: the key stays. */
 type Convert = (data: QueueData, edit: Edit, kv: KeyValue) => Promise<boolean>
 
@@ -46,7 +38,7 @@ export async function convertOldLayout(data: QueueData): Promise<void> {
   const { works, link, keys } = data
   await works.links.jobs.upgrade(link.queue)
   await Promise.all([
-    convertAll(data, link.keys.range('repeats'), convertRepeat),
+    data.hasNativeSchedulers ? undefined : convertAll(data, link.keys.range('repeats'), convertRepeat),
     convertAll(data, keys.range('parents'), convertParent),
     convertAll(data, keys.range('ended'), convertEnded),
   ])
@@ -123,22 +115,16 @@ const convertParent: Convert = async ({ name: queue, keys }, edit, { key, value 
   return true
 }
 
-const convertRepeat: Convert = async ({ name: queue, keys }, edit, { key, value }) => {
-  const { cron: pattern, timeZone = 'UTC', everyMs: every, lastMs, job } = headerOf<OldRepeat>(value)
-  const id = job.bullmq?.scheduler
-  if (id === undefined) return false
-  const repeat = { pattern, every, tz: pattern && timeZone }
-  const nextMs = getNextMillis(lastMs, repeat)
-  if (nextMs === undefined || (await edit.read(keys.of('schedulers', lastName(key)))) !== undefined)
+const convertRepeat: Convert = async ({ name: queue, keys }, edit, kv) => {
+  const scheduler = schedulerOfRepeat(queue, kv)
+  if (scheduler === undefined) return false
+  if (
+    scheduler.nextMs === Infinity ||
+    (await edit.read(keys.of('schedulers', lastName(kv.key)))) !== undefined
+  )
     return true
-  const template = {
-    queue,
-    id,
-    name: job.type ?? id,
-    data: textFromBytes(bodyOf(value)),
-    opts: job.bullmq?.opts ?? {},
-  }
-  const next = schedule(edit, { ...template, repeat, nextMs, iterations: 1, defaultTz: 'UTC' })
+  const { pattern, every, tz = 'UTC' } = scheduler.repeat
+  const next = schedule(edit, { ...scheduler, repeat: { pattern, every, tz: pattern && tz } })
   if ((await edit.job(next)) === undefined) edit.include(newEntry(next, edit.nowMs))
   return true
 }

@@ -1,3 +1,4 @@
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { keySegment } from '../../../core/block/names.ts'
@@ -32,6 +33,9 @@ export class QueueData {
   readonly keys: BullKeys
   readonly editor: Editor
   readonly ids: Uuids
+  readonly hasUuids: boolean
+  readonly hasNativeSchedulers: boolean
+  readonly keepsPlaces: boolean
   readonly trims = { completed: new JobTrims(this, 'completed'), failed: new JobTrims(this, 'dead') }
   /** The active jobs of this process's workers, by id. */
   readonly holds = new Map<string, Hold>()
@@ -55,6 +59,9 @@ export class QueueData {
     this.keys = new BullKeys(name)
     this.editor = new Editor(this.link)
     this.ids = new Uuids(this.world)
+    this.hasUuids = keeps(this.world, 'bullmq-ids')
+    this.hasNativeSchedulers = keeps(this.world, 'bullmq-schedulers')
+    this.keepsPlaces = keeps(this.world, 'bullmq-order')
   }
 
   /** Converts the old layout first, once. Workers do it later if this process cannot write. */

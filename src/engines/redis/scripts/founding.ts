@@ -2,7 +2,7 @@ import { layoutVersion } from '../place.ts'
 
 /**
  * Makes the store where there is none, and finds out whether this user of the server may do all that the scripts do: a script that is stopped in its middle is not undone. KEYS[12]: to try it on.
- * ARGV: identity for a new store, partitions of plain keys, whether to convert an existing store, whether to guard it. -> { identity, layout, epoch, revision, partitions }
+ * ARGV: identity for a new store, partitions of plain keys, whether to convert an existing store, whether to guard it. -> { identity, layout, epoch, revision, partitions, 1 if 0.1 made it }
  */
 export const foundMain = String.raw`
 local TRIED = KEYS[12]
@@ -58,12 +58,13 @@ end
 local meta = call('HMGET', META, 'id', 'layout', 'epoch', 'revision', 'partitions', 'guarded')
 if meta[1] and (not meta[6] or isWhole()) then
   local partitions = tonumber(meta[5] or 0)
+  if not meta[5] then call('HSET', META, 'partitions', 0) end
   if converts and (partitions == 0) ~= (wanted == 0) then
     partitions = wanted
     call('HSET', META, 'partitions', wanted)
   end
   guard()
-  return { meta[1], tonumber(meta[2]), meta[3], tonumber(meta[4]), partitions }
+  return { meta[1], tonumber(meta[2]), meta[3], tonumber(meta[4]), partitions, meta[5] and 0 or 1 }
 end
 if guards or meta[6] then call('DEL', unpack(KEYS, 1, 10)) end
 guard()
