@@ -3,6 +3,7 @@ import { firstWhere } from '../../core/base/first-where.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { merges } from './operators/merges.ts'
 import { checkFunction } from './stream-options.ts'
 import type { Aggregate, TopOptions } from './stream-types.ts'
 
@@ -12,16 +13,18 @@ type Ranked<Data> = readonly [score: number, data: Data]
 /** The usual aggregates. */
 export const aggregates = {
   count: (): Aggregate<unknown, number> =>
-    combining({ initial: () => 0, add: (total) => total + 1, merge: plus }),
-  sum: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, 0, plus),
-  min: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, Number.POSITIVE_INFINITY, Math.min),
-  max: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, Number.NEGATIVE_INFINITY, Math.max),
+    combining({ initial: () => 0, add: (total) => total + 1, merge: merges.sum }),
+  sum: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, 0, merges.sum),
+  min: <Data>(of: Measure<Data>): Aggregate<Data, number> =>
+    folding(of, Number.POSITIVE_INFINITY, merges.min),
+  max: <Data>(of: Measure<Data>): Aggregate<Data, number> =>
+    folding(of, Number.NEGATIVE_INFINITY, merges.max),
   average<Data>(of: Measure<Data>): Aggregate<Data, readonly [sum: number, count: number], number> {
     const measure = checked(of)
     return combining<Data, readonly [number, number], number>({
       initial: () => [0, 0],
       add: ([sum, count], data) => [sum + measure(data), count + 1],
-      merge: (a, b) => [a[0] + b[0], a[1] + b[1]],
+      merge: merges.average,
       result: ([sum, count]) => sum / count,
     })
   },
@@ -71,11 +74,7 @@ function ranked<Data>(
   return best
 }
 
-function plus(a: number, b: number): number {
-  return a + b
-}
-
-function folding<Data>(of: Measure<Data>, first: number, fold: typeof plus): Aggregate<Data, number> {
+function folding<Data>(of: Measure<Data>, first: number, fold: typeof merges.sum): Aggregate<Data, number> {
   const measure = checked(of)
   return combining({
     initial: () => first,

@@ -49,7 +49,8 @@ const subjects: Record<string, Subject> = {
     expected: (one, _, spans) => batch.windowSums(one, spans),
   },
   panes: {
-    stream: (name, one, _, spans) => one.window(name, shapeOf(manySteps(spans)), boxedSum).map(windowText),
+    stream: (name, one, _, spans) =>
+      one.window(name, shapeOf(manySteps(spans)), { ...boxedSum, combine: true }).map(windowText),
     expected: (one, _, spans) => batch.windowSums(one, manySteps(spans)),
   },
   top: {

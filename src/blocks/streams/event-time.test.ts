@@ -4,7 +4,7 @@ import type { Althing } from '../althing.ts'
 import { aggregates } from './aggregates.ts'
 import { all, type Click, filled, simulated, timed, until } from './job-fixture.test-support.ts'
 import type { KeyedStream, Stream } from './stream.ts'
-import type { SourceOptions, WindowResult } from './stream-types.ts'
+import type { Aggregate, SourceOptions, WindowResult } from './stream-types.ts'
 
 const minute = 60_000
 const count = aggregates.count()
@@ -197,6 +197,44 @@ test.each<SourceOptions<string>>([{ preload: true }, { time: () => 0, idle: '2s'
     }),
 )
 
+const joined = {
+  initial: () => '',
+  add: (text: string, [, timeMs]: Click) => `${text} ${timeMs}`,
+  merge: (a: string, b: string) => a + b,
+}
+
+test.each([
+  ['a built-in aggregate', count, true],
+  ["a user's aggregate", joined, true],
+  ["a user's aggregate with combine", { ...joined, combine: true }, false],
+] as [string, Aggregate<Click, unknown>, boolean][])(
+  'the state of a sliding window with %s gives whole windows',
+  (_, aggregate, isReadElsewhere) =>
+    simulated(async (althing, another) => {
+      const times = [100_000, 101_000, 102_500, 109_000, 115_000, 160_000, 161_000]
+      const clicks = await filled(
+        althing,
+        'clicks',
+        times.map((timeMs) => ['a', timeMs]),
+      )
+      await althing.streams.run('job', (flow) => {
+        const events = flow.from(clicks, { ...timed, maxDelay: 57_000, maxAhead: '1h' }).keyBy()
+        events.window('merged', { size: 20_500, every: 2_000 }, aggregate)
+        // Without `merge`, each window keeps its own total.
+        events.window(
+          'plain',
+          { size: 20_500, every: 2_000 },
+          { ...aggregate, merge: undefined, combine: false },
+        )
+      })
+      await pause(althing.world, 5_000)
+      const { streams } = isReadElsewhere ? another() : althing
+      const windows = await streams.state<unknown[]>('job', 'plain', 'a')
+      expect(windows?.length).toBeGreaterThan(20)
+      expect(await streams.state('job', 'merged', 'a')).toEqual(windows)
+    }),
+)
+
 test('a day that slides by the second keeps a total for each second with events', () =>
   simulated(async (althing) => {
     const { send, see } = await running(althing, {}, (clicks) =>
@@ -204,8 +242,14 @@ test('a day that slides by the second keeps a total for each second with events'
     )
     await send([0, 1, 2_500, 4_000])
     await see(['2', '2', '3', '3'])
-    const panes = await althing.streams.state<WindowResult<number>[]>('job', 'w', 'a')
+    const panes = await althing.streams.state<WindowResult<number>[]>('job', 'w', 'a', { slices: true })
     expect(panes?.map(({ startMs, value }) => `${startMs} ${value}`)).toEqual(['0 2', '2000 1', '4000 1'])
+    const windows = await althing.streams.state<WindowResult<number>[]>('job', 'w', 'a')
+    expect([windows?.length, windows?.[0], windows?.at(-1)]).toMatchObject([
+      4_000,
+      { endMs: 5_000, value: 4 },
+      { startMs: 4_000, value: 1 },
+    ])
   }))
 
 test(

@@ -48,6 +48,7 @@ const loadSavepoints = () => lateModule(() => import('./jobs/savepoints.ts'))
 /** Stream jobs: pipelines from topics to topics, with state, in which each event counts once. */
 export class StreamService extends Service {
   readonly #options: StreamServiceOptions
+  readonly #paneAggregates: JobParts['paneAggregates'] = new Map()
 
   constructor(options: StreamServiceOptions) {
     super('streams', streamRequirements, options)
@@ -82,15 +83,16 @@ export class StreamService extends Service {
 
   /**
    * The state that an operator has for a key, as of its last commit. Windows give a list of those that are open, each with its total so far; `lookup` gives the newest row. Any
-   * process can ask.
+   * process can ask. With `slices`, a sliding window that keeps a total for each slice of time gives those slices instead.
    */
   async state<State = unknown>(
     name: string,
     operator: string,
     key: string | number,
-    options: CallOptions = {},
+    { slices = false, ...options }: CallOptions & { readonly slices?: boolean } = {},
   ): Promise<State | undefined> {
-    const query = { job: checkStreamName('name', name), operator, key: checkedKey('key', key) }
+    if (typeof slices !== 'boolean') throw invalidArgument('slices', slices, 'true or false')
+    const query = { job: checkStreamName('name', name), operator, key: checkedKey('key', key), slices }
     return await this.#with(options, async (call) => {
       const { queryState } = await lateModule(() => import('./jobs/query-state.ts'))
       return (await queryState(this.#parts, query, call)) as State | undefined
@@ -159,7 +161,15 @@ export class StreamService extends Service {
   get #parts(): JobParts {
     const { topics, program = '', openDisk } = this.#options
     const { store, world, keeper } = this
-    return { store, world, keeper, program, openDisk, topics: TopicService.internalsOf(topics) }
+    return {
+      store,
+      world,
+      keeper,
+      program,
+      openDisk,
+      paneAggregates: this.#paneAggregates,
+      topics: TopicService.internalsOf(topics),
+    }
   }
 
   #with<T>(options: CallOptions, work: (call: CallOptions) => Promise<T>): Promise<T> {

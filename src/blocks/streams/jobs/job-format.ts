@@ -1,4 +1,5 @@
 // Jobs of the first format carry over: this release reads all that they have stored. Processes of that format cannot read what this one stores, so the two never work together.
+import { warnOfEarlierRelease } from '../../../core/contracts/compatibility.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
@@ -11,9 +12,9 @@ const lookEveryMs = 250
 export function adoptLayout(wanted: readonly StageRecord[], existing: readonly StageRecord[]): void {
   for (const stage of wanted) {
     const before = existing.find(({ name }) => name === stage.name)?.shape
-    if (before === undefined || 'hasPanes' in before || !('hasPanes' in stage.shape)) continue
+    if (before?.kind !== 'window' || stage.shape.kind !== 'window') continue
     const { hasPanes: _, ...shape } = stage.shape
-    Object.assign(stage, { shape })
+    Object.assign(stage, { shape: before.hasPanes === true ? { ...shape, hasPanes: true } : shape })
   }
 }
 
@@ -33,6 +34,7 @@ export async function upgradeJob(
     const revision = view.revisionOf(keys.job)
     if (job.id !== id) throw refusal('not-found', `the stream job '${name}' was removed`)
     if (job.isStopped === true || job.stages.every(({ format }) => format !== undefined)) return revision
+    warnOfEarlierRelease(world, 'this store has a stream job that Althing 0.1 began')
     if (view.members.length === 0) {
       const upgraded = { ...job, stages: job.stages.map((stage) => ({ ...stage, format: 2 })) }
       await store.txn(

@@ -2,6 +2,7 @@ import type { Store } from '../../../core/contracts/store.ts'
 import type { Disk, World } from '../../../core/contracts/world.ts'
 import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import type { TopicInternals } from '../../topics/topic-service.ts'
+import type { AnyAggregate } from '../operators/totals.ts'
 import { FolderShelf } from '../state/folder-shelf.ts'
 import type { Shelf } from '../state/shelf.ts'
 import { StoreShelf } from '../state/store-shelf.ts'
@@ -14,6 +15,8 @@ export interface JobParts {
   readonly keeper: LeaseKeeper
   readonly topics: TopicInternals
   readonly program: string
+  /** By `JOB/STAGE`: users' own aggregates with panes, of the jobs that this process has run. */
+  readonly paneAggregates: Map<string, AnyAggregate>
   /** Default: the folder is one of the world's disk. */
   readonly openDisk: ((folder: string) => Disk) | undefined
 }

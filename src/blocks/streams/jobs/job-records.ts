@@ -120,6 +120,8 @@ export class JobKeys {
   readonly pause: ByteString
   readonly failure: ByteString
   readonly skips: ByteString
+  /** The name of the merge for each stage with panes and a built-in aggregate. */
+  readonly merges: ByteString
   readonly members: ByteString
   readonly copies: ByteString
   readonly #prefix: ByteString
@@ -132,6 +134,7 @@ export class JobKeys {
     this.pause = `${this.#prefix}pause`
     this.failure = `${this.#prefix}failure`
     this.skips = `${this.#prefix}skips`
+    this.merges = `${this.#prefix}merges`
     this.members = `${this.#prefix}members/`
     this.copies = `${this.#prefix}copies/`
   }

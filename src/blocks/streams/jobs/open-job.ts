@@ -1,10 +1,11 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import { isAbsent, putJson } from '../../../core/block/key-operations.ts'
+import { isAbsent, isPresent, putJson, recordIn } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { allPartitions } from '../../topics/positions.ts'
 import type { Graph } from '../graph.ts'
+import { type MergeName, mergeNameOf } from '../operators/merges.ts'
 import type { MemberParts } from '../running/job-member.ts'
 import type { FoundTopic } from '../running/outputs.ts'
 import type { JobSettings } from '../stream-options.ts'
@@ -66,10 +67,31 @@ export async function openJob(
   }
   adoptLayout(wanted.stages, view.job.stages)
   checkSame(view, wanted.stages, settings)
+  await publishMerges(parts, view, graph, call)
   await Promise.all(
     shufflesOf(view).map(({ topic, partitions }) => topics.catalog.find(topic, { partitions }, call)),
   )
   return { log, keys: view.keys, settings, stages, found, jobId: view.job.id }
+}
+
+/** Tells readers of the state how panes become windows. */
+async function publishMerges(parts: JobParts, view: JobView, graph: Graph, call: CallOptions): Promise<void> {
+  const { job, keys } = view
+  const names: [stage: string, merge: MergeName | undefined][] = []
+  for (const { name, mergeable } of graph.operators) {
+    if (!job.stages.some((stage) => stage.name === name && 'hasPanes' in stage.shape)) continue
+    if (mergeable === undefined)
+      throw refusal(
+        'conflict',
+        `the state of '${name}' in the stream job '${keys.name}' needs an aggregate with merge`,
+      )
+    const merge = mergeNameOf(mergeable)
+    names.push([name, merge])
+    if (merge === undefined) parts.paneAggregates.set(`${keys.name}/${name}`, mergeable)
+  }
+  const stored = view.kvs.get(keys.merges)
+  if (JSON.stringify(names) !== JSON.stringify(stored === undefined ? [] : recordIn(stored)))
+    await parts.store.txn({ compare: [isPresent(keys.job)], then: [putJson(keys.merges, names)] }, call)
 }
 
 /** The topics between the stages of a job. */

@@ -1,10 +1,14 @@
+import { recordIn } from '../../../core/block/key-operations.ts'
+import { warnOnce } from '../../../core/contracts/known-options.ts'
 import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { keyToBytes } from '../../topics/binary-keys.ts'
 import { partitionOfKey } from '../../topics/murmur2.ts'
-import type { Panes } from '../operators/pane-windows.ts'
+import { type MergeName, merges } from '../operators/merges.ts'
+import { type Panes, windowsOfPanes } from '../operators/pane-windows.ts'
 import type { Session } from '../operators/session-windows.ts'
 import type { Version } from '../operators/table-join.ts'
+import type { Merging } from '../operators/totals.ts'
 import { slidingOf } from '../operators/windows.ts'
 import { KeyedState, valueAt } from '../state/keyed-state.ts'
 import { RunStack } from '../state/run-stack.ts'
@@ -17,10 +21,17 @@ import { type Checkpoint, JobView, type StageRecord } from './job-records.ts'
 const windowsMax = 2_000
 const attemptsMax = 5
 
+interface StateQuery {
+  readonly job: string
+  readonly operator: string
+  readonly key: string
+  readonly slices: boolean
+}
+
 /** What an operator has for a key, as of its last checkpoint. It reads the shelf, so no process of the job has to answer. */
 export async function queryState(
   parts: JobParts,
-  { job: name, operator, key }: { readonly job: string; readonly operator: string; readonly key: string },
+  { job: name, operator, key, slices }: StateQuery,
   call: CallOptions,
 ): Promise<unknown> {
   for (let attempt = 1; ; attempt++) {
@@ -38,7 +49,13 @@ export async function queryState(
     try {
       return await withShelf(shelfOf(parts, view.job, id), async (shelf) => {
         const state = new KeyedState(await RunStack.open(shelf, checkpoint.runs, 0), checkpoint.frontier, 0)
-        return await valueOf(state, stage, checkpoint, key)
+        return await valueOf(
+          state,
+          stage,
+          checkpoint,
+          key,
+          slices ? undefined : mergingOf(parts, view, stage),
+        )
       })
     } catch (error) {
       // A merge has replaced the runs meanwhile.
@@ -47,11 +64,31 @@ export async function queryState(
   }
 }
 
+function mergingOf(
+  { paneAggregates }: JobParts,
+  { keys, kvs }: JobView,
+  { name, shape }: StageRecord,
+): Merging | undefined {
+  if (!('hasPanes' in shape)) return undefined
+  const stored = kvs.get(keys.merges)
+  const builtIn = new Map(stored && recordIn<[string, MergeName | null][]>(stored)).get(name)
+  if (builtIn) return { merge: merges[builtIn] } as Merging
+  const place = `${keys.name}/${name}`
+  if (!paneAggregates.has(place))
+    warnOnce(
+      'ALTHING_WINDOW_SLICES',
+      place,
+      `the state of ${place} comes as slices of time, because this process lacks its merge function. Ask in a process that runs the job, or pass slices: true`,
+    )
+  return paneAggregates.get(place)
+}
+
 async function valueOf(
   state: KeyedState,
   { shape }: StageRecord,
   { latestMs }: Pick<Checkpoint, 'latestMs'>,
   key: string,
+  merging: Merging | undefined,
 ): Promise<unknown> {
   if (shape.kind === 'window' && shape.hasPanes !== true) {
     const { sizeMs = 1, everyMs = 1 } = shape
@@ -81,6 +118,13 @@ async function valueOf(
   if (shape.kind === 'window') {
     const { paneMs, lastEndMs } = slidingOf(shape)
     const [, startsMs = [], totals = []] = (value ?? []) as Partial<Panes>
+    if (merging !== undefined)
+      return windowsOfPanes(shape, [0, startsMs, totals], merging, {
+        afterMs: state.passedMs,
+        max: windowsMax,
+      })
+        .filter(({ endMs }) => !state.hasFired(endMs - 1, key))
+        .map((window) => ({ key, ...window }))
     const panes = startsMs.map((startMs, i) => ({ key, startMs, endMs: startMs + paneMs, value: totals[i] }))
     return panes.filter(({ startMs }) => lastEndMs(startMs) > state.passedMs)
   }

@@ -1,9 +1,10 @@
 import { firstWhere } from '../../../core/base/first-where.ts'
+import type { OperatorShape } from '../graph.ts'
 import type { Cell } from '../state/keyed-state.ts'
 import { plain } from '../state/state-keys.ts'
 import { copyOf } from '../state/value-codec.ts'
 import type { Operator, OperatorParts } from './operator.ts'
-import { added, type AnyAggregate, emitWindow, merged } from './totals.ts'
+import { added, type AnyAggregate, emitWindow, merged, type Merging } from './totals.ts'
 import { slidingOf } from './windows.ts'
 
 /** The end of the key's last window that has fired, and its panes in order. */
@@ -69,4 +70,50 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
       emitOne(key, panes, endMs, endMs <= firedMs ? timeMs : undefined)
     },
   }
+}
+
+/** The oldest and the newest `max` windows that hold a pane and end after `afterMs`, in order. */
+export function windowsOfPanes(
+  shape: OperatorShape,
+  [, startsMs, totals]: Panes,
+  aggregate: Merging,
+  { afterMs, max }: { readonly afterMs: number; readonly max: number },
+): { readonly startMs: number; readonly endMs: number; readonly value: unknown }[] {
+  const { sizeMs, everyMs, firstEndMs, lastEndMs } = slidingOf(shape)
+  const oldest: number[] = []
+  const newest: number[] = []
+  for (const startMs of startsMs)
+    for (
+      let ms = firstEndMs(Math.max(startMs, oldest.at(-1) ?? afterMs));
+      ms <= lastEndMs(startMs) && oldest.length < max;
+      ms += everyMs
+    )
+      oldest.push(ms)
+  for (const startMs of startsMs.toReversed()) {
+    const floorMs = Math.max(startMs, oldest.at(-1) ?? afterMs)
+    for (
+      let ms = Math.min(lastEndMs(startMs), (newest.at(-1) ?? Infinity) - everyMs);
+      ms > floorMs && newest.length < max;
+      ms -= everyMs
+    )
+      newest.push(ms)
+  }
+  const join = (a: unknown, b: unknown): unknown =>
+    a === undefined || b === undefined
+      ? copyOf(a === undefined ? b : a)
+      : merged(aggregate, copyOf(a), copyOf(b))
+  // A queue of two stacks merges each pane twice, however many windows hold it. `older[i]` totals the panes from i to `split`.
+  const older: unknown[] = []
+  let newer: unknown
+  let [first, split, next] = [0, 0, 0]
+  return [...oldest, ...newest.toReversed()].map((endMs) => {
+    for (; (startsMs[next] ?? endMs) < endMs; next++) newer = join(newer, totals[next])
+    while ((startsMs[first] as number) < endMs - sizeMs) first++
+    if (first >= split) {
+      for (let i = next - 1; i >= first; i--) older[i] = join(totals[i], older[i + 1])
+      split = next
+      newer = undefined
+    }
+    return { startMs: endMs - sizeMs, endMs, value: join(older[first], newer) }
+  })
 }

@@ -5,6 +5,8 @@ import type { Aggregate, WindowResult } from '../stream-types.ts'
 
 export type AnyAggregate = Aggregate<unknown, unknown, unknown>
 
+export type Merging = Pick<AnyAggregate, 'merge'>
+
 /** Throws where `add` returns nothing, which would start the total anew with each event. */
 export function added(aggregate: AnyAggregate, total: unknown, event: KeyedEvent): unknown {
   // A sender's total may go into several windows.
@@ -15,7 +17,7 @@ export function added(aggregate: AnyAggregate, total: unknown, event: KeyedEvent
   return next
 }
 
-export function merged(aggregate: AnyAggregate, earlier: unknown, later: unknown): unknown {
+export function merged(aggregate: Merging, earlier: unknown, later: unknown): unknown {
   if (earlier === undefined) return later
   const total = atOnce('merge', aggregate.merge?.(earlier, later))
   if (total === undefined) throw new TypeError('merge must return the total')

@@ -3,6 +3,7 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { OperatorNode } from '../graph.ts'
 import { checkFunction, spanMs } from '../stream-options.ts'
 import type { WindowShape } from '../stream-types.ts'
+import { mergeNameOf } from './merges.ts'
 import { paneWindows } from './pane-windows.ts'
 import { SessionWindows } from './session-windows.ts'
 import type { AnyAggregate } from './totals.ts'
@@ -37,10 +38,14 @@ export function windowNode(
       given.every,
       `at least 1/${overlapMax} of the size, unless the aggregate has merge`,
     )
-  const panes = canMerge && sizeMs > panesAbove * everyMs ? ({ hasPanes: true } as const) : {}
+  // A process without the job's code can read windows from panes only if it knows their merge.
+  const mayUsePanes =
+    mergeNameOf(aggregate) !== undefined || aggregate.combine === true || sizeMs > overlapMax * everyMs
+  const panes = mayUsePanes && sizeMs > panesAbove * everyMs ? ({ hasPanes: true } as const) : {}
   const shape = { kind: 'window', sizeMs, everyMs, ...lateness, ...panes } as const
   return {
     shape,
+    mergeable: canMerge ? aggregate : undefined,
     combining:
       aggregate.combine === true && everyMs <= sizeMs
         ? { paneMs: slidingOf(shape).paneMs, aggregate }
