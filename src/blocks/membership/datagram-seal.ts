@@ -1,7 +1,6 @@
 import { createCipheriv, createHash, hkdfSync } from 'node:crypto'
 import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
-import { secretBytesMin, secretsIn } from '../../core/contracts/secret-text.ts'
+import { secretsLongEnough } from '../../core/contracts/secret-text.ts'
 import type { Random } from '../../core/contracts/world.ts'
 
 /** Turns messages into packets and back. */
@@ -131,14 +130,4 @@ function markOf(group: string): Uint8Array {
 
 function isMarked(packet: Uint8Array, mark: Uint8Array): boolean {
   return mark.every((byte, i) => packet[1 + i] === byte)
-}
-
-function secretsLongEnough(text: string): readonly string[] {
-  const secrets = secretsIn(text)
-  for (const secret of secrets) {
-    const bytes = Buffer.byteLength(secret)
-    if (bytes < secretBytesMin)
-      throw invalidArgument('secret', `one of ${bytes} bytes`, `${secretBytesMin} bytes or more`)
-  }
-  return secrets
 }

@@ -17,3 +17,14 @@ export function secretsIn(text: string): readonly string[] {
     throw invalidArgument('secret', `${secrets.length} lines`, `1 to ${secretsMax} secrets, one a line`)
   return secrets
 }
+
+/** As {@link secretsIn}, and also refuses a short secret. */
+export function secretsLongEnough(text: string): readonly string[] {
+  const secrets = secretsIn(text)
+  for (const secret of secrets) {
+    const bytes = Buffer.byteLength(secret)
+    if (bytes < secretBytesMin)
+      throw invalidArgument('secret', `one of ${bytes} bytes`, `${secretBytesMin} bytes or more`)
+  }
+  return secrets
+}

@@ -1,6 +1,6 @@
 import { bytesFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import { isLoopback } from '../../../core/contracts/address.ts'
-import type { Connection, Listener, World } from '../../../core/contracts/world.ts'
+import type { Connection, Listener, PeerKey, World } from '../../../core/contracts/world.ts'
 
 /** A node of an election, and where it listens. */
 export interface ElectionMember {
@@ -10,6 +10,14 @@ export interface ElectionMember {
   readonly address: string
 }
 
+interface TransportOptions {
+  readonly election: string
+  readonly self: number
+  readonly members: readonly ElectionMember[]
+  /** The first is used to dial, and each is accepted. */
+  readonly peerKeys: readonly PeerKey[]
+}
+
 interface Addressed {
   readonly from: number
   readonly to: number
@@ -17,10 +25,12 @@ interface Addressed {
 
 const queuedBytesMax = 256 * 1024
 const waitingMax = 32
+/** Nothing comes back on a connection, so one that a firewall has dropped looks healthy. Each is replaced at this age. */
+const connectionMsMax = 5_000
 
 /**
  * Carries messages between the nodes of one election, each at most once and in any order. One that cannot leave is dropped: the machines are built for that. Where
- * the world's network is secured only what shows itself as a node is listened to.
+ * the world's network is secured only what shows itself as a node is listened to. With peer keys, only those count.
  */
 export class ElectionTransport<Message extends Addressed> {
   readonly #world: World
@@ -29,6 +39,10 @@ export class ElectionTransport<Message extends Addressed> {
   readonly #addresses: ReadonlyMap<number, string>
   readonly #receive: (message: Message) => void
   readonly #open = new Map<number, Connection>()
+  readonly #peerKeys: readonly PeerKey[]
+  readonly #dialledMs = new Map<number, number>()
+  /** Replaced connections stay open until the next replacement, so that their last frames arrive. */
+  readonly #replaced = new Map<number, Connection>()
   /** Messages for those that are being dialled. */
   readonly #waiting = new Map<number, Uint8Array[]>()
   readonly #accepted = new Set<Connection>()
@@ -38,16 +52,13 @@ export class ElectionTransport<Message extends Addressed> {
 
   constructor(
     world: World,
-    {
-      election,
-      self,
-      members,
-    }: { readonly election: string; readonly self: number; readonly members: readonly ElectionMember[] },
+    { election, self, members, peerKeys }: TransportOptions,
     receive: (message: Message) => void,
   ) {
     this.#world = world
     this.#election = election
     this.#self = self
+    this.#peerKeys = peerKeys
     this.#addresses = new Map(members.map(({ id, address }) => [id, address]))
     this.#receive = receive
   }
@@ -55,7 +66,12 @@ export class ElectionTransport<Message extends Addressed> {
   /** Rejects with `unavailable` when the own address is taken. */
   async start(): Promise<void> {
     const address = this.#addresses.get(this.#self) ?? ''
-    const listener = await this.#world.network.listen(address, (connection) => this.#accept(connection))
+    const peerKeys = new Map(this.#peerKeys.map((key) => [key.id, key]))
+    const listener = await this.#world.network.listen(
+      address,
+      (connection) => this.#accept(connection),
+      peerKeys.size > 0 ? { peerKeys } : {},
+    )
     if (this.#isClosed) await listener.close()
     else this.#listener = listener
   }
@@ -67,33 +83,40 @@ export class ElectionTransport<Message extends Addressed> {
     const connection = this.#open.get(to)
     if (connection !== undefined) {
       if (connection.queuedBytes < queuedBytesMax) connection.send(frame)
+      const ageMs = this.#world.clock.monotonicMs() - (this.#dialledMs.get(to) ?? 0)
+      if (ageMs > connectionMsMax && !this.#waiting.has(to)) this.#dial(to, [])
       return
     }
     const waiting = this.#waiting.get(to)
-    if (waiting === undefined) this.#dial(to, frame)
+    if (waiting === undefined) this.#dial(to, [frame])
     else if (waiting.length < waitingMax) waiting.push(frame)
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const connection of [...this.#open.values(), ...this.#accepted]) connection.close()
+    for (const connection of [...this.#open.values(), ...this.#replaced.values(), ...this.#accepted])
+      connection.close()
     await this.#listener?.close()
   }
 
-  #dial(to: number, first: Uint8Array): void {
+  #dial(to: number, frames: Uint8Array[]): void {
     const address = this.#addresses.get(to)
     if (address === undefined) return
-    this.#waiting.set(to, [first])
-    this.#world.network.connect(address, { delivery: 'datagram', as: 'node', timeoutMs: 1_000 }).then(
-      (connection) => this.#opened(to, connection),
-      (error: unknown) => {
-        this.#waiting.delete(to)
-        this.#world.logger.log('debug', 'a member of an election is not reached', {
-          to,
-          error: String(error),
-        })
-      },
-    )
+    this.#waiting.set(to, frames)
+    this.#dialledMs.set(to, this.#world.clock.monotonicMs())
+    const [peerKey] = this.#peerKeys
+    this.#world.network
+      .connect(address, { delivery: 'datagram', as: 'node', peerKey, timeoutMs: 1_000 })
+      .then(
+        (connection) => this.#opened(to, connection),
+        (error: unknown) => {
+          this.#waiting.delete(to)
+          this.#world.logger.log('debug', 'a member of an election is not reached', {
+            to,
+            error: String(error),
+          })
+        },
+      )
   }
 
   #opened(to: number, connection: Connection): void {
@@ -103,6 +126,9 @@ export class ElectionTransport<Message extends Addressed> {
       connection.close()
       return
     }
+    const previous = this.#open.get(to)
+    this.#replaced.get(to)?.close()
+    if (previous !== undefined) this.#replaced.set(to, previous)
     this.#open.set(to, connection)
     connection.handle({
       frame: () => connection.close(),
@@ -114,11 +140,14 @@ export class ElectionTransport<Message extends Addressed> {
   }
 
   #accept(connection: Connection): void {
-    if (this.#isClosed || connection.identity?.isNode === false) {
+    const { identity } = connection
+    const isMember =
+      this.#peerKeys.length > 0 ? identity?.peerKeyId !== undefined : identity?.isNode !== false
+    if (this.#isClosed || !isMember) {
       connection.close()
       return
     }
-    if (connection.identity === undefined) this.#warnIfExposed()
+    if (identity === undefined) this.#warnIfExposed()
     this.#accepted.add(connection)
     connection.handle({
       frame: (frame) => this.#read(connection, frame),
@@ -131,7 +160,11 @@ export class ElectionTransport<Message extends Addressed> {
     if (this.#hasWarned || isLoopback(address)) return
     this.#hasWarned = true
     const message = 'connections are not secured: whoever reaches this address can disturb the election'
-    this.#world.logger.log('warn', message, { election: this.#election, address })
+    this.#world.logger.log('warn', message, {
+      election: this.#election,
+      address,
+      advice: "set 'secret' in openElector()",
+    })
   }
 
   #read(connection: Connection, frame: Uint8Array): void {

@@ -69,6 +69,45 @@ async function open(algorithm: ElectorAlgorithm, world: World, id: number): Prom
   return await openElector({ algorithm, elections: service, election: 'test', node: String(id), ttl: '2s' })
 }
 
+test.each(['bully', 'ring', 'raft'] as const)(
+  '%s recovers from silently dropped connections',
+  async (algorithm) => {
+    const bed = new Bed(algorithm)
+    const { simulation } = bed
+    await simulation.runUntil(() => bed.hasAgreed([1, 2, 3]), { limitMs: 30_000 })
+    for (const { id } of members) simulation.network.breakConnections(`n${id}`, undefined, 2_000_000)
+    await simulation.runUntil(simulation.nowMs + 15_000)
+    expect(bed.hasAgreed([1, 2, 3])).toBe(true)
+    const losses = bed.lost.length
+    await simulation.runUntil(simulation.nowMs + 60_000)
+    expect(bed.lost.length).toBe(losses)
+  },
+)
+
+test.each([undefined, 'another secret, long enough'])(
+  'members with a secret ignore one whose secret is %s',
+  async (other) => {
+    const simulation = new Simulation({ seed: 1 })
+    const electors = new Map<number, Elector>()
+    for (const { id } of members)
+      simulation.process(`n${id}`, async (world) => {
+        const secret = id === 3 ? other : 'sixteen bytes or more'
+        const elector = await openElector({
+          algorithm: 'bully',
+          world,
+          election: 'test',
+          id,
+          members,
+          secret,
+        })
+        electors.set(id, elector)
+        await elector.campaign()
+      })
+    await simulation.runUntil(20_000)
+    expect([1, 2].map((id) => electors.get(id)?.leader?.node)).toEqual(['2', '2'])
+  },
+)
+
 describe.each(['bully', 'ring', 'raft', 'lock'] as const)('an election by %s', (algorithm) => {
   test('has one leader, whom all see; when it dies another leads, in another term', async () => {
     const bed = new Bed(algorithm)

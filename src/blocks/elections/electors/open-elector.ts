@@ -1,7 +1,7 @@
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import type { World } from '../../../core/contracts/world.ts'
+import type { PeerKey, World } from '../../../core/contracts/world.ts'
 import { Bully } from '../../../protocols/election/bully.ts'
 import { RaftElection } from '../../../protocols/election/raft-election.ts'
 import { RingElection } from '../../../protocols/election/ring.ts'
@@ -12,6 +12,7 @@ import {
   heartbeatsMissedMax,
 } from '../../../protocols/election/types.ts'
 import { keySegment } from '../../../core/block/names.ts'
+import { peerKeysOf } from '../../../core/peers/peer-key.ts'
 import { type ElectionMember, ElectionTransport } from './election-transport.ts'
 import { type Elector, electorAlgorithms } from './elector-types.ts'
 import { LockElector, type LockElectorOptions } from './lock-elector.ts'
@@ -35,6 +36,8 @@ export interface MemberElectorOptions {
    * A folder of the world's disk. Raft needs one. In bully and ring it keeps a node from leading in a term of its own again after a restart.
    */
   readonly folder?: string
+  /** Encrypts and authenticates the members' traffic, in place of the world's `tls`. 16 bytes or more, the same on all. */
+  readonly secret?: string
 }
 
 export type ElectorOptions = MemberElectorOptions | ({ readonly algorithm: 'lock' } & LockElectorOptions)
@@ -47,7 +50,7 @@ export async function openElector(options: ElectorOptions): Promise<Elector> {
   if (!electorAlgorithms.includes(options.algorithm))
     throw invalidArgument('algorithm', options.algorithm, `one of: ${electorAlgorithms.join(', ')}`)
   if (options.algorithm === 'lock') return new LockElector(options)
-  const { world, id, members, folder } = options
+  const { world, id, members, folder, secret } = options
   keySegment('election', options.election)
   if (members.length < 1 || members.length > 100)
     throw invalidArgument('members', members.length, '1 to 100 members')
@@ -55,9 +58,12 @@ export async function openElector(options: ElectorOptions): Promise<Elector> {
     throw invalidArgument('id', id, 'the id of one of the members')
   if (options.algorithm === 'raft' && folder === undefined)
     throw invalidArgument('folder', folder, 'a folder, for raft must not forget its vote')
+  const peerKeys = secret === undefined ? [] : peerKeysOf(`election/${options.election}`, secret)
+  if (secret !== undefined && world.network.supportsPeerKeys !== true)
+    throw invalidArgument('secret', 'given', 'absent on a runtime whose TLS has no pre-shared keys')
   const savedState = folder === undefined ? undefined : new SavedState(world, folder)
   try {
-    return await openMachine(options, savedState, await savedState?.open())
+    return await openMachine(options, peerKeys, savedState, await savedState?.open())
   } catch (error) {
     await savedState?.close()
     throw error
@@ -66,6 +72,7 @@ export async function openElector(options: ElectorOptions): Promise<Elector> {
 
 async function openMachine(
   options: MemberElectorOptions,
+  peerKeys: readonly PeerKey[],
   savedState: SavedState | undefined,
   state: Uint8Array | undefined,
 ): Promise<Elector> {
@@ -77,7 +84,7 @@ async function openMachine(
   const elector = new MachineElector({ world, algorithm, id, heartbeatMs, silenceMsMax, machine, savedState })
   const transport = new ElectionTransport<{ from: number; to: number }>(
     world,
-    { election: `${algorithm} ${election}`, self: id, members },
+    { election: `${algorithm} ${election}`, self: id, members, peerKeys },
     (message) => elector.step({ type: 'receive', message }),
   )
   try {
