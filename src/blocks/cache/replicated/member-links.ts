@@ -1,55 +1,73 @@
-import type { Connection, Listener, World } from '../../../core/contracts/world.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { Connection, Listener, PeerKey, World } from '../../../core/contracts/world.ts'
 import { maxFrameBytes } from '../../../core/contracts/world.ts'
+import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 
 export interface MemberLinksOptions {
-  readonly world: Pick<World, 'network' | 'logger'>
-  /** `host:port` */
-  readonly listen: string
-  /** A frame came from another member; `answer` sends one back to it. */
-  received(frame: Uint8Array, answer: (frame: Uint8Array) => void): void
-  /** A connection with another member stands. */
-  connected(send: (frame: Uint8Array) => void): void
+  readonly world: Pick<World, 'network' | 'logger' | 'clock'>
+  /** The first is used to dial, and each is accepted. */
+  readonly peerKeys: readonly PeerKey[]
+  received(frame: Uint8Array, from: Connection): void
+  /** Only for connections that this member has dialled. */
+  connected(connection: Connection): void
+  closed(connection: Connection): void
 }
 
 interface Link {
   readonly abort: AbortController
-  connection: Connection | undefined
-  /** Something was asked since the last sign of life. */
-  isAwaited: boolean
+  connection?: Connection
+  silentChecks: number
+  receivedBytes?: number | undefined
 }
+
+export const addressOptions = "'listen' or 'advertise' in openReplicatedCache()"
 
 /** Bytes that wait for a slow member, past which it gets no more: what it misses, it gets in a comparison later. */
 const queuedBytesMax = 8 * 1024 * 1024
 const connectMsMax = 2_000
+const silentChecksMax = 5
+/** Membership usually notices a dead member sooner, and that needs no warning. */
+const reportAfterMs = 15_000
 
 /** The connections to the other members: each dials each, and answers where it was asked. */
 export class MemberLinks {
   readonly #options: MemberLinksOptions
   readonly #links = new Map<string, Link>()
   readonly #accepted = new Set<Connection>()
+  /** When to warn about each address that cannot be reached. */
+  readonly #reportAtMs = new Map<string, number>()
   #listener: Listener | undefined
+  #turn = 0
 
   constructor(options: MemberLinksOptions) {
     this.#options = options
   }
 
   /** Resolves to the address as bound. Rejects with `unavailable` when it is taken. */
-  async listen(): Promise<string> {
-    const { world, listen } = this.#options
-    this.#listener = await world.network.listen(listen, (connection) => this.#accept(connection))
+  async listen(address: string): Promise<string> {
+    const { network } = this.#options.world
+    const peerKeys = new Map(this.#options.peerKeys.map((key) => [key.id, key]))
+    this.#listener = await network.listen(address, (connection) => this.#accept(connection), { peerKeys })
     return this.#listener.address
   }
 
-  /** Of members that are connected. */
-  get count(): number {
-    return [...this.#links.values()].filter(({ connection }) => connection !== undefined).length
+  /** One for each connected member. */
+  get dialled(): Connection[] {
+    return [...this.#links.values()].flatMap(({ connection }) => connection ?? [])
   }
 
-  /** Dials those to which there is no connection, and gives up those that are not named. Resolves once each has been reached, or not. */
-  async keep(addresses: ReadonlySet<string>): Promise<void> {
-    for (const [address, link] of this.#links) if (!addresses.has(address)) this.#drop(address, link)
-    const missing = [...addresses].filter((address) => !this.#links.has(address))
-    await Promise.all(missing.map((address) => this.#dial(address)))
+  /** They include members that gossip has not announced yet. */
+  get accepted(): Connection[] {
+    return [...this.#accepted]
+  }
+
+  /** Dials new addresses, over TLS where they map to true, and drops the rest. Resolves when those dials have ended. */
+  async keep(peers: ReadonlyMap<string, boolean>): Promise<void> {
+    for (const [address, link] of this.#links) if (!peers.has(address)) this.#drop(address, link)
+    for (const address of this.#reportAtMs.keys()) if (!peers.has(address)) this.#reportAtMs.delete(address)
+    const missing = [...peers].filter(([address]) => !this.#links.has(address))
+    await Promise.all(missing.map(([address, hasTls]) => this.#dial(address, hasTls)))
   }
 
   broadcast(frame: Uint8Array): number {
@@ -58,23 +76,26 @@ export class MemberLinks {
     return count
   }
 
-  /** Sends to one member after another, in turn. One that has not answered since its last turn is dialled anew. */
+  /** Sends to one member after another, in turn. */
   sendToNext(frame: () => Uint8Array): void {
-    const [next] = this.#links
-    if (next === undefined) return
-    const [address, link] = next
-    this.#links.delete(address)
-    if (link.isAwaited) {
-      this.#drop(address, link)
-      void this.#dial(address)
-      return
+    const { dialled } = this
+    if (dialled.length > 0) post(dialled[this.#turn++ % dialled.length], frame())
+  }
+
+  /** Pings quiet connections, and drops those that stay silent. */
+  check(ping: () => Uint8Array): void {
+    for (const [address, link] of this.#links) {
+      const { connection } = link
+      if (connection === undefined) continue
+      if (connection.receivedBytes !== link.receivedBytes) link.silentChecks = 0
+      link.receivedBytes = connection.receivedBytes
+      if (++link.silentChecks > silentChecksMax) this.#drop(address, link)
+      else if (link.silentChecks > 1) post(connection, ping())
     }
-    this.#links.set(address, link)
-    if (post(link.connection, frame())) link.isAwaited = true
   }
 
   async close(): Promise<void> {
-    await this.keep(new Set())
+    await this.keep(new Map())
     for (const connection of this.#accepted) connection.close()
     await this.#listener?.close()
   }
@@ -82,39 +103,63 @@ export class MemberLinks {
   #accept(connection: Connection): void {
     this.#accepted.add(connection)
     connection.handle({
-      frame: (frame) => this.#options.received(frame, (answer) => void post(connection, answer)),
-      closed: () => void this.#accepted.delete(connection),
+      frame: (frame) => this.#options.received(frame, connection),
+      closed: () => {
+        this.#accepted.delete(connection)
+        this.#options.closed(connection)
+      },
     })
   }
 
-  async #dial(address: string): Promise<void> {
-    const link: Link = { abort: new AbortController(), connection: undefined, isAwaited: false }
+  async #dial(address: string, hasTls: boolean): Promise<void> {
+    const link: Link = { abort: new AbortController(), silentChecks: 0 }
+    const { signal } = link.abort
     this.#links.set(address, link)
     try {
-      const connection = await this.#options.world.network.connect(address, {
-        delivery: 'datagram',
-        as: 'node',
-        timeoutMs: connectMsMax,
-        signal: link.abort.signal,
-      })
-      if (link.abort.signal.aborted) {
-        connection.close()
-        return
-      }
-      const send = (frame: Uint8Array): void => void post(connection, frame)
+      const connection = await this.#connect(address, hasTls, signal)
+      if (signal.aborted) return connection.close()
       connection.handle({
         frame: (frame) => {
-          link.isAwaited = false
-          this.#options.received(frame, send)
+          link.silentChecks = 0
+          this.#options.received(frame, connection)
         },
-        closed: () => this.#forget(address, link),
+        closed: () => {
+          this.#forget(address, link)
+          this.#options.closed(connection)
+        },
       })
       link.connection = connection
-      this.#options.connected(send)
+      this.#reportAtMs.delete(address)
+      this.#options.connected(connection)
     } catch (error) {
-      this.#options.world.logger.log('debug', 'a member of a cache is not reached', { address, error })
+      if (!signal.aborted) this.#report(address, error)
       this.#forget(address, link)
     }
+  }
+
+  async #connect(address: string, hasTls: boolean, signal: AbortSignal): Promise<Connection> {
+    const { world, peerKeys } = this.#options
+    const options = { timeoutMs: connectMsMax, signal, peerKey: hasTls ? peerKeys[0] : undefined }
+    try {
+      return await world.network.connect(address, { ...options, as: 'node' })
+    } catch (error) {
+      // This world has only the client secret.
+      if (isAlthingError(error, 'invalid-argument')) return await world.network.connect(address, options)
+      throw error
+    }
+  }
+
+  #report(address: string, error: unknown): void {
+    const { clock, logger } = this.#options.world
+    const nowMs = clock.monotonicMs()
+    const atMs = this.#reportAtMs.get(address) ?? nowMs + reportAfterMs
+    const isDue = nowMs >= atMs
+    this.#reportAtMs.set(address, isDue ? Infinity : atMs)
+    logger.log(isDue ? 'warn' : 'debug', 'cannot reach a member of a replicated cache', {
+      address,
+      error: errorText(error),
+      advice: unreachableAdvice(address, addressOptions),
+    })
   }
 
   #drop(address: string, link: Link): void {
@@ -129,7 +174,8 @@ export class MemberLinks {
   }
 }
 
-function post(connection: Connection | undefined, frame: Uint8Array): boolean {
+/** Sends unless the connection is congested. */
+export function post(connection: Connection | undefined, frame: Uint8Array): boolean {
   if (connection === undefined || connection.queuedBytes > queuedBytesMax || frame.byteLength > maxFrameBytes)
     return false
   connection.send(frame)

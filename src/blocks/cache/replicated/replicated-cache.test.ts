@@ -54,9 +54,22 @@ describe('a replicated cache', () => {
     const second = await member('b', [first])
     const other = await cacheOf<number>(second, { name: 'others' })
     const b = await cacheOf<number>(second)
-    await expect.poll(() => [...b.keys()].length).toBe(2_000)
+    expect([...b.keys()].length).toBe(2_000)
     expect(b.get('key-1999')).toBe(1_999)
     expect([...other.keys()]).toEqual([])
+  })
+
+  test('opens and closes without loss when it holds more than a send queue does', async () => {
+    const options = { secret: 'sixteen bytes or more', compareEvery: '1h' } as const
+    const value = 'x'.repeat(100_000)
+    const first = await member('a')
+    const a = await cacheOf<string>(first, options)
+    for (let i = 0; i < 200; i++) a.set(`early-${i}`, value)
+    const b = await cacheOf<string>(await member('b', [first]), options)
+    expect(b.stats.entries).toBe(200)
+    for (let i = 0; i < 200; i++) a.set(`late-${i}`, value)
+    await a.close()
+    expect(b.stats.entries).toBe(400)
   })
 
   test.each([

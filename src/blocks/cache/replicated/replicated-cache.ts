@@ -1,20 +1,25 @@
 import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { hostsOf, isLoopback } from '../../../core/contracts/address.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { asAlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { callListener, logUserError } from '../../../core/contracts/log-user-error.ts'
 import { valueJson } from '../../../core/contracts/values.ts'
 import { abortedError, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import type { Timer, World } from '../../../core/contracts/world.ts'
+import type { Connection, Timer, World } from '../../../core/contracts/world.ts'
 import { keySegment, randomId } from '../../../core/block/names.ts'
+import { defaultPeerAddress, loopbackAddress } from '../../../core/peers/peer-address.ts'
+import { peerKeysOf } from '../../../core/peers/peer-key.ts'
 import type { DatagramSeal } from '../../membership/datagram-seal.ts'
 import type { Membership } from '../../membership/membership.ts'
 import { createSeal } from '../../membership/membership-transport.ts'
+import { CatchUp, ping } from './catch-up.ts'
 import type { Version } from './entry.ts'
 import { GroupClock } from './group-clock.ts'
-import { MemberLinks } from './member-links.ts'
+import { addressOptions, MemberLinks, post } from './member-links.ts'
+import { announce, cacheTagPrefix, peersOf } from './member-tags.ts'
 import { type Decision, Replica } from './replica.ts'
 import { decodeReplicaFrame, encodeReplicaFrame, type ReplicaMessage } from './replica-message.ts'
 
@@ -42,7 +47,7 @@ export interface ReplicatedCacheOptions<V> {
   readonly bytesMax?: number
   /** How often it compares itself with another member, to get what was lost on the way (default 1 s). */
   readonly compareEvery?: Duration
-  /** `host:port` for the other members (default a free port of `127.0.0.1`). */
+  /** `host:port` for the other members. Default: a free port on the membership's address with a `secret`, and on loopback without. */
   readonly listen?: string
   /** Where others reach it, when that is not what it listens on. */
   readonly advertise?: string
@@ -77,7 +82,13 @@ export interface ReplicatedCacheStats {
 
 export const replicatedCacheLimits = { keyBytesMax: 1_024, valueBytesMax: 256 * 1_024 } as const
 
-/** Opens this process's copy, and connects it with those of the members that it knows, for which it waits 2 s at most. Rejects with `invalid-argument`, or `unavailable` when the address is taken. */
+const catchUpMsMax = { open: 30_000, close: 5_000 }
+const checkMs = 1_000
+
+/**
+ * Opens this process's replica, and resolves once it has the entries of all reachable members. After 30 s it warns and opens anyway.
+ * Rejects with `invalid-argument`, or `unavailable` when the address is taken.
+ */
 export function openReplicatedCache<V>(
   dependencies: ReplicatedCacheDependencies,
   options: ReplicatedCacheOptions<V> & { readonly resolve: 'siblings' },
@@ -116,10 +127,15 @@ export class ReplicatedCache<V, Read = V> {
   readonly #closing = new AbortController()
   readonly #changed = new Set<string>()
   readonly #asked = new Map<number, () => void>()
+  readonly #catchUps = new Map<Connection, CatchUp>()
+  readonly #bytesMax: number
+  readonly #hasTls: boolean
   #asks = 0
   #conflicts = 0
   #lost = 0
   #timer: Timer | undefined
+  #check: Timer | undefined
+  #isStarted = false
   #address = ''
   /** The membership has ended. */
   #isAlone = false
@@ -127,7 +143,7 @@ export class ReplicatedCache<V, Read = V> {
 
   /** Use {@link openReplicatedCache}. */
   constructor({ world, members }: ReplicatedCacheDependencies, options: ReplicatedCacheOptions<V>) {
-    const { name, resolve = 'last-writer', listen = '127.0.0.1:0' } = options
+    const { name, resolve = 'last-writer', listen = loopbackAddress, secret } = options
     if (typeof resolve !== 'function' && resolve !== 'last-writer' && resolve !== 'siblings')
       throw invalidArgument(
         'resolve',
@@ -137,40 +153,54 @@ export class ReplicatedCache<V, Read = V> {
     this.#world = world
     this.#members = members
     this.#options = options
-    this.#tag = `cache/${keySegment('name', name)}`
+    this.#tag = cacheTagPrefix + keySegment('name', name)
     this.#compareMs = durationArgument('compareEvery', options.compareEvery ?? 1_000, 10)
     this.#seal = createSeal(world.random, { ...options, listen, group: this.#tag })
+    this.#bytesMax = wholeNumber('bytesMax', options.bytesMax ?? 64 * 1_024 ** 2, 1_024 ** 2, 2 ** 40)
     this.#replica = new Replica({
       clock: new GroupClock(world.clock),
       writer: randomId(world),
       keepsNewestOnly: resolve === 'last-writer',
       ttlMs: durationArgument('ttl', options.ttl ?? 3_600_000, 1_000),
       entriesMax: wholeNumber('entriesMax', options.entriesMax ?? 100_000, 1, 2 ** 24),
-      bytesMax: wholeNumber('bytesMax', options.bytesMax ?? 64 * 1_024 ** 2, 1_024 ** 2, 2 ** 40),
+      bytesMax: this.#bytesMax,
       decided: (decision) => this.#decided(decision),
     })
+    const peerKeys =
+      secret !== undefined && world.network.supportsPeerKeys === true ? peerKeysOf(this.#tag, secret) : []
+    this.#hasTls = peerKeys.length > 0
     this.#links = new MemberLinks({
       world,
-      listen,
-      received: (frame, answer) => this.#received(frame, answer),
-      connected: (send) => this.#send([this.#replica.compare()], send),
+      peerKeys,
+      received: (frame, from) => this.#received(frame, from),
+      connected: (connection) => this.#send(this.#isStarted ? [this.#replica.compare()] : [], connection),
+      closed: (connection) => this.#catchUps.get(connection)?.disconnected(),
     })
   }
 
   /** @internal */
   async start(): Promise<void> {
-    const address = await this.#links.listen()
-    this.#address = this.#options.advertise ?? address
-    const isMet = this.#meet()
+    const { name, listen, advertise, secret } = this.#options
+    const isLocal = secret === undefined || (advertise !== undefined && isLoopback(advertise))
+    const hosts = isLocal ? [] : hostsOf([this.#members.self.address])
+    const address = await this.#links.listen(
+      listen ?? (await defaultPeerAddress(this.#world, hosts, addressOptions)),
+    )
+    this.#address = advertise ?? address
+    const loading = this.#load(this.#world.clock.monotonicMs() + catchUpMsMax.open)
     void this.#followMembers()
+    if (!(await loading))
+      this.#world.logger.log('warn', 'a replicated cache opened without the entries of some members', {
+        name,
+      })
     this.#compareLater()
-    await isMet
+    this.#checkLater()
   }
 
   get stats(): ReplicatedCacheStats {
     const { size, bytes, left } = this.#replica
     const [conflicts, lost] = [this.#conflicts, this.#lost]
-    return { entries: size, bytes, members: this.#links.count, conflicts, lost, ...left }
+    return { entries: size, bytes, members: this.#links.dialled.length, conflicts, lost, ...left }
   }
 
   /** What this member knows: never older than what an earlier call here gave. Others get the same object: do not change it. */
@@ -229,7 +259,7 @@ export class ReplicatedCache<V, Read = V> {
     return this.get(key)
   }
 
-  /** Sends what is still to be sent. The other members keep what they have. Idempotent. */
+  /** Hands its entries to the connected members, for up to 5 s. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#close()
     return this.#closed
@@ -243,12 +273,45 @@ export class ReplicatedCache<V, Read = V> {
     this.#flush()
     this.#closing.abort()
     try {
-      this.#tell(undefined)
+      if (!this.#isAlone) announce(this.#members, this.#tag, undefined, false)
     } catch {
       // The membership ends too.
     }
     this.#timer?.cancel()
+    this.#check?.cancel()
+    const deadlineMs = this.#world.clock.monotonicMs() + catchUpMsMax.close
+    const connections = [...this.#links.dialled, ...this.#links.accepted]
+    await Promise.all(connections.map((connection) => this.#catchUp(connection, deadlineMs)))
     await this.#links.close()
+  }
+
+  /** False if this replica may lack entries. One member sends the bulk, and the others what that one lacks. */
+  async #load(deadlineMs: number): Promise<boolean> {
+    const known = peersOf(this.#members, this.#tag).size
+    await this.#meet()
+    const [first] = this.#links.dialled
+    const loaded = new Set<Connection>()
+    const loadFrom = async (connection: Connection): Promise<void> => {
+      if (await this.#catchUp(connection, deadlineMs)) loaded.add(connection)
+    }
+    if (first !== undefined) await loadFrom(first)
+    this.#isStarted = true
+    const { size } = peersOf(this.#members, this.#tag)
+    await Promise.all(this.#links.dialled.filter((each) => each !== first).map(loadFrom))
+    return loaded.size >= Math.min(known, size)
+  }
+
+  async #catchUp(connection: Connection, deadlineMs: number): Promise<boolean> {
+    const catchUp = new CatchUp({
+      world: this.#world,
+      bytesMax: this.#bytesMax,
+      deadlineMs,
+      nextAsk: () => ++this.#asks,
+      // Batches are bounded, and a dropped ping would end the catch-up.
+      send: (messages) => messages.forEach((message) => connection.send(this.#encode(message))),
+    })
+    this.#catchUps.set(connection, catchUp)
+    return await catchUp.run(this.#replica.compare()).finally(() => this.#catchUps.delete(connection))
   }
 
   #has(key: string): boolean {
@@ -274,12 +337,13 @@ export class ReplicatedCache<V, Read = V> {
     this.#changed.clear()
   }
 
-  #received(frame: Uint8Array, answer: (frame: Uint8Array) => void): void {
+  #received(frame: Uint8Array, from: Connection): void {
     const bytes = this.#seal.open(frame)
-    if (bytes === undefined || this.#closing.signal.aborted) return
+    if (bytes === undefined) return
     try {
       const received = decodeReplicaFrame(bytes)
-      this.#send(this.#replica.receive(received), answer)
+      const replies = this.#replica.receive(received)
+      this.#send(this.#catchUps.get(from)?.received(received.message, replies) ?? replies, from)
       if (received.message.kind === 'entries') this.#asked.get(received.message.answers)?.()
     } catch (error) {
       const reason = asAlthingError(error).message
@@ -287,8 +351,8 @@ export class ReplicatedCache<V, Read = V> {
     }
   }
 
-  #send(messages: readonly ReplicaMessage[], send: (frame: Uint8Array) => void): void {
-    for (const message of messages) send(this.#encode(message))
+  #send(messages: readonly ReplicaMessage[], to: Connection): void {
+    for (const message of messages) post(to, this.#encode(message))
   }
 
   #encode(message: ReplicaMessage): Uint8Array {
@@ -298,16 +362,14 @@ export class ReplicatedCache<V, Read = V> {
   async #followMembers(): Promise<void> {
     for await (const _ of this.#members.changes({ signal: this.#closing.signal })) this.#meetAgain()
     this.#isAlone = true
-    await this.#links.keep(new Set())
+    if (!this.#closing.signal.aborted) await this.#links.keep(new Map())
   }
 
   /** Tells the members where this one is, and connects with those that have the cache too. */
   async #meet(): Promise<void> {
-    if (this.#isAlone) return
-    const { self } = this.#members
-    this.#tell(this.#address)
-    const others = this.#members.live().filter(({ id }) => id !== self.id)
-    await this.#links.keep(new Set(others.flatMap(({ tags }) => tags[this.#tag] ?? [])))
+    if (this.#isAlone || this.#closing.signal.aborted) return
+    announce(this.#members, this.#tag, this.#address, this.#hasTls)
+    await this.#links.keep(peersOf(this.#members, this.#tag))
   }
 
   #meetAgain(): void {
@@ -317,11 +379,12 @@ export class ReplicatedCache<V, Read = V> {
     })
   }
 
-  /** Keeps the tags that the program has set. */
-  #tell(address: string | undefined): void {
-    const { [this.#tag]: told, ...others } = this.#members.self.tags
-    if (this.#isAlone || told === address) return
-    this.#members.setTags(address === undefined ? others : { ...others, [this.#tag]: address })
+  #checkLater(): void {
+    this.#check = this.#world.timers.after(checkMs, () => {
+      this.#links.check(() => this.#encode(ping(++this.#asks)))
+      this.#meetAgain()
+      this.#checkLater()
+    })
   }
 
   #compareLater(): void {

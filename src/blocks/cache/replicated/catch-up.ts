@@ -1,0 +1,73 @@
+import { createDeferred } from '../../../core/base/deferred.ts'
+import { settledWithin } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { fanOut } from '../../../protocols/convergent/hash-tree.ts'
+import type { ReplicaMessage } from './replica-message.ts'
+
+export interface CatchUpOptions {
+  readonly world: Pick<World, 'clock' | 'timers'>
+  /** Of the whole cache. */
+  readonly bytesMax: number
+  /** Monotonic. */
+  readonly deadlineMs: number
+  nextAsk(): number
+  send(messages: readonly ReplicaMessage[]): void
+}
+
+const batchBytes = 1024 * 1024
+const answerMsMax = 5_000
+
+/** Any release answers it, after all that it was sent before. */
+export function ping(asks: number): ReplicaMessage {
+  return { kind: 'entries', entries: new Map(), wanted: [], asks, answers: 0 }
+}
+
+/** A comparison with one member that knows when it is complete. It goes in batches, because a full send queue drops frames. */
+export class CatchUp {
+  readonly #options: CatchUpOptions
+  /** A message for each leaf that differs. */
+  readonly #pending: ReplicaMessage[] = []
+  #waiting: { readonly asks: number; resolve(): void } | undefined
+  #isBroken = false
+
+  constructor(options: CatchUpOptions) {
+    this.#options = options
+  }
+
+  /** True when both members have all that either had at the start. */
+  async run(compare: ReplicaMessage): Promise<boolean> {
+    const leaves = Math.ceil((fanOut ** 2 * batchBytes) / this.#options.bytesMax)
+    // The last batch is empty. It confirms the entries that the member has asked for.
+    for (let batch = [compare]; await this.#confirm(batch); batch = this.#pending.splice(0, leaves))
+      if (batch.length + this.#pending.length === 0) return true
+    return false
+  }
+
+  /** Returns the replies to send now. */
+  received(message: ReplicaMessage, replies: readonly ReplicaMessage[]): readonly ReplicaMessage[] {
+    if (message.kind === 'entries' && message.answers === this.#waiting?.asks) {
+      this.#waiting.resolve()
+      this.#waiting = undefined
+    }
+    if (message.kind !== 'leaves') return replies
+    this.#pending.push(...replies)
+    return []
+  }
+
+  disconnected(): void {
+    this.#isBroken = true
+    this.#waiting?.resolve()
+  }
+
+  async #confirm(batch: readonly ReplicaMessage[]): Promise<boolean> {
+    const { world, deadlineMs } = this.#options
+    const leftMs = deadlineMs - world.clock.monotonicMs()
+    if (this.#isBroken || leftMs <= 0) return false
+    const asks = this.#options.nextAsk()
+    const answered = createDeferred<void>()
+    this.#waiting = { asks, resolve: () => answered.resolve() }
+    this.#options.send([...batch, ping(asks)])
+    await settledWithin(world, answered.promise, Math.min(leftMs, answerMsMax))
+    return this.#waiting === undefined
+  }
+}
