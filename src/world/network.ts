@@ -247,7 +247,7 @@ function unreachable(address: string, cause: Error | undefined, hint: string): A
 }
 
 const secureHint = 'does it ask for a secret (ALTHING_SECRET_FILE) or for certificates (ALTHING_TLS_CA)?'
-const peerHint = 'has it restarted, or does another program listen there?'
+const peerHint = 'has it restarted, does it use another secret, or does another program listen there?'
 const callerHint =
   'has it another secret or authority, or no certificate that counts here, or does it not speak TLS?'
 
