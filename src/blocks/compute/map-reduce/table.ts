@@ -1,17 +1,12 @@
-// Rows of CSV and TSV. Papa Parse cuts the cells; this file finds the delimiter and the header, and refuses rows that do not fit them.
-import Papa from 'papaparse'
+// Rows of CSV and TSV: finds the delimiter and the header, and refuses rows that do not fit them.
 import { type FileFormat, spansLines } from './file-format.ts'
 import { BadLine, lineCharsMax } from './lines.ts'
+import { type Dialect, RowSplitter, splitRows } from './row-splitter.ts'
 
 /** Items for `map`, and the line on which each begins. */
 export interface Numbered {
   readonly items: unknown[]
   readonly lines: number[]
-}
-
-interface Parsed {
-  readonly data: string[][]
-  readonly errors: readonly { readonly row: number }[]
 }
 
 const delimiters = [',', ';', '\t', '|']
@@ -24,12 +19,16 @@ export class Table {
   /** Lines above the first row of data. */
   readonly top: number
   readonly #format: FileFormat
-  readonly #delimiter: string
+  readonly #dialect: Dialect
+  readonly #splitter: RowSplitter
+  /** Cells in the first row. */
+  readonly #width: number
   readonly #names: readonly string[] | undefined
   /** Own properties, so that a column may be called `__proto__`. */
   readonly #blank: Record<string, string>
   /** The lines of a row that is not complete yet. */
   #open: string[] = []
+  #openChars = 0
 
   /** `sample`: the first lines of the file behind those skipped. Throws {@link BadLine}. */
   constructor(format: FileFormat, sample: readonly string[]) {
@@ -39,13 +38,17 @@ export class Table {
     const lines = sample.slice(named === undefined ? 0 : 1)
     this.top = skipped + sample.length - lines.length
     this.#format = format
-    this.#delimiter =
-      format.delimiter ?? named ?? (format.format === 'tsv' ? '\t' : delimiterOf(format, lines, this.top))
+    const { quote = '"' } = format
+    const delimiter = format.delimiter ?? named ?? (format.format === 'tsv' ? '\t' : undefined)
+    this.#dialect =
+      delimiter === undefined ? dialectOf(quote, lines, this.top) : { delimiter, quote, space: 'data' }
+    this.#splitter = new RowSplitter(this.#dialect)
+    const { rows: data, isMalformed } = splitRows(this.#dialect, lines)
+    const at = data.findIndex((cells) => !isBlank(cells))
+    this.#width = data[at]?.length ?? 0
     this.#blank = {}
     if (format.header === false) return
-    const { data, errors } = parse(format, this.#delimiter, lines)
-    const at = data.findIndex((cells) => !isBlank(cells))
-    if (errors.some(({ row }) => row <= at || at < 0)) throw badQuote(this.top)
+    if (at < 0 && isMalformed) throw badQuote(this.top)
     if (at < 0 && lines.length >= sampleLines)
       throw new BadLine(this.top, `no header ends within ${sampleLines} lines`)
     const names = (data[at] ?? []).map((name) => name.trim())
@@ -58,32 +61,37 @@ export class Table {
   }
 
   /** The rows that these lines complete. `first` is the number of the first line. Throws {@link BadLine}. */
-  rows(given: readonly string[], first: number): Numbered {
-    const lines = this.#open.concat(given)
-    const { data, errors } = parse(this.#format, this.#delimiter, lines)
-    const isFlat = data.length === lines.length
+  rows(lines: readonly string[], first: number): Numbered {
     const result: Numbered = { items: [], lines: [] }
-    const start = first - this.#open.length
-    let line = start
-    for (const cells of data.slice(0, errors[0]?.row)) {
-      const height = isFlat ? 1 : heightOf(cells)
-      if (height > 1 && !spansLines(this.#format)) throw this.#unclosed(line)
-      if (!isBlank(cells)) {
-        result.items.push(this.#itemOf(cells, line))
-        result.lines.push(line)
+    for (const [at, text] of lines.entries()) {
+      const line = first + at - this.#open.length
+      const row = this.#splitter.add(text)
+      if (row === 'malformed') throw badQuote(line)
+      if (row === 'open') {
+        this.#open.push(text)
+        this.#openChars += text.length + 1
+        if (!spansLines(this.#format) || this.#openChars > lineCharsMax) throw this.#unclosed(line)
+        continue
       }
-      line += height
+      const cells = this.#widened(row, text)
+      if (this.#openChars > 0) this.#open = []
+      this.#openChars = 0
+      if (isBlank(cells)) continue
+      result.items.push(this.#itemOf(cells, line))
+      result.lines.push(line)
     }
-    if (errors.length > 0) throw badQuote(line)
-    this.#open = lines.slice(line - start)
-    if (this.#open.reduce((chars, { length }) => chars + length + 1, 0) > lineCharsMax)
-      throw this.#unclosed(line)
     return result
   }
 
   /** `next`: the number behind the last line. */
   end(next: number): void {
     if (this.#open.length > 0) throw this.#unclosed(next - this.#open.length)
+  }
+
+  /** A short row may lack the space after one of its delimiters. */
+  #widened(cells: string[], lastLine: string): string[] {
+    if (this.#dialect.space !== 'expected' || cells.length >= this.#width) return cells
+    return splitRows({ ...this.#dialect, space: 'optional' }, [...this.#open, lastLine]).rows[0] ?? cells
   }
 
   #itemOf(cells: string[], line: number): unknown {
@@ -108,22 +116,14 @@ export class Table {
   }
 }
 
-/** Only whole rows: one with an open quote is left out. */
-function parse({ quote = '"' }: FileFormat, delimiter: string, lines: readonly string[]): Parsed {
-  const quoting = quote === false ? { fastMode: true } : { quoteChar: quote }
-  const text = lines.length === 0 ? '' : `${lines.join('\n')}\n`
-  return new Papa.Parser({ ...quoting, delimiter, newline: '\n' }).parse(text, 0, true) as Parsed
-}
-
 /** The one that divides the first row, or else the one that divides all rows alike. Nothing is guessed. */
-function delimiterOf(format: FileFormat, lines: readonly string[], top: number): string {
-  const readingOf = (delimiter: string) => {
-    const { data, errors } = parse(format, delimiter, lines)
-    const rows = data.slice(0, errors[0]?.row).filter((cells) => !isBlank(cells))
+function dialectOf(quote: Dialect['quote'], lines: readonly string[], top: number): Dialect {
+  const readingOf = (delimiter: string, space: Dialect['space']) => {
+    const rows = splitRows({ delimiter, quote, space }, lines).rows.filter((cells) => !isBlank(cells))
     const [first = 0, ...others] = rows.map(({ length }) => length)
     return { delimiter, first, others }
   }
-  const readings = delimiters.map(readingOf)
+  const readings = delimiters.map((delimiter) => readingOf(delimiter, 'data'))
   const dividing = readings.filter(({ first }) => first > 1)
   const even = dividing.filter(({ first, others }) => others.every((width) => width === first))
   const [found, rival] = even.length > 0 ? even : dividing
@@ -137,11 +137,19 @@ function delimiterOf(format: FileFormat, lines: readonly string[], top: number):
       top,
       `it has one cell, but the rows below have ${JSON.stringify(below.delimiter)} in them. ${titleAdvice}; otherwise set delimiter`,
     )
-  if (found === undefined) return ','
-  // People type a space behind each delimiter.
-  const spaced = readingOf(`${found.delimiter} `)
-  const isSpaced = [spaced.first, ...spaced.others].every((width) => width === found.first)
-  return isSpaced ? spaced.delimiter : found.delimiter
+  if (found === undefined) return { delimiter: ',', quote, space: 'data' }
+  const { delimiter } = found
+  const head = lines.find((line) => !isBlank(line.split(delimiter))) ?? ''
+  const unquoted =
+    quote === false
+      ? head
+      : head
+          .split(quote)
+          .filter((_, at) => at % 2 === 0)
+          .join(quote)
+  const { first, others } = readingOf(delimiter, 'expected')
+  if (first !== found.first || !unquoted.includes(`${delimiter} `)) return { delimiter, quote, space: 'data' }
+  return { delimiter, quote, space: others.every((width) => width === first) ? 'expected' : 'optional' }
 }
 
 /** Data frames save their index in a first column without a name. */
