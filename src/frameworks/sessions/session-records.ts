@@ -39,6 +39,7 @@ export interface SessionRules {
 /** Sessions whose time this process knows. */
 const seenMax = 10_000
 const handlePrefix = 'sha256:'
+const everyKey = '*'
 
 /**
  * Sessions of web users in the store. Their ids are there as hashes only, because an id is all that it takes to be its user: so no log, console or backup has one.
@@ -52,6 +53,8 @@ export class SessionRecords {
   readonly #seen = new Map<string, number>()
   /** The cookies that requests have read. No framework says whether a request has changed its cookie. */
   readonly #readCookies = new Map<string, SessionCookie>()
+  /** Writes in flight, by key. `express-session` sends a redirect while it still saves, so reads wait for these. */
+  readonly #writing = new Map<string, Promise<unknown>>()
 
   /** Throws `invalid-argument`. */
   constructor(store: Store, world: World, rules: SessionRules) {
@@ -64,6 +67,7 @@ export class SessionRecords {
 
   async get(id: string): Promise<SessionData | undefined> {
     const key = hashOf(id)
+    if (this.#writing.size > 0) await Promise.all([this.#writing.get(key), this.#writing.get(everyKey)])
     const record = this.#read(await this.#storage.get(key))
     if (record === undefined) return undefined
     this.#see(key, record.untilMs)
@@ -75,6 +79,11 @@ export class SessionRecords {
 
   /** Does nothing where the session was ended meanwhile. Rejects with `too-large` and `invalid-argument`. */
   async set(id: string, session: SessionData): Promise<void> {
+    const hash = hashOf(id)
+    await this.#tracked(hash, this.#set(id, hash, session))
+  }
+
+  async #set(id: string, hash: string, session: SessionData): Promise<void> {
     // Sessions of @fastify/session know whether they were changed, and are given to be stored all the same.
     const { isModified } = session
     if (
@@ -83,7 +92,6 @@ export class SessionRecords {
       (await this.touch(id, session))
     )
       return
-    const hash = hashOf(id)
     const life = this.#lifeOf(session)
     if (life.fromMs <= this.#world.clock.wallMs()) return await this.destroy(id)
     await this.#write(hash, session, life)
@@ -93,6 +101,10 @@ export class SessionRecords {
   async touch(id: string, { cookie }: SessionData): Promise<boolean> {
     const key = hashOf(id)
     if (isWithin(this.#seen.get(key), this.#lifeOf({ cookie }))) return true
+    return await this.#tracked(key, this.#extend(key, cookie))
+  }
+
+  async #extend(key: string, cookie: SessionCookie | undefined): Promise<boolean> {
     const read = this.#readCookies.get(`${key} ${endMsOf(cookie?.originalExpires)}`)
     const isUnchanged = read !== undefined && isSameLife(read, cookie ?? {})
     for (;;) {
@@ -114,11 +126,12 @@ export class SessionRecords {
   async destroy(id: string): Promise<void> {
     const hash = id.startsWith(handlePrefix) ? id.slice(handlePrefix.length) : hashOf(id)
     this.#seen.delete(hash)
-    await this.#storage.end(hash)
+    await this.#tracked(hash, this.#storage.end(hash))
   }
 
   /** Each with an `id` that {@link destroy} takes, and that is of no use to anybody else. */
   async all(): Promise<readonly SessionData[]> {
+    await Promise.all(this.#writing.values())
     return [...(await this.#storage.all())].flatMap(([hash, kv]) => {
       const record = this.#read(kv)
       const id = handlePrefix + hash
@@ -128,7 +141,15 @@ export class SessionRecords {
 
   async clear(): Promise<void> {
     this.#seen.clear()
-    await this.#storage.clear()
+    await this.#tracked(everyKey, this.#storage.clear())
+  }
+
+  #tracked<T>(key: string, write: Promise<T>): Promise<T> {
+    const settled = Promise.allSettled([this.#writing.get(key), write]).then(() => {
+      if (this.#writing.get(key) === settled) this.#writing.delete(key)
+    })
+    this.#writing.set(key, settled)
+    return write
   }
 
   #lifeOf({ cookie }: SessionData): SessionLife {

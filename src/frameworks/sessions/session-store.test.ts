@@ -40,6 +40,16 @@ const behaviours: Readonly<Record<string, (sessions: Sessions, app: App) => Prom
   async 'an unknown id has no session'(sessions) {
     expect(await sessions.get('nobody')).toBeUndefined()
   },
+  async 'a read sees the writes that its process began before it'(sessions) {
+    const after = async <T>(write: Promise<unknown>, read: Promise<T>) =>
+      (await Promise.all([write, read]))[1]
+    expect(await after(sessions.set('a', { user: 'ines' }), sessions.get('a'))).toEqual({ user: 'ines' })
+    expect(await after(sessions.set('b', { user: 'ada' }), sessions.length())).toBe(2)
+    expect(await after(sessions.destroy('a'), sessions.get('a'))).toBeUndefined()
+    const refused = expect(sessions.set('b', { user: 'x'.repeat(70_000) })).rejects.toThrow('bytes')
+    expect(await after(refused, sessions.get('b'))).toEqual({ user: 'ada' })
+    expect(await after(sessions.clear(), sessions.get('b'))).toBeUndefined()
+  },
   async 'a session comes back as it was, with its cookie'(sessions, app) {
     const session = {
       cookie: cookie(app, 60_000),
