@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import { type ReplyListener, ReplyParser } from './http-reply-parser.ts'
+import { UpstreamSocket } from './upstream-socket.ts'
 
 /** Who has sent a request on a connection. */
 export interface ConnectionUser extends ReplyListener {
@@ -49,8 +50,9 @@ export class InstanceConnection {
       this.#read((buffer as Buffer).subarray(0, length))
       return true
     }
-    const onread = canSwitch ? {} : { onread: { buffer: readBuffer, callback } }
-    this.socket = connect({ host, port, noDelay: true, ...onread })
+    this.socket = canSwitch
+      ? connect({ host, port, noDelay: true })
+      : new UpstreamSocket({ onread: { buffer: readBuffer, callback } }).setNoDelay().connect({ host, port })
     if (canSwitch) this.socket.on('data', this.#read)
     this.socket
       .on('connect', () => this.#user?.connected())
@@ -123,7 +125,8 @@ export class InstanceConnection {
 
   #ended(): void {
     if (this.#isTakenOver) return
-    if (this.#user !== undefined && this.#parser.end()) this.#user = undefined
+    const wasReset = this.socket instanceof UpstreamSocket && this.socket.wasReset
+    if (this.#user !== undefined && !wasReset && this.#parser.end()) this.#user = undefined
     this.#broke(hangUp())
     this.socket.destroy()
   }
