@@ -6,7 +6,7 @@ import type { StoreHost } from '../store/store-host.ts'
 import type { BackupCallsOptions } from './backup-calls.ts'
 import { fieldsOf, optionalFlag, requiredText, requiredWhole } from '../operating/call-fields.ts'
 
-/** The cluster's own key that tells of the last whole backup of its store. */
+/** The cluster's own key that tells of the last successful backup of its store. */
 export const lastBackupKey = `${settingsPrefix}last-backup`
 /** Set while the newest backup is incomplete. That one does not reset the age of the last backup. */
 export const incompleteBackupKey = `${settingsPrefix}incomplete-backup`
@@ -18,6 +18,10 @@ export interface LastBackup {
   readonly bytes: number
   /** The parts that were left out on purpose, or are stored on other servers. */
   readonly lacks?: string
+  /** Data of this cluster was left out on purpose. */
+  readonly isPartial?: boolean
+  /** With `isPartial`: when the last full backup was taken, if ever. */
+  readonly fullAtMs?: number
 }
 
 export type IncompleteBackup = Required<Pick<LastBackup, 'atMs' | 'lacks'>>
@@ -31,12 +35,16 @@ export function readLastBackup(host: StoreHost): LastBackup | undefined {
   return new SystemStore(host).get<LastBackup>(lastBackupKey)?.value
 }
 
+export function fullBackupAtMs(last: LastBackup | undefined): number | undefined {
+  return last?.isPartial === true ? last.fullAtMs : last?.atMs
+}
+
 /** Through the log of the cluster's own group, which this node must lead. */
 export async function recordBackup(
   { world, groups }: Pick<BackupCallsOptions, 'world' | 'groups'>,
   argument: Plain,
 ): Promise<Plain> {
-  const fields = fieldsOf(argument, ['revision', 'bytes', 'lacks', 'isIncomplete'])
+  const fields = fieldsOf(argument, ['revision', 'bytes', 'lacks', 'isIncomplete', 'isPartial'])
   const host = groups().find(({ group }) => group === 1)?.host
   if (host === undefined) throw refusal('unavailable', 'this node has no copy of the store')
   const atMs = Math.round(world.clock.wallMs())
@@ -44,7 +52,11 @@ export async function recordBackup(
   const isIncomplete = optionalFlag(fields, 'isIncomplete') === true
   const lacks =
     isIncomplete || fields['lacks'] !== undefined ? requiredText(fields, 'lacks').slice(0, 2_000) : undefined
-  const value: LastBackup = { atMs, revision, bytes: requiredWhole(fields, 'bytes'), lacks }
+  const partial =
+    optionalFlag(fields, 'isPartial') === true
+      ? { isPartial: true, fullAtMs: fullBackupAtMs(readLastBackup(host)) }
+      : {}
+  const value: LastBackup = { atMs, revision, bytes: requiredWhole(fields, 'bytes'), lacks, ...partial }
   await new SystemStore(host).change([
     { key: incompleteBackupKey, value: isIncomplete ? { atMs, lacks } : undefined },
     ...(isIncomplete ? [] : [{ key: lastBackupKey, value }]),

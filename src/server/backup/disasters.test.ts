@@ -270,7 +270,11 @@ test('a backup names what it lacks, and so does the doctor', async () => {
     const message = expect.stringContaining('lacks group orders')
     expect(await findingAfter(incomplete)).toMatchObject({ severity: 'warning', message })
     expect(leader.status().operations?.lastBackup).toBeUndefined()
-    expect(await findingAfter(plain)).toMatchObject({ severity: 'ok', message })
+    for (const each of [plain, plain])
+      expect(await findingAfter(each)).toMatchObject({ severity: 'warning', message })
+    expect(await findingAfter(whole)).toMatchObject({ severity: 'ok' })
+    for (const each of [plain, plain])
+      expect(await findingAfter(each)).toMatchObject({ severity: 'ok', message })
   })
 })
 

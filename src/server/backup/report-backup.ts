@@ -14,14 +14,20 @@ export async function reportBackup(
   const parts = manifest.lacks?.map(({ part }) => part) ?? []
   const more = parts.splice(partsNamedMax).length
   const lacks = parts.join(', ') + (more > 0 ? ` and ${more} more` : '')
-  try {
-    await leader.operate(
-      'backup.record',
-      lacks === '' ? plain : { ...plain, lacks, isIncomplete: isIncomplete(manifest) },
-    )
-  } catch (error) {
-    // An earlier release knows no gaps.
-    if (!isAlthingError(error, 'invalid-argument') || isIncomplete(manifest)) throw error
-    await leader.operate('backup.record', plain)
+  const withGaps = { ...plain, lacks, isIncomplete: isIncomplete(manifest) }
+  const isPartial = manifest.lacks?.some(({ reason }) => reason === 'asked') === true
+  // Earlier releases refuse fields that they do not know, so each report has fewer than the one before.
+  const reports = [
+    ...(isPartial ? [{ ...withGaps, isPartial }] : []),
+    ...(lacks === '' ? [] : [withGaps]),
+    ...(withGaps.isIncomplete ? [] : [plain]),
+  ]
+  for (const report of reports) {
+    try {
+      await leader.operate('backup.record', report)
+      return
+    } catch (error) {
+      if (!isAlthingError(error, 'invalid-argument') || report === reports.at(-1)) throw error
+    }
   }
 }

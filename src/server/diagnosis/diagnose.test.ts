@@ -218,6 +218,13 @@ describe('the safety of a cluster', () => {
       { check: 'audit', severity: 'problem', node: 1 },
     ],
     [
+      'only partial backups of late',
+      {
+        lastBackup: { atMs: nowMs, revision: 1, bytes: 1, isPartial: true, fullAtMs: nowMs - 8 * 86_400_000 },
+      },
+      { check: 'backup', severity: 'warning' },
+    ],
+    [
       'an old backup',
       { lastBackup: { atMs: nowMs - 8 * 86_400_000, revision: 1, bytes: 1 } },
       { check: 'backup', severity: 'warning' },

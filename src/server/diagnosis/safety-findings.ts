@@ -2,6 +2,7 @@ import { formatDurationMs } from '../../core/base/duration.ts'
 import { type Examination, type Finding, isLocal, ok, problem, warning } from './finding.ts'
 import { shownBytes } from './machine-findings.ts'
 import { leaderAmong, type MemberAnswer } from './member-answer.ts'
+import { fullBackupAtMs } from '../../cluster/backup/last-backup.ts'
 
 const dayMs = 24 * 60 * 60 * 1_000
 const backupAgeMsMax = 7 * dayMs
@@ -84,7 +85,14 @@ function backupFinding(members: readonly MemberAnswer[], nowMs: number): Finding
   const ageMs = Math.max(0, nowMs - lastBackup.atMs)
   const lacks = lastBackup.lacks === undefined ? '' : `; it lacks ${lastBackup.lacks}`
   const message = `the last backup is ${formatDurationMs(ageMs)} old (revision ${lastBackup.revision}, ${shownBytes(lastBackup.bytes)})${lacks}`
-  return [ageMs <= backupAgeMsMax ? ok('backup', message) : warning('backup', message, advice, about)]
+  if (ageMs > backupAgeMsMax) return [warning('backup', message, advice, about)]
+  const fullAtMs = fullBackupAtMs(lastBackup)
+  if (fullAtMs !== undefined && nowMs - fullAtMs <= backupAgeMsMax) return [ok('backup', message)]
+  const full =
+    fullAtMs === undefined
+      ? 'There is no full backup'
+      : `The last full backup is ${formatDurationMs(nowMs - fullAtMs)} old`
+  return [warning('backup', `${message}. ${full}`, 'take one with --all and no --without flag', about)]
 }
 
 function replicaFindings({ id, status }: MemberAnswer): Finding[] {

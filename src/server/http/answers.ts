@@ -92,7 +92,14 @@ const operationsStatus = z.object({
   rateLimitedTotal: whole.describe('requests refused to callers who ask for too much, since the start'),
   access: z.object({ isEnabled: z.boolean(), auditProblem: z.string().optional() }),
   lastBackup: z
-    .object({ atMs: z.number(), revision: whole, bytes: whole, lacks: z.string().optional() })
+    .object({
+      atMs: z.number(),
+      revision: whole,
+      bytes: whole,
+      lacks: z.string().optional(),
+      isPartial: z.boolean().optional(),
+      fullAtMs: z.number().optional(),
+    })
     .optional(),
   incompleteBackup: z.object({ atMs: z.number(), lacks: z.string() }).optional(),
   replicaChecks: z
