@@ -53,7 +53,10 @@ const ownUrls = {
     handler: (code, id) => {
       const place = treePath(id).replace(/\.ts$/, '.js')
       const url = `new URL(${JSON.stringify(`../${place.replaceAll('\0', '')}`)}, ${ownUrl}).href`
-      return code.replaceAll('import.meta.url', url)
+      // Packages are resolved from the running file: in a user's bundle, the module's place is outside the bundle's folder.
+      return code
+        .replaceAll('createRequire(import.meta.url)', `createRequire(${ownUrl})`)
+        .replaceAll('import.meta.url', url)
     },
   },
   renderChunk: (code) =>
