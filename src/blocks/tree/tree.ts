@@ -62,6 +62,7 @@ export class Tree extends Service {
 
   constructor(options: TreeOptions) {
     super('tree', treeRequirements, options)
+    this.closing.addEventListener('abort', () => this.#sweeping?.cancel())
   }
 
   /** Starts a session, which is renewed until it is closed or lost. Default ttl 10 s: so long after the death of this process its nodes are gone. */
