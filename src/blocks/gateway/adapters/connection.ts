@@ -1,4 +1,4 @@
-import { connect, type Socket } from 'node:net'
+import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { type ReplyListener, ReplyParser } from './http-reply-parser.ts'
 import { UpstreamSocket } from './upstream-socket.ts'
 
@@ -50,9 +50,10 @@ export class InstanceConnection {
       this.#read((buffer as Buffer).subarray(0, length))
       return true
     }
+    const options: TcpNetConnectOpts = { host, port, noDelay: true, onread: { buffer: readBuffer, callback } }
     this.socket = canSwitch
       ? connect({ host, port, noDelay: true })
-      : new UpstreamSocket({ onread: { buffer: readBuffer, callback } }).setNoDelay().connect({ host, port })
+      : new UpstreamSocket(options).connect(options)
     if (canSwitch) this.socket.on('data', this.#read)
     this.socket
       .on('connect', () => this.#user?.connected())
