@@ -1,7 +1,7 @@
 import type { z } from 'zod'
 import { visibleJson } from '../core/base/visible-text.ts'
 import type { World } from '../core/contracts/world.ts'
-import type { Desk, Fields, Given, Operation, Sent } from '../core/block/operation.ts'
+import type { Desk, Fields, Given, Operation, OperationCall, Sent } from '../core/block/operation.ts'
 import type { Plain } from '../cluster/operating/operator-calls.ts'
 import { NodeDisk } from '../world/disk.ts'
 import { openNode } from './open-node.ts'
@@ -38,8 +38,9 @@ export function answerOf<Input extends Fields, Answer extends z.ZodType>(
   desk: Desk,
   operation: Operation<Input, Answer>,
   input: NoInfer<z.output<z.ZodObject<Input>>>,
+  call: OperationCall = {},
 ): Promise<Sent<z.output<Answer>>> {
-  return operation.run(desk, input as Given<Input>, {})
+  return operation.run(desk, input as Given<Input>, call)
 }
 
 /** Opens the store for operations, and closes it afterwards. */

@@ -39,6 +39,8 @@ type ScopeName = keyof Records
 interface Heard {
   readonly record: ConfigRecord | undefined
   readonly revision: number
+  /** False: from one replica, without a quorum. */
+  readonly isConfirmed: boolean
 }
 
 /**
@@ -93,7 +95,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
 
   get ageMs(): number | undefined {
     const { world } = this.#options
-    if (this.#run?.isLocal === false) return this.#silence.lengthMs()
+    if (this.#run?.isLocal === false) return this.#isConfirmed ? this.#silence.lengthMs() : undefined
     return this.#confirmedAtMs === undefined
       ? undefined
       : Math.max(0, world.clock.wallMs() - this.#confirmedAtMs)
@@ -160,6 +162,10 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     await this.close()
   }
 
+  get #isConfirmed(): boolean {
+    return this.#heard.get('global')?.isConfirmed === true && this.#heard.get('service')?.isConfirmed === true
+  }
+
   #keyOf(scope: ScopeName): string {
     return currentKey(scope === 'global' ? globalScope : this.service)
   }
@@ -175,6 +181,11 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       progressMs: Math.ceil(staleAfterMs / 3),
       onHeard: () => this.#silence.heard(scope),
       onState: ({ revision, kvs }) => this.#take(scope, kvs.get(key), revision),
+      onLastKnown: ({ revision, kvs }) => {
+        // A replica may know less than the local copy does.
+        if (this.#run === undefined && !this.#heard.has(scope))
+          this.#take(scope, kvs.get(key), revision, false)
+      },
     })
     following.catch((error: unknown) => {
       world.logger.log('error', 'a configuration cannot be followed any more', {
@@ -203,7 +214,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     const { localCopy, world } = this.#options
     try {
       const copy = await localCopy?.read(this.service)
-      if (copy === undefined || this.#heard.size === 2 || this.#closing.signal.aborted) return
+      if (copy === undefined || this.#isConfirmed || this.#closing.signal.aborted) return
       await this.#evaluate(copy.records, true)
       if (this.#run?.isLocal === true) this.#confirmedAtMs = copy.confirmedAtMs
     } catch (error) {
@@ -217,16 +228,19 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     }
   }
 
-  #take(scope: ScopeName, kv: KeyValue | undefined, revision: number): void {
+  #take(scope: ScopeName, kv: KeyValue | undefined, revision: number, isConfirmed = true): void {
     const heard = this.#heard.get(scope)
-    if (heard !== undefined && revision < heard.revision) return
+    if (heard?.isConfirmed === true && revision < heard.revision) return
     try {
       const record = kv === undefined ? undefined : decodeRecord(kv.key, kv.value)
-      this.#heard.set(scope, { record, revision })
+      this.#heard.set(scope, { record, revision, isConfirmed })
     } catch (error) {
       this.#refuse({ kind: 'unreadable', message: asAlthingError(error).message })
       return
     }
+    // A replica that lacks both records may only be behind, and the schema's defaults would then be wrong.
+    const known = [...this.#heard.values()]
+    if (known.some((each) => !each.isConfirmed) && known.every((each) => each.record === undefined)) return
     // Before both are known, a view would have a layer missing.
     if (this.#heard.size < 2) return
     this.#isDirty = true
@@ -245,6 +259,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       })
     }
     this.#evaluating = undefined
+    if (!this.#silence.isSilent) this.#mark(false)
   }
 
   /** Only this gives readers something new to see: a view that is whole and fits. */
@@ -260,7 +275,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     const isSame = this.#run?.isLocal === isLocal && this.#isSeen(this.#run.records, records, result.view)
     this.#run = { records, isLocal }
     this.#problem = undefined
-    if (!isLocal) {
+    if (!isLocal && this.#isConfirmed) {
       this.#copyProblem = undefined
       this.#save()
     }
@@ -269,7 +284,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     this.#states.set({
       ...result.view,
       source: isLocal ? 'local-copy' : 'store',
-      stale: isLocal || this.#silence.isSilent,
+      stale: isLocal || this.#silence.isSilent || (this.#isDirty && this.current?.stale === true),
     })
     this.#tell()
     this.#ready.resolve()
@@ -321,6 +336,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   }
 
   #mark(stale: boolean): void {
+    // Old values stay stale until the newer ones have been checked.
+    if (!stale && this.#evaluating !== undefined) return
     const { latest } = this.#states
     if (latest !== undefined && latest.stale !== stale && latest.source === 'store')
       this.#states.set({ ...latest, stale })

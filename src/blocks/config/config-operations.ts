@@ -19,6 +19,10 @@ import type { JsonSchema } from '../../core/schemas/json-schema.ts'
 
 export const about = 'manage the settings of services: versions, releases, secrets'
 
+const stale = z
+  .literal(true)
+  .optional()
+  .describe('there is no quorum: this is the last state that one replica knew')
 const anyJson = z.any()
 const labels = z.record(z.string(), z.string())
 
@@ -71,6 +75,7 @@ const configDocument = z
     stable: configVersion,
     staged: z.object({ version: configVersion, ...rule, steps: z.array(step) }).optional(),
     schema: z.record(z.string(), anyJson).optional(),
+    stale,
   })
   .meta({ id: 'ConfigDocument' }) satisfies Describes<ConfigDocument>
 
@@ -97,6 +102,7 @@ const effectiveConfig = z
       z.string(),
       z.intersection(shownValue, z.object({ layer: z.enum(['global', 'service', 'instance']) })),
     ),
+    stale,
   })
   .meta({ id: 'EffectiveConfig' }) satisfies Describes<EffectiveConfig>
 
@@ -130,6 +136,7 @@ const scopeSummary = z
     hasSchema: z.boolean(),
     author: z.string(),
     atMs: z.number(),
+    stale,
   })
   .meta({ id: 'ConfigScope' }) satisfies Describes<ScopeSummary>
 

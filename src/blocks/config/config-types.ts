@@ -4,6 +4,7 @@ import type { ReleaseStep, VersionCause } from './config-record.ts'
 import type { JsonSchema } from '../../core/schemas/json-schema.ts'
 import type { JsonValue } from '../../core/base/json-value.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
+import type { MaybeStale } from '../../core/block/last-known.ts'
 
 export interface OpenConfigOptions<Values> {
   /** What the merged view must be, and what type it has. Default: any JSON values. Defaults and conversions of the schema apply. */
@@ -113,7 +114,7 @@ export interface StagedRelease {
 }
 
 /** A scope as it stands. */
-export interface ConfigDocument {
+export interface ConfigDocument extends MaybeStale {
   /** A service's name, or `*` for the global layer. */
   readonly scope: string
   /** The newest version, staged or not. 0: nothing written yet. */
@@ -137,7 +138,7 @@ export interface ConfigDifference {
 }
 
 /** The merged view of one instance, with where each value comes from. */
-export interface EffectiveConfig {
+export interface EffectiveConfig extends MaybeStale {
   readonly service: string
   readonly instance?: string
   readonly version: number
@@ -160,7 +161,7 @@ export interface InstanceReport {
   readonly sinceMs: number
 }
 
-export interface ScopeSummary {
+export interface ScopeSummary extends MaybeStale {
   readonly scope: string
   readonly latest: number
   readonly stable: number

@@ -68,6 +68,7 @@ import {
 import { checkedLabels } from './staged-release.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { SecretKeys } from '../../core/contracts/secret-keys.ts'
+import { readOrLastKnown } from '../../core/block/last-known.ts'
 
 export const configRequirements: Requirements = {
   recipe: 'config',
@@ -254,12 +255,14 @@ export class ConfigService extends Service {
   }
 
   async get(scope: string, options: ReadConfigOptions = {}): Promise<ConfigDocument> {
-    const record = await readRecord(this.#openStore, scope, options)
-    return shownDocument(
-      scope,
-      record ?? { lineage: '', latest: 0, stable: emptyVersion },
-      this.#reveals(options),
-    )
+    return await readOrLastKnown(options, async (call) => {
+      const record = await readRecord(this.#openStore, scope, call)
+      return shownDocument(
+        scope,
+        record ?? { lineage: '', latest: 0, stable: emptyVersion },
+        this.#reveals(options),
+      )
+    })
   }
 
   /** What an instance of the service would run now, and where each value comes from. */
@@ -272,9 +275,10 @@ export class ConfigService extends Service {
   ): Promise<EffectiveConfig> {
     registryName('service', service)
     const { instance = '', labels = {} } = options
-    const [global, own] = await Promise.all(
-      [globalScope, service].map((scope) => readRecord(this.#openStore, scope, options)),
+    const found = await readOrLastKnown(options, (call) =>
+      Promise.all([globalScope, service].map((scope) => readRecord(this.#openStore, scope, call))),
     )
+    const [global, own] = found
     const records = { global, service: own }
     // Nobody in particular: what is staged is for named instances.
     const shown = instance === '' ? { global: stableOnly(global), service: stableOnly(own) } : records
@@ -289,11 +293,17 @@ export class ConfigService extends Service {
       version: chosen.service.version,
       globalVersion: chosen.global.version,
       values: Object.fromEntries(values),
+      ...(found.stale && { stale: true }),
     }
   }
 
   /** Every scope that has a configuration, the global layer first. */
   async list(options: CallOptions = {}): Promise<readonly ScopeSummary[]> {
+    const scopes = await readOrLastKnown(options, (call) => this.#scopes(call))
+    return scopes.stale ? scopes.map((each) => ({ ...each, stale: true })) : scopes
+  }
+
+  async #scopes(options: CallOptions): Promise<readonly ScopeSummary[]> {
     const { kvs } = await readWholeRange(this.#openStore, currentRange, options)
     return kvs.map((kv) => summaryOf(scopeOfCurrentKey(kv.key), decodeRecord(kv.key, kv.value)))
   }
@@ -349,7 +359,7 @@ export class ConfigService extends Service {
     if (!this.#parts.box.hasKeys)
       throw invalidArgument('keys', 'none', 'at least one: this process has no keys for secrets')
     const scopes =
-      scope === undefined ? (await this.list(call)).map((each) => each.scope) : [checkedScope(scope)]
+      scope === undefined ? (await this.#scopes(call)).map((each) => each.scope) : [checkedScope(scope)]
     let total: Rotation = { resealed: 0, unchanged: 0 }
     for (const each of scopes) {
       const { resealed, unchanged } = await rotateScope(this.#openStore, this.#parts.box, each, call)

@@ -15,9 +15,9 @@ export function formatScopes(scopes: readonly ScopeSummary[]): string {
   if (scopes.length === 0) return 'nothing is configured\n'
   return formatTable([
     ['SCOPE', 'VERSION', 'STAGED', 'KEYS', 'SCHEMA', 'BY', 'AT'],
-    ...scopes.map(({ scope, stable, staged, keys, hasSchema, author, atMs }) => [
+    ...scopes.map(({ scope, stable, staged, keys, hasSchema, author, atMs, stale }) => [
       scope,
-      stable,
+      stale ? `${stable} (stale)` : stable,
       staged === undefined ? '' : `${staged.version} for ${staged.share} %`,
       keys,
       hasSchema ? 'yes' : 'no',

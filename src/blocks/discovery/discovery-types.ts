@@ -1,5 +1,6 @@
 import type { Duration } from '../../core/base/duration.ts'
 import type { CheckSpec, HealthCheck } from './check-types.ts'
+import type { MaybeStale } from '../../core/block/last-known.ts'
 
 /** Where an instance stands in its life. `draining`: it still serves what it has, and must be given nothing new. */
 export type InstanceState = 'up' | 'draining'
@@ -127,7 +128,7 @@ export interface LiveSet {
   readonly service: string
   /** Before the first answer of the store: no instances, stale, revision 0. */
   readonly current: LiveSetState
-  /** Resolves once the set has been read for the first time; rejects with `closed` when it is closed before. */
+  /** Resolves once the set has been read for the first time, from one replica if there is no quorum; rejects with `closed` when it is closed before. */
   readonly ready: Promise<void>
   /** The state now, then each later one. A slow reader skips to the newest: nothing is queued. Ends on `close`. */
   readonly changes: AsyncIterable<LiveSetState>
@@ -141,9 +142,12 @@ export interface LiveSet {
 export interface ServiceDirectory {
   register(options: RegisterOptions): Promise<Registration>
   /** The instances now, read from the store, whatever their state and health. Ordered by id. */
-  instances(service: string, options?: { readonly signal?: AbortSignal }): Promise<readonly ServiceInstance[]>
+  instances(
+    service: string,
+    options?: { readonly signal?: AbortSignal },
+  ): Promise<readonly ServiceInstance[] & MaybeStale>
   /** Names of the services that have an instance. Sorted. */
-  services(options?: { readonly signal?: AbortSignal }): Promise<readonly string[]>
+  services(options?: { readonly signal?: AbortSignal }): Promise<readonly string[] & MaybeStale>
   watch(service: string, options?: WatchServiceOptions): LiveSet
   /** Closes the live sets and deregisters all registrations made here. Idempotent. */
   close(): Promise<void>

@@ -31,6 +31,7 @@ import { readWholeRange } from '../../core/block/range-pages.ts'
 import { RegistrationHandle } from './registration.ts'
 import { assertBalancerOptions, type BalancerOptions, ServiceBalancer } from './service-balancer.ts'
 import { SharedLeases } from './shared-leases.ts'
+import { type MaybeStale, readOrLastKnown } from '../../core/block/last-known.ts'
 
 export const discoveryRequirements: Requirements = {
   recipe: 'discovery',
@@ -105,17 +106,21 @@ export class Discovery extends Service implements ServiceDirectory {
   async instances(
     service: string,
     options: { readonly signal?: AbortSignal } = {},
-  ): Promise<readonly ServiceInstance[]> {
+  ): Promise<readonly ServiceInstance[] & MaybeStale> {
     this.assertOpen()
-    const { kvs } = await readWholeRange(this.store, serviceRange(service), options)
-    return kvs.flatMap((kv) => decodeInstance(kv) ?? [])
+    return await readOrLastKnown(options, async (call) => {
+      const { kvs } = await readWholeRange(this.store, serviceRange(service), call)
+      return kvs.flatMap((kv) => decodeInstance(kv) ?? [])
+    })
   }
 
-  async services(options: { readonly signal?: AbortSignal } = {}): Promise<readonly string[]> {
+  async services(options: { readonly signal?: AbortSignal } = {}): Promise<readonly string[] & MaybeStale> {
     const range = { ...prefixRange(servicesPrefix), keysOnly: true }
     this.assertOpen()
-    const { kvs } = await readWholeRange(this.store, range, options)
-    return [...new Set(kvs.map((kv) => serviceOfKey(kv.key)))].sort()
+    return await readOrLastKnown(options, async (call) => {
+      const { kvs } = await readWholeRange(this.store, range, call)
+      return [...new Set(kvs.map((kv) => serviceOfKey(kv.key)))].sort()
+    })
   }
 
   watch(service: string, options: WatchServiceOptions = {}): LiveSet & AsyncDisposable {

@@ -6,7 +6,7 @@ import { Conflated } from '../../core/block/conflated.ts'
 import type { LiveSet, LiveSetState } from './discovery-types.ts'
 import { serviceRange } from './instance-entry.ts'
 import { InstanceList } from './instance-list.ts'
-import { followRange } from '../../core/block/range-follower.ts'
+import { followRange, type RangeState } from '../../core/block/range-follower.ts'
 import { isolatedListener } from '../../core/block/isolated-listener.ts'
 
 export interface LiveSetOptions {
@@ -39,6 +39,12 @@ export class WatchedLiveSet implements LiveSet {
     const ready = createDeferred<void>()
     this.ready = ready.promise
     ready.promise.catch(() => {})
+    const show = (state: RangeState, stale: boolean): void => {
+      const { revision } = state
+      this.#revision = revision
+      this.#states.set({ instances: this.#list.take(state), stale, revision })
+      ready.resolve()
+    }
     const following = followRange({
       store: options.store,
       world: options.world,
@@ -46,12 +52,8 @@ export class WatchedLiveSet implements LiveSet {
       signal: this.#closing.signal,
       progressMs: Math.ceil(options.staleAfterMs / 3),
       onHeard: (revision) => this.#onHeard(revision),
-      onState: (state) => {
-        const { revision } = state
-        this.#revision = revision
-        this.#states.set({ instances: this.#list.take(state), stale: false, revision })
-        ready.resolve()
-      },
+      onState: (state) => show(state, false),
+      onLastKnown: (state) => show(state, true),
     })
     following.then(
       () => ready.reject(new AlthingError('closed', 'the live set was closed before it was read')),
@@ -102,9 +104,8 @@ export class WatchedLiveSet implements LiveSet {
     this.#heardMs = world.clock.monotonicMs()
     this.#revision = Math.max(this.#revision, revision)
     const state = this.#states.latest
-    // The first state is not known yet: it comes right after.
-    if (state?.stale === true && state !== unknown) this.#states.set({ ...state, stale: false })
-    this.#silence ??= world.timers.after(staleAfterMs, () => this.#onSilence())
+    if (state?.stale === true) this.#states.set({ ...state, stale: false })
+    if (!this.isClosed) this.#silence ??= world.timers.after(staleAfterMs, () => this.#onSilence())
   }
 
   #onSilence(): void {

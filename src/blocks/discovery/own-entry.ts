@@ -42,8 +42,10 @@ export class OwnEntry {
     const entry = this.wanted
     const formerToken = this.#hold?.fence.token
     this.#hold = await enterRegistry(this.#parts, encodeInstanceEntry(entry), { takeOver, formerToken })
-    this.#revision = this.#hold.fence.token
-    this.#stored = entry
+    // A resumed entry keeps its stored value until the next write.
+    const isResumed = this.#hold.fence.token === formerToken
+    if (!isResumed) this.#revision = this.#hold.fence.token
+    this.#stored = isResumed ? undefined : entry
     return this.#hold.lost
   }
 

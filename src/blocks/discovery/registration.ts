@@ -178,7 +178,7 @@ export class RegistrationHandle implements Registration {
   }
 
   async #onLost(cause: AlthingError): Promise<void> {
-    const { world, reregister } = this.#options
+    const { world, reregister, ttlMs } = this.#options
     if (this.#ending.signal.aborted) return
     world.logger.log('warn', 'a registration was lost', {
       service: this.service,
@@ -186,7 +186,9 @@ export class RegistrationHandle implements Registration {
       cause: cause.message,
     })
     if (!reregister) return this.#end(cause)
-    const backoff = new Backoff(world.random, pauses)
+    // The old entry lasts for one TTL after the store returns.
+    const maxMs = Math.max(pauses.minMs, Math.min(pauses.maxMs, ttlMs / 4))
+    const backoff = new Backoff(world.random, { ...pauses, maxMs })
     while (!this.#ending.signal.aborted) {
       try {
         await this.#enter(false)

@@ -1,5 +1,5 @@
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import type { KeyValue, LeaseId, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { fenceCompare } from '../../core/block/fencing.ts'
@@ -7,6 +7,7 @@ import { releaseQuietly } from '../../core/leases/release-quietly.ts'
 import { decodeInstanceEntry, instanceKey } from './instance-entry.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { SharedLeases } from './shared-leases.ts'
+import { writtenAt } from '../../core/block/key-operations.ts'
 
 export interface RegistryDependencies {
   readonly store: Store
@@ -23,8 +24,8 @@ export interface RegistryDependencies {
 const attemptsMax = 5
 
 /**
- * Makes the key of an instance, on a lease of the process. An entry that is there already is replaced when it is one's own former one (`formerToken`, or of an
- * attempt whose outcome was unknown), or whoever's with `takeOver`; otherwise `conflict`.
+ * Makes the key of an instance, on a lease of the process. Its own former entry (`formerToken`) is resumed. One from an attempt
+ * with an unknown outcome is replaced, as is anyone's with `takeOver`; otherwise `conflict`.
  */
 export async function enterRegistry(
   dependencies: RegistryDependencies,
@@ -35,6 +36,11 @@ export async function enterRegistry(
   const key = instanceKey(service, id)
   const lease = await dependencies.leases.take(dependencies.ttlMs)
   lease.own({ key, compare: { target: 'value', key, op: '=', value } })
+  const holdOf = (token: number): ExclusiveHold => {
+    const fence = { key, token }
+    lease.own({ key, compare: fenceCompare(fence) })
+    return new ExclusiveHold({ store, world, keeper, fence, lease, what: `registration ${service}/${id}` })
+  }
   try {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const reply = await store.txn({
@@ -42,21 +48,12 @@ export async function enterRegistry(
         then: [{ op: 'put', key, value, lease: lease.id }],
         else: [{ op: 'range', key }],
       })
-      if (reply.succeeded) {
-        const fence = { key, token: reply.revision }
-        lease.own({ key, compare: fenceCompare(fence) })
-        return new ExclusiveHold({
-          store,
-          world,
-          keeper,
-          fence,
-          lease,
-          what: `registration ${service}/${id}`,
-        })
-      }
+      if (reply.succeeded) return holdOf(reply.revision)
       const found = reply.replies[0]
       const existing = found?.op === 'range' ? found.kvs[0] : undefined
-      if (existing !== undefined) await removeFormer(dependencies, existing, options)
+      if (existing === undefined) continue
+      if (existing.createRevision !== options.formerToken) await removeFormer(dependencies, existing, options)
+      else if (await moveToLease(store, existing, lease.id)) return holdOf(existing.createRevision)
     }
     throw taken(dependencies)
   } catch (error) {
@@ -65,15 +62,26 @@ export async function enterRegistry(
   }
 }
 
+/** After an outage all instances register again at once. Deleting their entries first would show an empty service. */
+async function moveToLease(
+  store: Store,
+  { key, value, modRevision }: KeyValue,
+  lease: LeaseId,
+): Promise<boolean> {
+  const reply = await store.txn({
+    compare: [writtenAt(key, modRevision)],
+    then: [{ op: 'put', key, value, lease }],
+  })
+  return reply.succeeded
+}
+
 /** Removed and made anew, never overwritten: the new registration has a larger token, and the former holder's is refused. */
 async function removeFormer(
   dependencies: RegistryDependencies,
   existing: KeyValue,
-  options: { readonly takeOver: boolean; readonly formerToken: number | undefined },
+  options: { readonly takeOver: boolean },
 ): Promise<void> {
-  const isOwn =
-    existing.createRevision === options.formerToken ||
-    decodeInstanceEntry(existing.value)?.nonce === dependencies.nonce
+  const isOwn = decodeInstanceEntry(existing.value)?.nonce === dependencies.nonce
   if (!isOwn && !options.takeOver) throw taken(dependencies)
   await dependencies.store.txn({
     compare: [fenceCompare({ key: existing.key, token: existing.createRevision })],

@@ -42,6 +42,7 @@ export class ServiceCatalogue {
   readonly #following: Promise<void>
   #checkedCount = 0
   #revision = 0
+  #isConfirmed = false
   #heardMs: number | undefined
 
   constructor(options: ServiceCatalogueOptions) {
@@ -55,6 +56,10 @@ export class ServiceCatalogue {
       progressMs: Math.ceil(staleAfterMs / 3),
       onHeard: (revision) => this.#onHeard(revision),
       onState: (state) => this.#onState(state),
+      onLastKnown: (state) => {
+        this.#revision = state.revision
+        this.#onState(state)
+      },
     }).catch((error: unknown) => {
       if (this.#closing.signal.aborted) return
       world.logger.log('error', 'the registry of services cannot be followed any more', {
@@ -66,7 +71,7 @@ export class ServiceCatalogue {
   get freshness(): Freshness {
     const nowMs = this.#options.world.clock.monotonicMs()
     const ageMs = this.#heardMs === undefined ? 0 : nowMs - this.#heardMs
-    const stale = this.#heardMs === undefined || ageMs > staleAfterMs || !this.#isConnected
+    const stale = !this.#isConfirmed || ageMs > staleAfterMs || !this.#isConnected
     return { isKnown: this.#heardMs !== undefined, stale, ageMs, revision: this.#revision }
   }
 
@@ -111,6 +116,7 @@ export class ServiceCatalogue {
   }
 
   #onHeard(revision: number): void {
+    this.#isConfirmed = true
     if (this.#isConnected) this.#heardMs = this.#options.world.clock.monotonicMs()
     this.#revision = Math.max(this.#revision, revision)
   }

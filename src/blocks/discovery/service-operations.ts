@@ -17,6 +17,7 @@ import type { ServiceInstance } from './discovery-types.ts'
 import { HostedRegistrations } from './hosted-registrations.ts'
 import { serviceRange, servicesPrefix } from './instance-entry.ts'
 import { groupServices, type Lookup, type LookupOptions, matches, readRegistry } from './service-view.ts'
+import { readOrLastKnown } from '../../core/block/last-known.ts'
 
 declare module '../../core/block/operation.ts' {
   interface Desk {
@@ -139,7 +140,7 @@ const registration = {
 const { read, change } = operationsOn(({ store, world, allowsScripts, lookUpServices }) => ({
   lookUp: (range: KeySpan, { consistency, timeout }: Given<typeof readFields>, call: CallOptions) =>
     lookUpServices?.(range, { ...call, consistency, timeoutMs: timeout ?? lookupTimeoutMs }) ??
-    readRegistry(store, range, call),
+    readOrLastKnown(call, (options) => readRegistry(store, range, options)),
   hosted: new HostedRegistrations(store, world),
   allowsScripts,
 }))

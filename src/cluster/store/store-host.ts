@@ -108,7 +108,7 @@ export class StoreHost implements GroupCopy {
     this.mayHaveLiars = mayHaveLiars(start.protocol)
     this.model = model
     this.#disk = disk
-    this.watches = new WatchHub(world, model, options)
+    this.watches = new WatchHub(world, model, { ...options, isInTouch: () => this.group.leader !== 0 })
     this.reserveShare = options.bounds?.reserveShare ?? withoutBlocks
     this.#admission = new StoreAdmission(model, options.bounds, () => disk?.hasEngine === true)
     this.requestLimits = requestLimits(options.bounds?.request ?? {})

@@ -4,11 +4,12 @@ import { Backoff } from '../base/backoff.ts'
 import { type ByteString, type KeySpan } from '../base/bytes.ts'
 import { reportFailure } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
-import type { KeyValue, Store, WatchBatch } from '../contracts/store.ts'
+import type { KeyValue, ReadOptions, Store, WatchBatch } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { readWholeRange } from './range-pages.ts'
 import { probeReachability } from './reachability-probe.ts'
+import { readOrLastKnown } from './last-known.ts'
 
 export interface RangeFollowerOptions {
   readonly store: Store
@@ -17,8 +18,10 @@ export interface RangeFollowerOptions {
   readonly signal: AbortSignal
   /** The range changed, or was read for the first time. Not called for what lies between two states that arrive together. */
   readonly onState: (state: RangeState) => void
-  /** The store answered or reported something, up to this revision (0: that it is there). */
+  /** The store answered or reported something, up to this revision (0: that it is there). Called after `onState`. */
   readonly onHeard?: (revision: number) => void
+  /** The first read found no quorum, and one replica has this state. Called at most once, before any `onState`. */
+  readonly onLastKnown?: (state: RangeState) => void
   /** See `WatchRequest.progressMs`. */
   readonly progressMs?: number
 }
@@ -31,6 +34,7 @@ export interface RangeState {
 }
 
 const pauses = { minMs: 100, maxMs: 2_000 }
+const silenceMsMin = 5_000
 
 /**
  * Holds a copy of a range and keeps it up to date: reads it once, then follows its watch. What it knows stays while the store cannot be
@@ -44,9 +48,23 @@ export function followRange(options: RangeFollowerOptions): Promise<void> {
 
 async function follow(options: RangeFollowerOptions): Promise<void> {
   const backoff = new Backoff(options.world.random, pauses)
+  const { store, range, signal } = options
+  const read = (call: ReadOptions) => readWholeRange(store, range, call)
+  let { onLastKnown } = options
   while (!options.signal.aborted) {
     try {
-      await followOnce(options, () => backoff.reset())
+      const first = await (onLastKnown === undefined ? read({ signal }) : readOrLastKnown({ signal }, read))
+      if (signal.aborted) return
+      const state = { revision: first.revision, kvs: new Map(first.kvs.map((kv) => [kv.key, kv])) }
+      if (!('stale' in first)) {
+        onLastKnown = undefined
+        backoff.reset()
+        await followFrom(state, options)
+      } else if (state.revision > 1 || state.kvs.size > 0) {
+        // A replica that has applied nothing yet is not believed.
+        onLastKnown?.(state)
+        onLastKnown = undefined
+      }
     } catch (error) {
       if (options.signal.aborted) return
       if (isAlthingError(error) && !error.retryable && error.code !== 'compacted') throw error
@@ -56,14 +74,19 @@ async function follow(options: RangeFollowerOptions): Promise<void> {
   }
 }
 
-async function followOnce(options: RangeFollowerOptions, onSuccess: () => void): Promise<void> {
+async function followFrom(
+  first: { readonly revision: number; readonly kvs: Map<ByteString, KeyValue> },
+  options: RangeFollowerOptions,
+): Promise<void> {
   const { store, range, signal } = options
-  const first = await readWholeRange(store, range, { signal })
-  if (signal.aborted) return
-  onSuccess()
-  const kvs = new Map(first.kvs.map((kv) => [kv.key, kv]))
-  options.onHeard?.(first.revision)
-  options.onState({ revision: first.revision, kvs })
+  const { kvs } = first
+  let answers = 0
+  const onHeard = (revision: number): void => {
+    answers++
+    if (!signal.aborted) options.onHeard?.(revision)
+  }
+  options.onState(first)
+  onHeard(first.revision)
   const watch = store.watch({
     ...range,
     fromRevision: first.revision + 1,
@@ -71,19 +94,35 @@ async function followOnce(options: RangeFollowerOptions, onSuccess: () => void):
     progressMs: options.progressMs,
   })
   const over = new AbortController()
-  void probeWhereWatchesAreSilent(options, anySignal([signal, over.signal]))
+  const ended = anySignal([signal, over.signal])
+  void probeWhereWatchesAreSilent({ ...options, onHeard }, ended)
+  if (options.progressMs !== undefined)
+    void untilSilent(options.world, options.progressMs, () => answers, ended).then(() => watch.close())
   try {
     for await (const batch of watch) {
       if (signal.aborted) return
       const changed = applyBatch(kvs, batch)
-      options.onHeard?.(batch.revision)
-      if (changed === undefined) continue
       const { revision } = batch
-      options.onState(changed === 'any' ? { revision, kvs } : { revision, kvs, changed })
+      if (changed !== undefined)
+        options.onState(changed === 'any' ? { revision, kvs } : { revision, kvs, changed })
+      onHeard(revision)
     }
   } finally {
     over.abort()
     watch.close()
+  }
+}
+
+/** The watch may be on a node that is cut off from the others. Reading again finds the majority. */
+async function untilSilent(
+  world: Pick<World, 'timers'>,
+  progressMs: number,
+  answers: () => number,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let before = -1; answers() > before && !signal.aborted; ) {
+    before = answers()
+    await pause(world, Math.max(silenceMsMin, 3 * progressMs), signal)
   }
 }
 

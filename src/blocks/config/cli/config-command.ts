@@ -14,6 +14,7 @@ import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { readJsonInput } from '../../../cli/read-input.ts'
 import { type TargetOptions, withStore } from '../../../cli/target.ts'
+import { noteIfStale } from '../../../cli/stale-notice.ts'
 
 const scope = { '<scope>': "the service, or '*' for what all services share" } as const
 const read = { '--keys <file>': 'keys for secrets (or $ALTHING_CONFIG_KEYS_FILE)' } as const
@@ -65,7 +66,11 @@ function registerReads(config: Command): void {
     run: ({ scope, key, reveal = false, ...options }) =>
       key === undefined
         ? run(options, (service) => service.get(scope, { reveal }), formatDocument)
-        : run(options, async (service) => valueOf(await service.get(scope, { reveal }), key), formatValue),
+        : run(
+            options,
+            async (service) => valueOf(noteIfStale(await service.get(scope, { reveal })), key),
+            formatValue,
+          ),
   })
   addCommand(config, 'history', {
     onlyReads: true,
@@ -253,7 +258,7 @@ async function run<T>(
   await withStore(
     options,
     async ({ config }) => {
-      const result = await work(config)
+      const result = noteIfStale(await work(config))
       await print(options.json, result, format(result))
     },
     { configKeys: options.keys },

@@ -8,6 +8,7 @@ import { formatServices } from '../format-services.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { operations } from '../service-operations.ts'
+import { noteIfStale, noteStale } from '../../../cli/stale-notice.ts'
 
 const takes = {
   '[name]': 'this service only',
@@ -27,8 +28,8 @@ export function registerServicesCommand(program: Command): void {
 async function list(desk: Desk, { name, json }: ServicesOptions): Promise<void> {
   const services =
     name === undefined
-      ? await answerOf(desk, operations.list, {})
-      : [await answerOf(desk, operations.get, { name, health: 'any' })]
+      ? await answerOf(desk, operations.list, {}, { setHeader: noteStale })
+      : [noteIfStale(await answerOf(desk, operations.get, { name, health: 'any' }))]
   const found = services.flatMap(({ instances }) => instances)
   await print(json, found, formatServices(found, desk.world.clock.wallMs()))
 }

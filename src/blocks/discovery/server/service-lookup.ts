@@ -1,4 +1,4 @@
-import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { isOutage } from '../../../core/block/last-known.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import type { HttpContext } from '../../../server/http/http-context.ts'
 import { instancesIn, type Lookup, type LookupOptions, readRegistry } from '../service-view.ts'
@@ -18,8 +18,7 @@ export async function lookUp(
     try {
       return await readRegistry(http.store, range, { timeoutMs, signal })
     } catch (error) {
-      const isCutOff = isAlthingError(error, 'unavailable') || isAlthingError(error, 'timeout')
-      if (!isCutOff || signal?.aborted === true) throw error
+      if (!isOutage(error) || signal?.aborted === true) throw error
     }
   }
   const { revision, kvs } = await readHere(http, range)

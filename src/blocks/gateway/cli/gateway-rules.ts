@@ -19,7 +19,8 @@ export function followRules(
 
 async function storeForm({ config, world }: Althing, name: string): Promise<void> {
   try {
-    const { schema } = await config.get(name)
+    const { schema, stale } = await config.get(name)
+    if (stale) throw new Error('the store has no quorum')
     if (schema === undefined || isOlder(schema))
       await config.setSchema(name, gatewayRules, { author: 'gateway', message: 'the form of rules' })
   } catch (error) {

@@ -33,6 +33,7 @@ export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
   watch(service: string): LiveSet {
     const live = this.#directory.watch(service)
     const last = Object.hasOwn(this.#known, service) ? this.#known[service] : undefined
+    let isHeard = false
     return {
       service,
       ready: last === undefined ? live.ready : Promise.resolve(),
@@ -40,7 +41,8 @@ export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
       changes: live.changes,
       subscribe: (listener) =>
         live.subscribe((state) => {
-          const isHeard = state.revision > 0
+          // A replica without a quorum may know less than the file does.
+          isHeard ||= state.revision > 0 && !state.stale
           if (isHeard) this.#remember(service, state.instances)
           listener(isHeard || last === undefined ? state : { ...state, instances: last })
         }),

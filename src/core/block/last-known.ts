@@ -1,0 +1,37 @@
+import { isAlthingError } from '../contracts/errors.ts'
+import type { CallOptions, ReadOptions } from '../contracts/store.ts'
+
+export interface MaybeStale {
+  /** Set if the store had no quorum. This is then the last state that one replica knew. */
+  readonly stale?: true
+}
+
+/** Long enough to get past one replica that does not answer. */
+const replicaTimeoutMs = 3_000
+const recheckTimeoutMs = 1_000
+
+/** Reads linearizably. Where that fails for want of a quorum, reads one replica and marks the result. If both fail, rejects with the first error. */
+export async function readOrLastKnown<T extends object>(
+  options: CallOptions,
+  read: (options: ReadOptions) => Promise<T>,
+): Promise<T & MaybeStale> {
+  const tryFor = (maxMs: number, consistency?: 'serializable'): Promise<T | undefined> =>
+    read({ ...options, consistency, timeoutMs: Math.min(options.timeoutMs ?? maxMs, maxMs) }).catch(
+      (error: unknown) => {
+        if (!isOutage(error)) throw error
+        return undefined
+      },
+    )
+  try {
+    return await read(options)
+  } catch (error) {
+    const known = isOutage(error) ? await tryFor(replicaTimeoutMs, 'serializable') : undefined
+    if (known === undefined) throw error
+    // The replica may have answered only because the whole store has just come back.
+    return (await tryFor(recheckTimeoutMs)) ?? Object.assign(known, { stale: true } as const)
+  }
+}
+
+export function isOutage(error: unknown): boolean {
+  return isAlthingError(error, 'unavailable') || isAlthingError(error, 'timeout')
+}
