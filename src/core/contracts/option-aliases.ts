@@ -8,7 +8,7 @@ export function resolveAliases<Options extends object | undefined>(
 ): Options {
   if (typeof options !== 'object' || options === null) return options
   let resolved = options as Record<string, unknown>
-  for (const alias in aliases) {
+  for (const alias of Object.keys(aliases)) {
     if (resolved[alias] === undefined) continue
     const original = Reflect.get(aliases, alias) as string
     const { [alias]: value, ...others } = resolved
