@@ -3,9 +3,16 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
+import { createDeferred } from '../../core/base/deferred.ts'
 import { open } from '../althing.ts'
 import { NodeHttpProxyHost } from './adapters/http-proxy.ts'
-import { createGateway, type Gateway, type GatewayOptions, type RoutedGatewayOptions } from './gateway.ts'
+import {
+  createGateway,
+  type Gateway,
+  type GatewayOptions,
+  type RoutedGatewayOptions,
+  type RuleSource,
+} from './gateway.ts'
 import type { GatewayRule } from './rules/gateway-rule.ts'
 import { gatewayRules } from './rules/gateway-rule-schema.ts'
 
@@ -214,6 +221,19 @@ test('rules come from the configuration centre, and the last good ones stay', as
 
   await config.set('edge', { routes: [{ service: 'site' }] }, { author })
   await expect.poll(async () => (await ask(gateway, '/orders')).body.service).toBe('site')
+})
+
+test('a gateway opens with the rules that are still being read', async () => {
+  const { gatewayWith } = await bed(['site', 'orders'])
+  const read = createDeferred<void>()
+  const subscribe: RuleSource['subscribe'] = (listener) => {
+    setImmediate(() => {
+      listener({ values: { routes: twoServices } })
+      read.resolve()
+    })
+    return () => {}
+  }
+  expect((await gatewayWith({ routes: { ready: read.promise, subscribe } })).services()).toHaveLength(2)
 })
 
 test('one of service and routes is given', async () => {

@@ -1,3 +1,4 @@
+import { settledWithin } from '../../core/contracts/waiting.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -38,6 +39,8 @@ export interface GatewayDependencies {
 
 /** Rules that change while the gateway runs. A reader of `althing.config` with the schema `gatewayRules` is one. */
 export interface RuleSource {
+  /** A promise for the first rules. `createGateway` waits up to 2 s for it. */
+  readonly ready?: unknown
   /** Calls `listener` with the rules as soon as they are known, and with each later state. Returns the way to stop. */
   subscribe(listener: (state: { readonly values: { readonly routes?: unknown } }) => void): () => void
 }
@@ -122,6 +125,7 @@ export interface WhyQuestion {
   readonly headers?: Readonly<Record<string, string>>
 }
 
+const rulesMsMax = 2_000
 const optionNames = [
   'service',
   'routes',
@@ -174,6 +178,8 @@ export async function createGateway(
     await gateway.close()
     throw error
   }
+  if (isSource(routes) && timers !== undefined)
+    await settledWithin({ timers }, Promise.resolve(routes.ready), rulesMsMax)
   return gateway
 }
 
