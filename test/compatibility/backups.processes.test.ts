@@ -10,27 +10,29 @@ import { NodeOfRelease } from './node-of-release.ts'
 import { expectFiles } from './opened-files.test-support.ts'
 import { expectStores } from './opened-shards.test-support.ts'
 import { withS3Endpoint } from './s3-endpoint.ts'
-import { readStored, storedFile } from './stored-data.ts'
+import { newestInCi, readStored, storedFile } from './stored-data.ts'
 
 afterEach(async () => {
   await killAllChildren()
   removeScratchFolders()
 })
 
-test.each(readdirSync(storedFile('files')))('the backup files/%s becomes a new cluster', async (name) => {
-  const backup = join(scratchFolder('backup'), 'cluster.bak')
-  writeFileSync(backup, gunzipSync(readStored(`files/${name}/cluster.bak.gz`)))
-  const { url } = await NodeOfRelease.restore(command, backup)
-  await expectFiles(url)
-  await withS3Endpoint(command, url, async (s3) => {
-    const { Bucket, Key } = recordedObject
-    const ContentType = name === '1' ? 'text/größe' : recordedObject.ContentType
-    expect(await s3.headObject({ Bucket, Key })).toMatchObject({ ContentLength: 6, ContentType })
-    expect((await s3.listMultipartUploads({ Bucket })).Uploads).toMatchObject([{ Key }])
+for (const name of readdirSync(storedFile('files')))
+  test(`the backup files/${name} becomes a new cluster`, newestInCi(name), async () => {
+    const backup = join(scratchFolder('backup'), 'cluster.bak')
+    writeFileSync(backup, gunzipSync(readStored(`files/${name}/cluster.bak.gz`)))
+    const { url } = await NodeOfRelease.restore(command, backup)
+    await expectFiles(url)
+    await withS3Endpoint(command, url, async (s3) => {
+      const { Bucket, Key } = recordedObject
+      const ContentType = name === '1' ? 'text/größe' : recordedObject.ContentType
+      expect(await s3.headObject({ Bucket, Key })).toMatchObject({ ContentLength: 6, ContentType })
+      expect((await s3.listMultipartUploads({ Bucket })).Uploads).toMatchObject([{ Key }])
+    })
   })
-})
 
-test.each(readdirSync(storedFile('shards')))('the backup shards/%s becomes a new cluster', async (name) => {
-  const { url } = await NodeOfRelease.restore(command, storedFile(`shards/${name}/node.bak`))
-  await expectStores(url)
-})
+for (const name of readdirSync(storedFile('shards')))
+  test(`the backup shards/${name} becomes a new cluster`, newestInCi(name), async () => {
+    const { url } = await NodeOfRelease.restore(command, storedFile(`shards/${name}/node.bak`))
+    await expectStores(url)
+  })

@@ -6,16 +6,19 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { testMasterKey } from './contents.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
-import { readStored, releases, releasesWithWork, unpackFolder } from './stored-data.ts'
+import { readStored, releases, releasesWithWork, storedFile, unpackFolder } from './stored-data.ts'
 
 afterAll(removeScratchFolders)
 
 describe.each(releases)('a folder of %s', (release) => {
-  test.each([
+  const cases: [part: string, cacheBytes: number | undefined][] = [
     ['log', undefined],
     ['snapshot', undefined],
     ['snapshot', 4_096],
-  ])('opens with all that was in it, and goes on: %s, cache %s', async (part, cacheBytes) => {
+  ]
+  if (existsSync(storedFile(`${release}/embedded-disk.json.gz`))) cases.push(['disk', 4_096])
+
+  test.each(cases)('opens with all that was in it, and goes on: %s, cache %s', async (part, cacheBytes) => {
     const name = `${release}/embedded-${part}`
     const folder = scratchFolder('embedded')
     unpackFolder(readStored(`${name}.json.gz`), folder)

@@ -31,7 +31,7 @@ async function expectWhole(sample: string, world: ReturnType<typeof createNodeWo
   }
 }
 
-describe.each(readdirSync(storedFile('keys')))('keys on disk in format %s', (name) => {
+describe.each(readdirSync(storedFile('keys')))('keys on disk of recording %s', (name) => {
   test.each(['flushed', 'cut-short'])('open with their history and leases: %s', async (kind) => {
     const dataFolder = unpacked(`${name}/${kind}`)
     for (let start = 0; start < 2; start++)

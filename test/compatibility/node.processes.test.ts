@@ -8,7 +8,15 @@ import { type Contents, testMasterKey } from './contents.ts'
 import { answersOf, operator, tokenOf } from './node-contents.ts'
 import { NodeOfRelease } from './node-of-release.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
-import { readJson, readStored, releases, releasesWithWork, storedFile, unpackFolder } from './stored-data.ts'
+import {
+  newestInCi,
+  readJson,
+  readStored,
+  releases,
+  releasesWithWork,
+  storedFile,
+  unpackFolder,
+} from './stored-data.ts'
 
 afterAll(async () => {
   await killAllChildren()
@@ -38,7 +46,7 @@ describe.each(releases)('a node of %s', (release) => {
     await node.kill()
   })
 
-  test('left a backup that becomes a new cluster', async () => {
+  test('left a backup that becomes a new cluster', newestInCi(release), async () => {
     const node = await NodeOfRelease.restore(command, storedFile(`${release}/node.bak`))
     await using althing = await open(node.url, options)
     await expectContents(althing, `${release}/node`)
@@ -50,13 +58,14 @@ describe.each(releases)('a node of %s', (release) => {
   })
 })
 
-test.each(releasesWithWork)('a backup of %s without blobs becomes a new cluster', async (release) => {
-  const backup = storedFile(`${release}/node-without-blobs.bak`)
-  const node = await NodeOfRelease.restore(command, backup, ['--blobs-elsewhere'])
-  await using althing = await open(node.url, options)
-  await expectContents(althing, `${release}/node`)
-  await expectWorkResumes(althing, `${release}/node`, { except: 'files' })
-})
+for (const release of releasesWithWork)
+  test(`a backup of ${release} without blobs becomes a new cluster`, newestInCi(release), async () => {
+    const backup = storedFile(`${release}/node-without-blobs.bak`)
+    const node = await NodeOfRelease.restore(command, backup, ['--blobs-elsewhere'])
+    await using althing = await open(node.url, options)
+    await expectContents(althing, `${release}/node`)
+    await expectWorkResumes(althing, `${release}/node`, { except: 'files' })
+  })
 
 test('the recorded backups cover formats 1 to 3', () => {
   const backups = ['d5745e6/node', '9de544b/node-without-blobs', '9de544b/node']

@@ -4,7 +4,7 @@ import { afterAll, describe, test } from 'vitest'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
 import { setUps, withServers } from './outside-servers.ts'
-import { readStored, releasesWithWork } from './stored-data.ts'
+import { newestInCi, readStored, releasesWithWork } from './stored-data.ts'
 
 afterAll(removeScratchFolders)
 
@@ -12,6 +12,7 @@ afterAll(removeScratchFolders)
 describe.concurrent.each(releasesWithWork)('the data of %s', (release) => {
   test.for(Object.entries(setUps))(
     'opens whole on %s, and its work resumes',
+    newestInCi(release),
     async ([engine, setUp], { skip }) => {
       for (const { missing } of Object.values(setUp)) if (missing !== undefined) skip(missing)
       const name = `${release}/${engine}`

@@ -1,4 +1,4 @@
-// Queues in PostgreSQL's job tables and in Redis's job keys, loaded into fresh servers: see `record-queues.ts`.
+// Queues in PostgreSQL's job tables and in Redis's job keys, loaded into fresh servers. These predate release 0.2.0.
 import { readdirSync } from 'node:fs'
 import { open } from 'althing'
 import { afterAll, describe, test } from 'vitest'

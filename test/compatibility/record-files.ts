@@ -1,5 +1,5 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import type { Althing, Blobs, BlockAdmin } from 'althing'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
@@ -15,7 +15,7 @@ import {
 import { done, NodeOfRelease } from './node-of-release.ts'
 import type { Release } from './release.ts'
 import { withS3Endpoint } from './s3-endpoint.ts'
-import { packFolder, store } from './stored-data.ts'
+import { packDisk, packFolder, store } from './stored-data.ts'
 
 /** Stores a folder, a backup and a cluster with files and blobs. */
 export async function recordFiles(release: Release): Promise<void> {
@@ -82,21 +82,8 @@ async function recordCluster(release: Release): Promise<void> {
   })
 
   // Seven of nine: the blob can be read only through its parity.
-  let kept = 0
   for (const [i, { disk }] of nodes.entries()) {
-    const paths = disk.names.files().map(([path]) => path.replace(/^\//, ''))
-    if (paths.some((path) => /_[01]_\d+\.block$/.test(path))) continue
-    const copy = scratchFolder('node')
-    const read = async ({ disk: own }: Althing['world']): Promise<void> => {
-      for (const path of paths) {
-        mkdirSync(dirname(join(copy, path)), { recursive: true })
-        writeFileSync(join(copy, path), await own.read(path))
-      }
-      kept++
-    }
-    const before = kept
-    simulation.process(`reader${i}`, read, { disk })
-    await simulation.runUntil(() => kept > before, { limitMs: 60_000 })
-    store(`files/${release.name}/node-${i + 1}.json.gz`, packFolder(join(copy, 'store')))
+    if (disk.names.files().some(([path]) => /_[01]_\d+\.block$/.test(path))) continue
+    store(`files/${release.name}/node-${i + 1}.json.gz`, await packDisk(simulation, disk, `reader${i}`))
   }
 }

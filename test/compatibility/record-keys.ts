@@ -1,19 +1,13 @@
-// Records two folders whose keys are on disk: one at rest, and one whose last flush was cut short. Run it from a build, once for each new format:
-//
-//     node dist/test/compatibility/record-keys.js NAME
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openLocalStore } from 'althing/engines'
-import { createNodeWorld } from 'althing/world'
+import { scratchFolder } from '../processes/support/scratch-folder.ts'
+import type { Release } from './release.ts'
 import { packFolder, store as keep, storeJson } from './stored-data.ts'
 
-const [name = '1'] = process.argv.slice(2)
-
-for (const kind of ['flushed', 'cut-short'] as const) {
-  const dataFolder = mkdtempSync(join(tmpdir(), 'althing-keys-'))
-  const world = createNodeWorld({ dataFolder })
+/** Stores a folder whose keys are on disk: at rest, or with its last flush cut short. */
+export async function recordKeys(release: Release, kind: 'flushed' | 'cut-short'): Promise<void> {
+  const { name, engines } = release
+  const dataFolder = scratchFolder('keys')
+  const world = release.world.createNodeWorld({ dataFolder })
   const openEngine = world.disk.openEngine?.bind(world.disk)
   let isStuck = false
   world.disk.openEngine = async (directory, isNew) => {
@@ -24,7 +18,7 @@ for (const kind of ['flushed', 'cut-short'] as const) {
       isStuck && directory.endsWith('index') ? new Promise(() => {}) : write(records)
     return engine
   }
-  const store = await openLocalStore({
+  const store = await engines.openLocalStore({
     world,
     directory: 'store',
     cacheBytes: 64 * 1024,
@@ -55,6 +49,4 @@ for (const kind of ['flushed', 'cut-short'] as const) {
     whole: store.host.model.hash(),
     ...store.host.model.stateHash(),
   })
-  rmSync(dataFolder, { recursive: true })
 }
-process.exit(0)

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { gzipSync } from 'node:zlib'
 import type { Althing } from 'althing'
 import { killAllChildren } from '../processes/support/child.ts'
 import { within } from '../processes/support/eventually.ts'
@@ -17,6 +18,8 @@ import { done, NodeOfRelease } from './node-of-release.ts'
 import { setUps, singleServer, withServers } from './outside-servers.ts'
 import { declarationsOf, reachable } from './public-types.ts'
 import { recordFiles } from './record-files.ts'
+import { recordKeys } from './record-keys.ts'
+import { recordPeers } from './record-peers.ts'
 import { recordShards } from './record-shards.ts'
 import { recordStreams } from './record-streams.ts'
 import { recordTopics } from './record-topics.ts'
@@ -77,11 +80,11 @@ async function recordEmbedded(
   abandon(first)
 }
 
-/** Most of it in a snapshot, the rest in the log. */
-async function openWithSnapshots(directory: string): Promise<Althing> {
+/** Most of it in a snapshot, the rest in the log. A small cache puts the keys on disk. */
+async function openWithSnapshots(directory: string, cacheBytes?: number): Promise<Althing> {
   const world = createNodeWorld({ dataFolder: directory, logger: new NodeLogger('warn') })
   return new AlthingOfRelease(
-    await openLocalStore({ world, directory: 'store', snapshotEntries: 25 }),
+    await openLocalStore({ world, directory: 'store', snapshotEntries: 25, cacheBytes }),
     world,
     options,
   )
@@ -143,7 +146,7 @@ async function recordOutsideEngines(): Promise<void> {
 
 /** What a release offers and answers, whatever its files are like. */
 async function recordInterfaces(): Promise<void> {
-  store(`${place}/types.txt`, reachable(declarationsOf(release.checkout)))
+  store(`${place}/types.txt.gz`, gzipSync(reachable(declarationsOf(release.checkout))))
   storeJson(`${place}/exports.json`, importPathsOf(release.checkout))
   const program = pathToFileURL(join(release.command, '..', 'program.js'))
   const { createProgram } = (await import(program.href)) as { createProgram(): Promise<Command> }
@@ -162,6 +165,9 @@ async function recordInterfaces(): Promise<void> {
   storeJson(`${place}/command-answers.json`, commands)
 }
 
+await recordPeers(release)
+await recordKeys(release, 'flushed')
+await recordKeys(release, 'cut-short')
 await recordInterfaces()
 await recordTopics(release)
 await recordStreams(release)
@@ -169,6 +175,7 @@ await recordShards(release)
 await recordFiles(release)
 await recordEmbedded('embedded-log', (directory) => open(`file:${directory}`, options))
 await recordEmbedded('embedded-snapshot', openWithSnapshots)
+await recordEmbedded('embedded-disk', (directory) => openWithSnapshots(directory, 4_096))
 await recordNode()
 await recordOutsideEngines()
 await killAllChildren()

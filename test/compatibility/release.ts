@@ -35,6 +35,7 @@ export async function loadRelease(checkout: string) {
     bullmq: await load<typeof import('althing/bullmq')>('./bullmq'),
     coordination: await load<typeof import('althing/coordination')>('./coordination'),
     engines: await load<typeof import('althing/engines')>('./engines'),
+    fastify: await load<typeof import('althing/fastify')>('./fastify'),
     files: await load<typeof import('althing/files')>('./files'),
     messaging: await load<typeof import('althing/messaging')>('./messaging'),
     simulator: await load<typeof import('althing/testing/world')>('./testing/world'),

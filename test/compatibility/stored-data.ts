@@ -1,17 +1,31 @@
 // Folders and answers of earlier releases, in `testdata`.
-import { mkdirSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, posix } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
-import type { Disk } from 'althing/contracts'
+import type { Disk, World } from 'althing/contracts'
+import type { Simulation } from 'althing/testing/world'
 import { packageFolder } from '../processes/support/package-folder.ts'
+import { scratchFolder } from '../processes/support/scratch-folder.ts'
+import { newestRelease, releaseHistory } from './release-history.ts'
 
 const testdata = join(packageFolder, 'test', 'compatibility', 'testdata')
 
 /** The folder of each recorded release, such as `releases/d5745e6`. */
-export const releases: readonly string[] = readdirSync(join(testdata, 'releases')).map(
-  (name) => `releases/${name}`,
-)
+export const releases: readonly string[] = releaseHistory.map(({ commit }) => `releases/${commit}`)
+
+/** Options for a slow test of a recording: CI runs it for the newest release, and the long tests for all. */
+export const newestInCi = (recording: string): { tags: string[] } => ({
+  tags: recording.endsWith(newestRelease.commit) ? [] : ['long'],
+})
 
 /** The first release had only coordination blocks, and was recorded on the built-in engines only. */
 export const releasesWithWork = releases.filter((release) => release !== 'releases/d5745e6')
@@ -25,8 +39,19 @@ interface PackedFile {
   readonly hex: string
 }
 
-/** All files below `folder`, without sockets. */
+/** All files below `folder`, without sockets. LevelDB compacts in its own thread, so this reads until two passes agree. */
 export function packFolder(folder: string): Buffer {
+  for (;;) {
+    try {
+      const packed = packOnce(folder)
+      if (packed.equals(packOnce(folder))) return packed
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || !existsSync(folder)) throw error
+    }
+  }
+}
+
+function packOnce(folder: string): Buffer {
   const files: Record<string, PackedFile> = {}
   for (const path of readdirSync(folder, { recursive: true, encoding: 'utf8' }).toSorted()) {
     if (!statSync(join(folder, path)).isFile()) continue
@@ -35,6 +60,26 @@ export function packFolder(folder: string): Buffer {
     files[path.replaceAll('\\', '/')] = { length: bytes.length, hex: bytes.toString('hex', 0, used) }
   }
   return gzippedJson(files)
+}
+
+/** The `store` folder of a simulated machine, read by a new process named `reader`. */
+export async function packDisk(
+  simulation: Simulation,
+  disk: ReturnType<Simulation['process']>['disk'],
+  reader: string,
+): Promise<Buffer> {
+  const copy = scratchFolder('node')
+  let isCopied = false
+  const read = async (world: World): Promise<void> => {
+    for (const [path] of disk.names.files()) {
+      mkdirSync(dirname(join(copy, path)), { recursive: true })
+      writeFileSync(join(copy, path), await world.disk.read(path.replace(/^\//, '')))
+    }
+    isCopied = true
+  }
+  simulation.process(reader, read, { disk })
+  await simulation.runUntil(() => isCopied, { limitMs: 60_000 })
+  return packFolder(join(copy, 'store'))
 }
 
 export function unpackFolder(packed: Buffer, folder: string): void {
@@ -63,6 +108,11 @@ export const storedFile = (name: string): string => join(testdata, name)
 
 export function readStored(name: string): Buffer {
   return readFileSync(storedFile(name))
+}
+
+/** A large text is stored as `NAME.gz`. */
+export function readText(name: string): string {
+  return (existsSync(storedFile(name)) ? readStored(name) : gunzipSync(readStored(`${name}.gz`))).toString()
 }
 
 export function readJson<T>(name: string): T {

@@ -4,7 +4,7 @@ import { packageFolder } from '../processes/support/package-folder.ts'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
 import { DeclarationProgram, declarationsIn, declarationsOf } from './public-types.ts'
 import { importPathsOf } from './release.ts'
-import { readJson, readStored, releases } from './stored-data.ts'
+import { readJson, readText, releases } from './stored-data.ts'
 import { TypeComparison } from './type-breaks.ts'
 
 afterAll(removeScratchFolders)
@@ -13,7 +13,7 @@ const now = declarationsOf(packageFolder)
 const entries = importPathsOf(packageFolder)
 
 describe.each(releases)('a program that was written for %s', (release) => {
-  const before = declarationsIn(readStored(`${release}/types.txt`).toString())
+  const before = declarationsIn(readText(`${release}/types.txt`))
   const comparison = new TypeComparison(new DeclarationProgram({ before, now }))
   const imported = Object.entries(readJson<typeof entries>(`${release}/exports.json`))
 

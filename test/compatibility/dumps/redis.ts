@@ -64,6 +64,10 @@ export async function loadRedis(url: string, commands: RedisDump): Promise<void>
   const redis = new Redis(url)
   try {
     await Promise.all(commands.map((command) => call(redis, ...command)))
+    // A rate limit's bucket holds the microsecond at which it expires. It moves with the TTL, or recordings would refill with age.
+    for (const [name, key = '', ttlMs] of commands)
+      if (name === 'PEXPIRE' && key.startsWith('{althing}:r/'))
+        await call(redis, 'SET', key, String((Date.now() + Number(ttlMs)) * 1_000), 'KEEPTTL')
   } finally {
     redis.disconnect()
   }

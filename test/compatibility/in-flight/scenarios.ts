@@ -4,8 +4,16 @@ import * as sessions from './sessions.ts'
 import * as state from './state.ts'
 import * as topics from './topics.ts'
 import * as transactions from './transactions.ts'
+import * as workflows from './workflows.ts'
 
 export type Scenarios = Readonly<Record<string, Scenario<unknown>>>
 
 /** These run on every engine. `contents.ts` has the coordination blocks. */
-export const scenarios: Scenarios = { ...queues, ...sessions, ...state, ...topics, ...transactions }
+export const scenarios: Scenarios = {
+  ...queues,
+  ...sessions,
+  ...state,
+  ...topics,
+  ...transactions,
+  ...workflows,
+}

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
+import { promisify } from 'node:util'
 import type { Althing } from 'althing'
+import { createSessionStore } from 'althing/fastify'
 import { WebSocket, WebSocketServer } from 'ws'
 import { eventually } from '../../processes/support/eventually.ts'
 import type { Scenario } from './scenario.ts'
@@ -47,5 +49,21 @@ export const session: Scenario<string | undefined> = {
   begin: async (althing) => (await chat(althing, 1)).session,
   async resume(althing, secret) {
     assert.deepEqual((await chat(althing, 2, secret)).answers, ['1: größe', '2: größe'])
+  },
+}
+
+export const webSession: Scenario<number> = {
+  async begin(althing, { fastify }) {
+    const sessions = fastify.createSessionStore({ althing })
+    await promisify<string, unknown, void>(sessions.set)('größe', { cookie: {}, user: 'Þór' })
+    return Date.now()
+  },
+  async resume({ raw, world }, recordedMs) {
+    // A session cannot last a century, so this one is read at the time of its recording.
+    const clock = Object.create(world.clock, { wallMs: { value: () => recordedMs } }) as typeof world.clock
+    const sessions = createSessionStore({ althing: { raw, world: { ...world, clock } } })
+    assert.equal((await promisify(sessions.get)('größe'))?.user, 'Þór')
+    await promisify(sessions.destroy)('größe')
+    assert.equal(await promisify(sessions.length)(), 0)
   },
 }
