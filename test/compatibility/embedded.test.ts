@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { open } from 'althing'
 import { afterAll, describe, expect, test } from 'vitest'
+import { effort } from '../levels/level.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { testMasterKey } from './contents.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
@@ -18,7 +19,8 @@ describe.each(releases)('a folder of %s', (release) => {
   ]
   if (existsSync(storedFile(`${release}/embedded-disk.json.gz`))) cases.push(['disk', 4_096])
 
-  test.each(cases)('opens with all that was in it, and goes on: %s, cache %s', async (part, cacheBytes) => {
+  // Of the older releases, CI takes the case that converts the most.
+  test.each(release === releases.at(-1) ? cases : effort(cases.slice(-1), cases))('opens with all that was in it, and goes on: %s, cache %s', async (part, cacheBytes) => {
     const name = `${release}/embedded-${part}`
     const folder = scratchFolder('embedded')
     unpackFolder(readStored(`${name}.json.gz`), folder)

@@ -1,5 +1,6 @@
 // What programs import from this package, and call, take and pass.
 import { afterAll, describe, expect, test } from 'vitest'
+import { effort } from '../levels/level.ts'
 import { packageFolder } from '../processes/support/package-folder.ts'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
 import { DeclarationProgram, declarationsIn, declarationsOf } from './public-types.ts'
@@ -12,7 +13,8 @@ afterAll(removeScratchFolders)
 const now = declarationsOf(packageFolder)
 const entries = importPathsOf(packageFolder)
 
-describe.each(releases)('a program that was written for %s', (release) => {
+// Each comparison compiles the whole API, so CI takes the last two releases.
+describe.each(effort(releases.slice(-2), releases))('a program that was written for %s', (release) => {
   const before = declarationsIn(readText(`${release}/types.txt`))
   const comparison = new TypeComparison(new DeclarationProgram({ before, now }))
   const imported = Object.entries(readJson<typeof entries>(`${release}/exports.json`))
