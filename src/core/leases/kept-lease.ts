@@ -38,6 +38,8 @@ export interface KeptLeaseOwner {
   readonly slots: SharedSlots
   /** Names the cause of a lapse. Called before anything about the lease is forgotten. */
   lapseError(lease: KeptLeaseHandle): AlthingError
+  /** Half of the ttl has passed without a renewal, which was due after a third. */
+  overdue(lease: KeptLeaseHandle): void
   /** The lease ended here: renew it no more. */
   forget(lease: LeaseId): void
   takeBack(lease: KeptLeaseHandle): void
@@ -131,8 +133,12 @@ export class KeptLeaseHandle implements KeptLease {
     return described
   }
 
-  #armDeadline(): void {
-    const leftMs = this.validUntilMs() - this.#owner.world.clock.monotonicMs()
+  get #overdueMs(): number {
+    return this.sentMs + this.ttlMs / 2
+  }
+
+  #armDeadline(atMs = this.#overdueMs): void {
+    const leftMs = atMs - this.#owner.world.clock.monotonicMs()
     this.#deadline = detached(() =>
       this.#owner.world.timers.after(Math.max(0, leftMs), () => this.#onDeadline()),
     )
@@ -140,7 +146,11 @@ export class KeptLeaseHandle implements KeptLease {
 
   #onDeadline(): void {
     if (this.#endedAt !== undefined) return
-    if (this.#owner.world.clock.monotonicMs() < this.validUntilMs()) this.#armDeadline()
-    else this.lose(this.#owner.lapseError(this))
+    const nowMs = this.#owner.world.clock.monotonicMs()
+    if (nowMs < this.#overdueMs) this.#armDeadline()
+    else if (nowMs < this.validUntilMs()) {
+      this.#armDeadline(this.validUntilMs())
+      this.#owner.overdue(this)
+    } else this.lose(this.#owner.lapseError(this))
   }
 }

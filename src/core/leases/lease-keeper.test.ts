@@ -270,18 +270,14 @@ describe('lease keeper', () => {
     })
   })
 
-  test('a thread that cannot be started fails the call, and its place is not given to two leases', async () => {
+  test('renews in the event loop when its thread cannot be started', async () => {
     await withBed(async ({ store, world }) => {
-      let starts = 0
       const threads: World['threads'] = {
-        start: (entry, data) => {
-          if (++starts === 1) throw new Error('no more threads')
-          return world.threads.start(entry, data)
+        start: () => {
+          throw new Error('no more threads')
         },
       }
       const keeper = new LeaseKeeper(store, { ...world, threads }, { leasesMax: 1 })
-      await expect(keeper.keep('5s')).rejects.toThrow('no more threads')
-      expect(keeper.size).toBe(0)
       const lease = await keeper.keep('5s')
       await sleep(world, 20_000)
       expect(lease.isValid).toBe(true)

@@ -1,7 +1,7 @@
 import { detached } from '../base/async-context.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { refusal, ifError } from '../contracts/errors.ts'
-import type { CallOptions, LeaseGrant, LeaseId, Store } from '../contracts/store.ts'
+import type { CallOptions, LeaseGrant, LeaseId, RenewalSource, Store } from '../contracts/store.ts'
 import { untilAborted } from '../contracts/waiting.ts'
 import { wholeNumber } from '../contracts/whole-number.ts'
 import type { Timer, World } from '../contracts/world.ts'
@@ -11,9 +11,10 @@ import type { RenewalNotice, RenewalRequest } from './renewal/renewal-messages.t
 import { RenewalRunner } from './renewal/renewal-runner.ts'
 import { firstLeaseSlot, SharedSlots } from './renewal/shared-slots.ts'
 import { type KeptLease, KeptLeaseHandle, type KeptLeaseOwner } from './kept-lease.ts'
-import { lapseError, lostError } from './loss-cause.ts'
+import { lapseError, lostError, revokedError } from './loss-cause.ts'
 import { leaseTtlMs } from '../block/names.ts'
 import type { Duration } from '../base/duration.ts'
+import { renewForThread } from './standby-renewal.ts'
 
 export interface LeaseKeeperOptions {
   /** How long the event loop may stand still before its leases are renewed no more. Default 30 s. Only where a thread renews. */
@@ -43,6 +44,7 @@ type Renewer = Pick<RenewalRunner, 'request' | 'close'>
  *     keep, release  ── add, remove ──────────────────────────▶ renews at a third of the ttl
  *     isValid        ◀── sentMs of each lease ◀───────────────── writes at each acknowledgement
  *     alive, every 250 ms ──▶ slot 0 ──────────────────────────▶ renews nothing after maxStall of silence
+ *     renews at half the ttl, if the thread has not
  */
 export class LeaseKeeper {
   readonly #store: Store
@@ -162,8 +164,7 @@ export class LeaseKeeper {
       this.#assertOpen()
       throw refusal('timeout', `the store took longer to grant the lease than its ${ttlMs} ms`)
     }
-    // First of all: when it throws, nothing may hold on to the slot.
-    const renewer = this.#startedRenewer(lease)
+    const renewer = (this.#renewer ??= detached(() => this.#startRenewer()))
     this.#slots.setSentMs(slot, sentMs)
     this.#slotOf.set(lease, slot)
     this.#watch.start()
@@ -211,16 +212,6 @@ export class LeaseKeeper {
     await this.#revokeQuietly(lease.id, { timeoutMs: revokeTimeoutMs })
   }
 
-  #startedRenewer(lease: LeaseId): Renewer {
-    try {
-      this.#renewer ??= detached(() => this.#startRenewer())
-      return this.#renewer
-    } catch (error) {
-      void this.#revokeQuietly(lease)
-      throw error
-    }
-  }
-
   #createOwner(): KeptLeaseOwner {
     return {
       world: this.#world,
@@ -237,6 +228,10 @@ export class LeaseKeeper {
           maxStallMs: this.#maxStallMs,
           lastFailure: this.#failures.get(lease.id),
         }),
+      overdue: (lease) => {
+        const parts = { store: this.#store, world: this.#world, slots: this.#slots }
+        if (this.#hasThread) void renewForThread(parts, lease, this.#failures.get(lease.id))
+      },
       forget: (lease) => this.#forget(lease),
       takeBack: (lease) => this.#takeBack(lease),
       revoke: (lease, options) => this.#revoke(lease, options),
@@ -269,6 +264,17 @@ export class LeaseKeeper {
   #startRenewer(): Renewer {
     const { renewal } = this.#store
     if (renewal === undefined) return this.#startLoopRenewer()
+    try {
+      return this.#startThread(renewal)
+    } catch (error) {
+      this.#world.logger.log('warn', 'could not start the renewal thread; the event loop renews leases', {
+        error: String(error),
+      })
+      return this.#startLoopRenewer()
+    }
+  }
+
+  #startThread(renewal: RenewalSource): Renewer {
     this.#slots.threadAliveMs = this.#world.clock.monotonicMs()
     const thread = this.#world.threads.start(renewal.entry, {
       engine: renewal.engine,
@@ -336,11 +342,11 @@ export class LeaseKeeper {
   #onGaveUp(lease: LeaseId, reason: 'gone' | 'lapsed'): void {
     const kept = this.#kept.get(lease)
     if (kept?.isValid === true) {
-      const message =
+      kept.lose(
         reason === 'gone'
-          ? `the store has lease ${lease} no more: it was revoked, or ended by the store's clock`
-          : `lease ${lease} was not renewed in time`
-      kept.lose(lostError(reason === 'gone' ? 'lease-revoked' : 'store-unreachable', message, { lease }))
+          ? revokedError(lease)
+          : lostError('store-unreachable', `lease ${lease} was not renewed in time`, { lease }),
+      )
     }
     // After the lease has ended here: the slot goes to another now.
     this.#freeSlotOf(lease)

@@ -51,6 +51,14 @@ export function lapseError(circumstances: LapseCircumstances): AlthingError {
   )
 }
 
+export function revokedError(lease: number): AlthingError {
+  return lostError(
+    'lease-revoked',
+    `the store has lease ${lease} no more: it was revoked, or ended by the store's clock`,
+    { lease },
+  )
+}
+
 export function lostError(
   cause: LossCause,
   message: string,

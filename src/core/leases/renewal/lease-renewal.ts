@@ -52,10 +52,16 @@ const silencePollMs = 250
 export class LeaseRenewal {
   readonly #entries = new Map<LeaseId, Entry>()
   readonly #maxStallMs: number
+  readonly #recordedSentMs: (lease: LeaseId) => number
 
-  constructor(options: { readonly maxStallMs: number }) {
+  constructor(options: {
+    readonly maxStallMs: number
+    /** The last acknowledged renewal by anyone: the application renews leases that are overdue. */
+    readonly recordedSentMs?: (lease: LeaseId) => number
+  }) {
     assert(options.maxStallMs > 0, 'the maximum stall must be positive', options)
     this.#maxStallMs = options.maxStallMs
+    this.#recordedSentMs = options.recordedSentMs ?? (() => -Infinity)
   }
 
   get size(): number {
@@ -137,6 +143,8 @@ export class LeaseRenewal {
     const effects: RenewalEffect[] = []
     const isSilent = this.#isSilent(moment)
     for (const [lease, entry] of this.#entries) {
+      if (entry.dueMs <= moment.nowMs || entry.failures > 0)
+        entry.sentMs = Math.max(entry.sentMs, this.#recordedSentMs(lease))
       const leftMs = localDeadlineMs(entry.sentMs, entry.ttlMs) - moment.nowMs
       if (leftMs <= 0) {
         this.#entries.delete(lease)

@@ -44,7 +44,10 @@ export class RenewalRunner {
     this.#world = options.world
     this.#slots = options.slots
     this.#notify = options.notify
-    this.#machine = new LeaseRenewal({ maxStallMs: options.maxStallMs })
+    this.#machine = new LeaseRenewal({
+      maxStallMs: options.maxStallMs,
+      recordedSentMs: (lease) => this.#slots.sentMs(this.#slotOf.get(lease) as number),
+    })
   }
 
   request(request: RenewalRequest): void {
@@ -97,7 +100,7 @@ export class RenewalRunner {
         return
       case 'recordRenewal': {
         const slot = this.#slotOf.get(effect.lease)
-        if (slot !== undefined) this.#slots.setSentMs(slot, effect.sentMs)
+        if (slot !== undefined) this.#slots.advanceSentMs(slot, effect.sentMs)
         return
       }
       case 'giveUp':

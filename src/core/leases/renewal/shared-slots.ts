@@ -9,7 +9,7 @@ import { assert } from '../../base/assert.ts'
  * | 0 | application | its event loop was alive at this time |
  * | 1 | renewing thread | its own loop was alive at this time |
  * | 2, 3 | renewing thread | length and end of its own last stall: when both loops stood still, the whole process did |
- * | 4.. | application at the grant, then the thread | when the last acknowledged renewal of the lease of this slot was sent |
+ * | 4.. | application at the grant, then either | when the last acknowledged renewal of the lease of this slot was sent |
  */
 export class SharedSlots {
   readonly buffer: SharedArrayBuffer
@@ -59,6 +59,12 @@ export class SharedSlots {
   setSentMs(slot: number, sentMs: number): void {
     assert(slot >= firstLeaseSlot, 'this slot is not for leases', { slot })
     this.#write(slot, sentMs)
+  }
+
+  /** Both loops may renew a lease. The later renewal counts, whichever is acknowledged first. */
+  advanceSentMs(slot: number, sentMs: number): void {
+    for (let seen = Atomics.load(this.#words, slot); numberOfBits(seen) < sentMs; )
+      seen = Atomics.compareExchange(this.#words, slot, seen, bitsOfNumber(sentMs))
   }
 
   #read(slot: number): number {
