@@ -22,6 +22,8 @@ export interface LimitRules {
   readonly shared?: boolean
   /** While the store does not answer, each instance may make this share of `calls`. 0: none. Default 0.1. */
   readonly aloneShare?: number
+  /** Admits every call while the store is down, slow or full, instead of `aloneShare`. Default false. */
+  readonly failOpen?: boolean
 }
 
 /** Decides whether a call fits the limit. Pure: time is given. */
@@ -79,7 +81,12 @@ const sharedEveryMsMin = 1_000
 
 /** Makes limits that all instances share. Throws `invalid-argument` for a key that cannot be stored. */
 export type CreateSharedLimit = (
-  rules: { readonly calls: number; readonly everyMs: number; readonly aloneShare: number },
+  rules: {
+    readonly calls: number
+    readonly everyMs: number
+    readonly aloneShare: number
+    readonly failOpen?: boolean
+  },
   key?: string,
 ) => RateLimit
 
@@ -107,7 +114,7 @@ export class SlidingWindow implements RateLimit {
 
 /** Throws `invalid-argument`. `share`: where limits can be shared. */
 export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): PolicyLimit {
-  assertKnownOptions(rules, ['calls', 'every', 'kind', 'wait', 'shared', 'aloneShare'])
+  assertKnownOptions(rules, ['calls', 'every', 'kind', 'wait', 'shared', 'aloneShare', 'failOpen'])
   const { kind = 'token-bucket', every = '1s', wait = 0, shared = false, aloneShare = 0.1 } = rules
   const calls = wholeNumber('limit.calls', rules.calls, 1, 1_000_000_000)
   const everyMs = durationArgument('limit.every', every, 1)
@@ -127,5 +134,7 @@ export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): Policy
   if (everyMs < sharedEveryMsMin) throw invalidArgument('limit.every', every, '1s or more for a shared limit')
   if (!(aloneShare >= 0 && aloneShare <= 1))
     throw invalidArgument('limit.aloneShare', aloneShare, 'a number from 0 to 1')
-  return new PolicyLimit((key) => share({ calls, everyMs, aloneShare }, key), waitMs)
+  const { failOpen = false } = rules
+  if (typeof failOpen !== 'boolean') throw invalidArgument('limit.failOpen', failOpen, 'true or false')
+  return new PolicyLimit((key) => share({ calls, everyMs, aloneShare, failOpen }, key), waitMs)
 }

@@ -119,7 +119,7 @@ export class ResilienceService extends Service {
     return (rules, key) => {
       const place = (store.plainKeys === undefined ? limitsPrefix : 'r/') + keySegment('name', name)
       const keyPlace = key === undefined ? place : `${place}/${keySegment('key', key)}`
-      return new SharedLimit({ store, world, leases: this.#leases }, keyPlace, rules)
+      return new SharedLimit({ store, world, name, leases: this.#leases }, keyPlace, rules)
     }
   }
 

@@ -117,6 +117,21 @@ test.each([
   }),
 )
 
+test('with failOpen, all calls pass while the store is away, and the limit holds before and after', () =>
+  simulate(async (app, bed) => {
+    const policy = policyOf(app, { limit: { ...limit, failOpen: true } })
+    expect(await press(app.world, policy, 5, 250)).toBeLessThanOrEqual(620)
+    const heal = bed.isolate('node')
+    await press(app.world, policy, 4, 10)
+    expect(await press(app.world, policy, 8, 250)).toBeGreaterThanOrEqual(1_900)
+    expect(bed.process('app').log.lines).toContainEqual(
+      expect.objectContaining({ level: 'warn', message: expect.stringContaining('failOpen') }),
+    )
+    heal()
+    await press(app.world, policy, 10, 10)
+    expect(await press(app.world, policy, 5, 250)).toBeLessThanOrEqual(620)
+  }))
+
 test('a server limits its clients over all instances', () =>
   withBed(async (app) => {
     const limits = [new ResilienceService(app), new ResilienceService(app)].map((resilience) =>
@@ -137,6 +152,7 @@ test('sharing asks for a service, a token bucket and a second', () =>
     expect(refused({ calls: 1, shared: true, kind: 'sliding-window' })).toThrow(/limit.kind/)
     expect(refused({ calls: 1, shared: true, every: '10ms' })).toThrow(/limit.every/)
     expect(refused({ calls: 1, shared: true, aloneShare: 2 })).toThrow(/limit.aloneShare/)
+    expect(refused({ calls: 1, shared: true, failOpen: 'no' as never })).toThrow(/limit.failOpen/)
   }))
 
 const limitOf = (app: App, calls: number, every: string, aloneShare?: number) =>

@@ -1,6 +1,7 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
-import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
+import { isAlthingError, AlthingError } from '../../../core/contracts/errors.ts'
 import type { PlainKeys } from '../../../core/contracts/plain-keys.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
@@ -12,13 +13,16 @@ import { type TokenBounds, TokenLedger, type TokenRecord } from './token-ledger.
 
 export interface SharedLimitParts {
   readonly store: Store
-  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+  readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'logger'>
+  /** For the log. */
+  readonly name: string
   readonly leases: EntryLeases
 }
 
 export interface SharedLimitRules extends TokenBounds {
   /** Of `calls`, without an answer from the store. With 0, the limit trusts no wall clock either. */
   readonly aloneShare: number
+  readonly failOpen?: boolean
 }
 
 /** A chunk is good for this share of `every`: that much more than the limit may pass. */
@@ -57,6 +61,7 @@ export class SharedLimit implements RateLimit {
   #streak = 0
   readonly #ledger: TokenLedger
   readonly #alone: TokenBucket | undefined
+  readonly #failsOpen: boolean
   #left = 0
   #leftUntilMs = 0
   /** Calls that have asked since the last chunk, and when that was. */
@@ -74,6 +79,7 @@ export class SharedLimit implements RateLimit {
     const nowMs = parts.world.clock.monotonicMs()
     this.#parts = parts
     this.#key = key
+    this.#failsOpen = rules.failOpen === true
     this.#recordMs = Math.max(recordMsMin, 2 * everyMs)
     this.#lifeMs = everyMs * chunkLifeShare
     this.#paceMs = Math.min(paceMsMax, this.#lifeMs)
@@ -96,6 +102,10 @@ export class SharedLimit implements RateLimit {
       return 0
     }
     if (nowMs < this.#pausedUntilMs) this.#streak += calls
+    if (this.#isAway && this.#failsOpen) {
+      if (nowMs >= this.#pausedUntilMs) void this.#fetch()
+      return 0
+    }
     if (this.#isAway && this.#alone !== undefined) {
       void this.ask(nowMs)
       return this.#alone.take(nowMs, calls)
@@ -140,14 +150,18 @@ export class SharedLimit implements RateLimit {
 
   async #askInTime(): Promise<void> {
     let isAnswered = false
+    let failure: unknown
     const asking = this.#ask().then(
       () => {
         isAnswered = true
       },
-      () => {},
+      (error: unknown) => {
+        failure = error
+      },
     )
     await settledWithin(this.#parts.world, asking, answerMsMax)
-    if (!isAnswered) this.#goAlone()
+    if (!isAnswered)
+      this.#goAlone(failure ?? new AlthingError('timeout', `no answer within ${answerMsMax} ms`))
   }
 
   /** One round trip, and no race to lose. */
@@ -168,13 +182,16 @@ export class SharedLimit implements RateLimit {
       const { taken, left, state } = await keys.take(this.#key, request, { timeoutMs: answerMsMax })
       this.#ledger.told(left, state, clock.monotonicMs())
       this.#received(taken, wanted, nowMs)
-    } catch {
-      this.#goAlone()
+    } catch (error) {
+      this.#goAlone(error)
     }
   }
 
-  #goAlone(): void {
-    const { clock, random } = this.#parts.world
+  #goAlone(error: unknown): void {
+    const { world, name } = this.#parts
+    const { clock, random } = world
+    const effect = this.#failsOpen ? 'admits all calls (failOpen)' : 'admits only its aloneShare'
+    reportFailure(world, `a shared limit cannot use the store, and ${effect}`, error, { limit: name })
     this.#isAway = true
     this.#pausedUntilMs = clock.monotonicMs() + awayMs * (0.5 + random.float())
   }
