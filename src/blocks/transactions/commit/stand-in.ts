@@ -15,12 +15,17 @@ export interface StandIn {
   readonly signal: AbortSignal
 }
 
+const readTimeoutMs = 30_000
+
 /** Ends the three-phase commits that its party has waited for too long. It needs neither the coordinator nor the coordinator's store. Never rejects. */
 export async function standIn(parts: StandIn): Promise<void> {
   const { world, party, participants, patienceMs, signal } = parts
   for (let seen = new Set<string>(); !signal.aborted; await pause(world, patienceMs, signal)) {
     try {
-      const all = (await participants[party]?.undecided?.()) ?? []
+      const all =
+        (await withinTime(world, Math.max(patienceMs, readTimeoutMs), signal, () =>
+          participants[party]?.undecided?.(),
+        )) ?? []
       const own = all.filter(
         ({ id, parties }) => id.endsWith(`.${party}`) && parties?.every((name) => name in participants),
       )

@@ -3,6 +3,7 @@ import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { grouped } from '../../../core/base/grouped.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
@@ -64,7 +65,7 @@ export class Relay<Connection> {
     { attempts = 5, every = '100ms' }: RelayOptions,
   ) {
     if (typeof sink?.send !== 'function') throw invalidArgument('to', sink, 'an object with a function send')
-    this.#table = table
+    this.#table = table.withTimeout()
     this.#sink = sink
     this.#attempts = wholeNumber('attempts', attempts, 1, 1e6)
     this.#everyMs = durationArgument('every', every, 1)
@@ -88,10 +89,7 @@ export class Relay<Connection> {
         if (rows.length < batchMax) await pause(table.world, this.#everyMs, ended)
       }
     } catch (error) {
-      table.world.logger.log('warn', 'the outbox cannot be relayed for now', {
-        table: table.name,
-        error: failureText(error),
-      })
+      reportFailure(table.world, 'the outbox cannot be relayed for now', error, { table: table.name })
       throw error
     } finally {
       over.abort()

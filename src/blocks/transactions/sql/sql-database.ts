@@ -18,8 +18,11 @@ export interface SqlDatabase<Connection> {
   ): Promise<SqlResult<Row>>
   /** Lends a connection that nobody else uses meanwhile. If the work fails, its transaction is rolled back. */
   borrow<T>(work: (connection: Connection) => Promise<T>): Promise<T>
-  /** Commits if the work resolves. */
-  transaction<T>(work: (connection: Connection) => T | Promise<T>): Promise<T>
+  /** Commits if the work resolves. When `signal` fires, a pool's connection is closed: it may be dead. */
+  transaction<T>(
+    work: (connection: Connection) => T | Promise<T>,
+    options?: { readonly signal?: AbortSignal },
+  ): Promise<T>
 }
 
 /** Of package `pg`. */
@@ -129,8 +132,23 @@ function databaseOf<Connection>(
   lend: Lend<Connection>,
   query: Query<Connection>,
 ): SqlDatabase<Connection> {
-  const borrow = async <T>(work: (connection: Connection) => Promise<T>, begin?: string): Promise<T> => {
+  const borrow = async <T>(
+    work: (connection: Connection) => Promise<T>,
+    begin?: string,
+    signal?: AbortSignal,
+  ): Promise<T> => {
     const [connection, giveBack] = await lend()
+    if (signal?.aborted === true) {
+      giveBack(false)
+      throw signal.reason
+    }
+    let isGiven = false
+    const giveOnce = (isBroken: boolean): void => {
+      if (!isGiven) giveBack(isBroken)
+      isGiven = true
+    }
+    const discard = (): void => giveOnce(true)
+    if (dialect !== 'sqlite') signal?.addEventListener('abort', discard)
     let isBroken = true
     try {
       // If this fails, the open transaction is somebody else's, and must not be rolled back.
@@ -144,14 +162,15 @@ function databaseOf<Connection>(
       )
       throw error
     } finally {
-      giveBack(isBroken)
+      signal?.removeEventListener('abort', discard)
+      giveOnce(isBroken)
     }
   }
   return {
     dialect,
     query: (connection, sql, values = []) => query(connection, sql, [...values]) as Promise<SqlResult<never>>,
     borrow,
-    transaction: (work) =>
+    transaction: (work, options) =>
       borrow(
         async (connection) => {
           const result = await work(connection)
@@ -159,6 +178,7 @@ function databaseOf<Connection>(
           return result
         },
         dialect === 'sqlite' ? 'begin immediate' : 'begin',
+        options?.signal,
       ),
   }
 }

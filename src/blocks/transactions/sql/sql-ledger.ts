@@ -34,7 +34,9 @@ export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Conne
     read: async (id) => (await table.alone<Row>(select, id)).rows.flatMap(entryIn)[0],
     undecided: async () =>
       (
-        await table.alone<Row>(`select entry from TABLE where due_ms = ? limit ${undecidedMax}`, neverMs)
+        await table
+          .withTimeout()
+          .alone<Row>(`select entry from TABLE where due_ms = ? limit ${undecidedMax}`, neverMs)
       ).rows.flatMap(entryIn),
   }
 }

@@ -2,6 +2,7 @@ import { backoffMs } from '../../../core/base/backoff.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import { withinTime } from '../within-time.ts'
 import type { SqlDatabase, SqlResult, SqlValue } from './sql-database.ts'
 
 export interface TableOptions {
@@ -12,6 +13,8 @@ export interface TableOptions {
 /** For rows that are never due. */
 export const neverMs = Number.MAX_SAFE_INTEGER
 
+/** Drivers wait forever by default, for a free connection and for an answer. */
+const backgroundTimeoutMs = 30_000
 const pruneMs = 60_000
 const prunedMax = 500
 const conflictsMax = 20
@@ -30,6 +33,7 @@ export class SqlTable<Connection> {
   readonly database: SqlDatabase<Connection>
   readonly world: World
   #prunedMs = -Infinity
+  #hasTimeout = false
 
   constructor(world: World, database: SqlDatabase<Connection>, name: string) {
     if (typeof database?.borrow !== 'function')
@@ -39,6 +43,13 @@ export class SqlTable<Connection> {
     this.world = world
     this.database = database
     this.name = name
+  }
+
+  /** The same table for a background loop: {@link alone} gives up after 30 seconds. */
+  withTimeout(): SqlTable<Connection> {
+    const table = new SqlTable(this.world, this.database, this.name)
+    table.#hasTimeout = true
+    return table
   }
 
   /** Needs no right to create tables where it exists. */
@@ -67,7 +78,9 @@ export class SqlTable<Connection> {
 
   /** In a transaction of its own. */
   alone<Row = never>(sql: string, ...values: SqlValue[]): Promise<SqlResult<Row>> {
-    return this.database.transaction((connection) => this.query<Row>(connection, sql, ...values))
+    const run = (signal?: AbortSignal): Promise<SqlResult<Row>> =>
+      this.database.transaction((connection) => this.query<Row>(connection, sql, ...values), { signal })
+    return this.#hasTimeout ? withinTime(this.world, backgroundTimeoutMs, undefined, run) : run()
   }
 
   /** False: there is a row with this id. Waits for a transaction that is adding one. */
