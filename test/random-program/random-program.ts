@@ -12,7 +12,7 @@ import * as messaging from './messaging-uses.ts'
 import * as work from './work-uses.ts'
 
 /** A new block does not compile until the program uses it. */
-const uses: Readonly<Record<BlockName | 'store', BlockUse>> = {
+export const uses: Readonly<Record<BlockName | 'store', BlockUse>> = {
   ...coordination,
   ...data,
   ...messaging,
@@ -118,7 +118,7 @@ async function runApplication(
   beforeClosing?: () => Promise<void>,
 ): Promise<void> {
   await using althing = await open(url, { timeout: '1m', ...options, world })
-  await using sharded = await open(shardedUrl, { timeout: '1m', world })
+  await using sharded = await open(shardedUrl, { timeout: '1m', token: options?.token, world })
   let timer: Timer | undefined
   const late = new Promise<never>((_, reject) => {
     timer = world.timers.after(ttl, () => reject(new Error('it hangs')))
@@ -134,6 +134,17 @@ async function runApplication(
   timer?.cancel()
   assert.ok(failures.length === 0, failures.join('\n'))
   await beforeClosing?.()
+}
+
+/** Runs one block's part alone, then leaves its background work running for `idleMs`. */
+export function runBlock(
+  world: World,
+  block: keyof typeof uses,
+  place: Place,
+  idleMs: number,
+): Promise<void> {
+  const act = (part: Part) => part.step().then(() => part.read('read'))
+  return runApplication(world, place, [new Part(1, block, uses[block])], act, () => sleep(world, idleMs))
 }
 
 export async function runProgram(

@@ -114,6 +114,11 @@ export class CronParticipant {
     await this.stop('the cron service was closed')
   }
 
+  /** Fails a `schedule()` call that still waits. An installed schedule goes on. */
+  refuse(error: unknown): void {
+    this.#installed.reject(error)
+  }
+
   /** Takes part no more, for this reason. */
   fail(error: unknown): void {
     this.#installed.reject(error)

@@ -1,12 +1,14 @@
 import { inHandlerContext } from '../../core/block/handler-context.ts'
+import { withAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
+import { isPermanent, reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { refuseFence } from '../../core/contracts/known-options.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
-import { abortedError, keepingAlive, untilAborted } from '../../core/contracts/waiting.ts'
+import { abortedError, keepingAlive, pause, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { randomId, shortText } from '../../core/block/names.ts'
-import { followRange } from '../../core/block/range-follower.ts'
+import { followRange, type RangeState } from '../../core/block/range-follower.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { cronDefinition } from './cron-definition.ts'
 import { clocksPrefix, cronRange } from './cron-keys.ts'
@@ -14,6 +16,8 @@ import { CronOffice } from './cron-office.ts'
 import { CronParticipant } from './cron-participant.ts'
 import type { CronOverview, CronRecord, CronSchedule, ScheduleOptions } from './cron-types.ts'
 import { AgreedClock, beaconClock } from './instance-clocks.ts'
+
+const minRecheckMs = 1_000
 
 export const cronRequirements: Requirements = {
   recipe: 'cron',
@@ -39,6 +43,8 @@ export class CronService extends Service {
   readonly #clock: AgreedClock
   readonly #participants = new Set<CronParticipant>()
   readonly #view: { kvs: ReadonlyMap<string, KeyValue> | undefined } = { kvs: undefined }
+  /** Ends the pause after a refusal, so that a new schedule gets its answer at once. */
+  #recheck = new AbortController()
   #following: Promise<unknown> | undefined
 
   constructor(options: CronServiceOptions) {
@@ -150,24 +156,37 @@ export class CronService extends Service {
 
   /** One watch and one clock for all schedules. */
   #start(): void {
+    this.#recheck.abort()
     if (this.#following !== undefined) return
     const { store, world, keeper, closing: signal } = this
     const parts = { store, world, keeper }
-    const following = followRange({
-      ...parts,
-      range: cronRange,
-      signal,
-      onState: ({ kvs }) => {
-        this.#view.kvs = kvs
-        this.#clock.observe(kvs)
-        for (const participant of this.#participants) participant.onView()
-      },
-    }).catch((error: unknown) => {
-      for (const participant of this.#participants) participant.fail(error)
-    })
+    const following = this.#follow()
     const beacon = beaconClock({ ...parts, key: this.#clockKey, instance: this.#instance }, signal)
     this.#following = Promise.all([following, beacon])
     this.held.set(this.#view, () => this.#following)
+  }
+
+  async #follow(): Promise<void> {
+    const { store, world, closing: signal } = this
+    const onState = ({ kvs }: RangeState): void => {
+      this.#view.kvs = kvs
+      this.#clock.observe(kvs)
+      for (const participant of this.#participants) participant.onView()
+    }
+    while (!signal.aborted) {
+      try {
+        await followRange({ store, world, range: cronRange, signal, onState })
+      } catch (error) {
+        const delayMs = Math.max(minRecheckMs, reportFailure(world, 'could not watch schedules', error))
+        if (!isPermanent(error)) {
+          for (const participant of this.#participants) participant.fail(error)
+          return
+        }
+        for (const participant of this.#participants) participant.refuse(error)
+        this.#recheck = new AbortController()
+        await withAnySignal([signal, this.#recheck.signal], (either) => pause(world, delayMs, either))
+      }
+    }
   }
 }
 

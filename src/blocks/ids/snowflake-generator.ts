@@ -352,7 +352,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
       } catch (error) {
         retryMs = Math.min(retryMs, 200)
         if (!this.#closing.signal.aborted && tenure.isHeld)
-          reportFailure(this.#parts.world, 'could not reserve time for ids', error)
+          retryMs += reportFailure(this.#parts.world, 'could not reserve time for ids', error)
       }
     }
     if (this.#tenure === tenure) this.#schedule(retryMs)

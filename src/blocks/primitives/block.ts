@@ -23,7 +23,7 @@ export const primitives = {
   },
   permissions: {
     barriers: { write: ['barriers/NAME/', 'double-barriers/NAME/'] },
-    latches: { write: ['latches/NAME'] },
+    latches: { write: ['latches/NAME', 'latches/NAME/'] },
     counters: { write: ['counters/NAME'] },
     atomics: { write: ['atomics/NAME'] },
   },

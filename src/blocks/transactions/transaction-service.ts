@@ -1,5 +1,5 @@
 import { handlerContext } from '../../core/block/handler-context.ts'
-import { reportFailure } from '../../core/contracts/background-failure.ts'
+import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -347,9 +347,11 @@ export class TransactionService extends Service {
     const { store, world } = this
     this.#inBackground(async (signal) => {
       for (; !signal.aborted; await pause(world, sweepMs * (0.5 + world.random.float()), signal))
-        await expiry.sweep(store, world.clock.wallMs(), signal).catch((error: unknown) => {
-          reportFailure(world, 'could not remove old transaction records', error)
-        })
+        await expiry
+          .sweep(store, world.clock.wallMs(), signal)
+          .catch((error: unknown) =>
+            loopFailed(world, signal, 'could not remove old transaction records', error),
+          )
     })
   }
 

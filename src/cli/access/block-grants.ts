@@ -24,8 +24,10 @@ export function blockGrants(blocks: readonly string[], group?: string): readonly
   const own = blocks.flatMap(grantsOfBlock)
   const isWriter = own.some((grant) => grant.rights.includes('write'))
   const reports = isWriter ? grantsOn(reportKeys, ['write', 'lease']) : []
+  // `/readyz` reads this key. A refusal would pass too, but every probe would add a line to the audit log.
+  const probe: Grant = { key: '/althing/', rights: ['read'] }
   // The reports are also granted in the default store, because a sharded store takes its leases from there.
-  const all = [...[...own, ...reports].map((grant) => ({ ...grant, group })), ...reports]
+  const all = [...[...own, ...reports, probe].map((grant) => ({ ...grant, group })), ...reports]
   const distinct = all.filter((grant, i) => all.findIndex((each) => isSameRange(each, grant)) === i)
   return withExistingRights(distinct, all)
 }

@@ -1,6 +1,7 @@
 import { detached } from '../base/async-context.ts'
 import { bytesFromText } from '../base/bytes.ts'
 import { LazySignal } from '../base/lazy-signal.ts'
+import { reportFailure } from '../contracts/background-failure.ts'
 import { AlthingError, isAlthingError, withOutcome } from '../contracts/errors.ts'
 import type {
   CallOptions,
@@ -272,11 +273,8 @@ export class ExclusiveHold {
       }
     } catch (error) {
       if (this.#hasEnded || isAlthingError(error, 'closed')) return
-      world.logger.log('warn', 'the watch on a held key broke and is set again', {
-        what: this.#options.what,
-        error: String(error),
-      })
-      this.#watchTimer = world.timers.after(watchAfterMs, () => void this.#watchKey())
+      const delayMs = reportFailure(world, 'could not watch a held key', error, { what: this.#options.what })
+      this.#watchTimer = world.timers.after(watchAfterMs + delayMs, () => void this.#watchKey())
     } finally {
       watch.close()
     }

@@ -1,4 +1,5 @@
 import { jsonBytes, objectFromBytes } from '../base/json-bytes.ts'
+import { reportFailure } from '../contracts/background-failure.ts'
 import type { ReadOptions, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import type { Fence } from './fencing.ts'
@@ -15,7 +16,7 @@ export const refusedKey = '/althing/fencing/refused'
 export function noteRefusedToken(store: Store, world: World, { key, token }: Fence): void {
   const value = jsonBytes({ key, token, atMs: world.clock.wallMs() } satisfies RefusedToken)
   store.txn({ then: [{ op: 'put', key: refusedKey, value }] }).catch((error: unknown) => {
-    world.logger.log('debug', 'a refused token could not be noted', { error: String(error) })
+    reportFailure(world, 'could not record a refused fencing token', error)
   })
 }
 

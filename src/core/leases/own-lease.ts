@@ -14,6 +14,8 @@ export interface OwnLeaseOptions {
   readonly retryMs: number
   /** For the log: what cannot be told while the store is away. */
   readonly what: string
+  /** Called with each failure, before the next attempt. */
+  readonly onError?: (error: unknown) => void
 }
 
 /**
@@ -21,7 +23,7 @@ export interface OwnLeaseOptions {
  * another lease when it is over. Resolves when `signal` fires or the store is closed. Never rejects.
  */
 export async function onOwnLease(
-  { world, keeper, ttl, retryMs, what }: OwnLeaseOptions,
+  { world, keeper, ttl, retryMs, what, onError }: OwnLeaseOptions,
   signal: AbortSignal,
   work: (lease: KeptLease, ended: AbortSignal) => Promise<void>,
 ): Promise<void> {
@@ -35,6 +37,7 @@ export async function onOwnLease(
       }
     } catch (error) {
       if (isAlthingError(error, 'closed')) return
+      onError?.(error)
       await loopFailed(world, signal, `could not publish ${what}`, error)
     }
     // All programs lose the store at the same time, and must not all come back at the same time.

@@ -1,6 +1,7 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { SlotTable } from '../../../core/base/slot-table.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
@@ -80,6 +81,9 @@ export class Caller implements CallOwner {
       (error: unknown) => {
         this.#isFollowing = false
         this.view = undefined
+        const { world, kind } = this.#parts
+        if (this.#parked.length === 0 && this.local === undefined)
+          reportFailure(world, 'could not watch the hosts of actors', error, { actors: kind.name })
         for (const call of this.#parked.splice(0)) call.refuse(error)
         this.local?.viewFailed(error)
       },

@@ -1,6 +1,7 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
+import { isPermanent, loopFailed } from '../../../core/contracts/background-failure.ts'
 import { formatAddress, isLoopback, parseAddress } from '../../../core/contracts/address.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
@@ -192,6 +193,8 @@ export class Host implements ActorHost, LocalHost {
   async #serve(): Promise<void> {
     const { world, kind } = this.#parts
     const { signal } = this.#closing
+    const message = 'a host cannot join again, and keeps trying'
+    const subject = { actors: kind.name }
     let isFailureLogged = false
     for (;;) {
       const tenure = this.receiver
@@ -206,6 +209,9 @@ export class Host implements ActorHost, LocalHost {
       await pause(world, rejoinMs * (0.5 + world.random.float()), signal)
       if (signal.aborted) return
       try {
+        const viewError = this.#viewError
+        this.#viewError = undefined
+        if (isPermanent(viewError)) throw viewError
         this.#caller.follow()
         if (this.#caller.view === undefined) continue
         await this.#join()
@@ -213,11 +219,8 @@ export class Host implements ActorHost, LocalHost {
       } catch (error) {
         await this.#endTerm()
         if (signal.aborted || isAlthingError(error, 'closed')) return
-        if (!isFailureLogged)
-          world.logger.log('warn', 'a host cannot join again, and keeps trying', {
-            actors: kind.name,
-            error: errorText(error),
-          })
+        if (isPermanent(error)) await loopFailed(world, signal, message, error, subject)
+        else if (!isFailureLogged) world.logger.log('warn', message, { ...subject, error: errorText(error) })
         isFailureLogged = true
       }
     }

@@ -1,10 +1,11 @@
+import { isPermanent } from '../../../core/contracts/background-failure.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { hostOf } from '../../../core/contracts/address.ts'
-import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { LeaseId, Store } from '../../../core/contracts/store.ts'
 import { pause, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -87,7 +88,10 @@ export class ComputeWorker {
     })
     this.#facts = factsOf(parts, options)
     const { signal } = this.#closing
-    const lasting = { ...parts, ttl: `${ttlMs}ms`, retryMs: 500, what: 'the worker' }
+    const onError = (error: unknown): void => {
+      if (isPermanent(error)) this.#joined.reject(error)
+    }
+    const lasting = { ...parts, ttl: `${ttlMs}ms`, retryMs: 500, what: 'the worker', onError }
     const serving = onOwnLease(lasting, signal, (lease, ended) => this.#serve(lease, ended))
     const scheduling =
       options.schedules === false ? undefined : schedule({ ...parts, ttlMs, score: options.score }, signal)
@@ -152,9 +156,6 @@ export class ComputeWorker {
         this.#report(worker, host, lease.id, over.signal),
         followRange({ store, world, range, signal: over.signal, onState }),
       ])
-    } catch (error) {
-      if (isAlthingError(error, 'permission-denied')) this.#joined.reject(error)
-      throw error
     } finally {
       over.abort()
       await this.#stopAll('its worker lost its lease')

@@ -8,8 +8,8 @@
 // topic may hold a message twice, but the first copies of a stream's messages are in order.
 import { type ByteString, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
-import { failureText } from '../../../core/base/failure-text.ts'
 import { objectFromBytes, jsonBytes } from '../../../core/base/json-bytes.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
 import { writeTxn } from '../../../core/contracts/fenced-txn.ts'
 import type { Log } from '../../../core/contracts/log.ts'
@@ -89,8 +89,11 @@ export class Streams {
       const committed = await this.#commit(head, append, { ...call, fence })
       if (committed === undefined) continue
       await this.#publish(committed, call).catch((error: unknown) => {
-        const fields = { stream, error: failureText(error) }
-        this.#parts.world.logger.log('debug', 'stored events reach their topic later', fields)
+        reportFailure(
+          this.#parts.world,
+          'could not publish stored events; they reach their topic later',
+          error,
+        )
       })
       return committed.version
     }
