@@ -1,8 +1,8 @@
 import { constants } from 'node:fs/promises'
 import * as fs from 'node:fs/promises'
 import path from 'node:path'
-import { AlthingError, invalidArgument } from '../core/contracts/errors.ts'
-import type { Disk, DiskFile, StorageEngine } from '../core/contracts/world.ts'
+import { AlthingError, invalidArgument, isAlthingError } from '../core/contracts/errors.ts'
+import type { Disk, DiskFile, Logger, StorageEngine } from '../core/contracts/world.ts'
 import { EngineThreads } from './engine-threads.ts'
 import { NodeFile } from './file.ts'
 import { renameEntry, syncFolder } from './folder-entries.ts'
@@ -11,33 +11,36 @@ import { expandHome } from './home-folder.ts'
 import { LevelEngine } from './level-engine.ts'
 import { makeFolder } from './make-folder.ts'
 import { fileReason } from './system-errors.ts'
+import { assertHeadroom, whenDescriptorsAllow } from './descriptors.ts'
 
-/** Files under one folder. */
+/** Files under one folder. Calls that need a file descriptor wait for one, except `lock`. */
 export class NodeDisk implements Disk {
   readonly pinsOpenFiles?: boolean = process.platform === 'win32'
   readonly #root: string
   readonly #engineThreads = new EngineThreads()
+  readonly #logger: Logger | undefined
 
-  constructor(dataFolder: string) {
+  constructor(dataFolder: string, logger?: Logger) {
+    this.#logger = logger
     this.#root = path.resolve(expandHome(dataFolder))
   }
 
   async open(name: string, options: { readonly create?: boolean } = {}): Promise<DiskFile> {
     const full = this.#resolve(name)
     const flags = constants.O_RDWR | (options.create === true ? constants.O_CREAT : 0)
-    return translated(name, () => NodeFile.open(full, flags))
+    return this.#opening(name, () => NodeFile.open(full, flags))
   }
 
   read(name: string): Promise<Uint8Array> {
-    return translated(name, () => fs.readFile(this.#resolve(name)))
+    return this.#opening(name, () => fs.readFile(this.#resolve(name)))
   }
 
   async list(directory: string): Promise<string[]> {
     try {
-      return (await fs.readdir(this.#resolve(directory))).sort()
+      return (await this.#opening(directory, () => fs.readdir(this.#resolve(directory)))).sort()
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-      throw diskError(directory, error)
+      if (isAlthingError(error, 'not-found')) return []
+      throw error
     }
   }
 
@@ -67,7 +70,7 @@ export class NodeDisk implements Disk {
   }
 
   syncDirectory(name: string): Promise<void> {
-    return translated(name, () => syncFolder(this.#resolve(name)))
+    return this.#opening(name, () => syncFolder(this.#resolve(name)))
   }
 
   async lock(directory: string): Promise<{ release(): Promise<void> }> {
@@ -77,6 +80,7 @@ export class NodeDisk implements Disk {
   }
 
   async openEngine(directory: string, isNew: boolean): Promise<StorageEngine> {
+    await this.#opening(directory, assertHeadroom)
     const engine = await LevelEngine.open(this.#resolve(directory), isNew, this.#engineThreads)
     // LevelDB renames a file at each opening, and does not sync the folder.
     await this.syncDirectory(directory).catch(async (error: unknown) => {
@@ -84,6 +88,12 @@ export class NodeDisk implements Disk {
       throw error
     })
     return engine
+  }
+
+  #opening<T>(name: string, call: () => T | Promise<T>): Promise<T> {
+    const report = (error: unknown): void =>
+      this.#logger?.log('warn', 'waiting for a free file descriptor', { error: fileReason(error) })
+    return translated(name, () => whenDescriptorsAllow(call, report))
   }
 
   #resolve(name: string): string {

@@ -10,6 +10,8 @@ const idleMs = 4_000
 /** Errors that say that no byte of the request has left. */
 const refusals: ReadonlySet<string> = new Set([
   'ECONNREFUSED',
+  'EMFILE',
+  'ENFILE',
   'ENOTFOUND',
   'EAI_AGAIN',
   'EHOSTUNREACH',
@@ -21,7 +23,10 @@ export class NodeHttpClient implements HttpClient {
   #agent: Promise<Agent> | undefined
 
   async send(address: string, { method, target, headers, body, signals }: HttpCall): Promise<HttpAnswer> {
-    this.#agent ??= createAgent()
+    this.#agent ??= createAgent().catch((error: unknown) => {
+      this.#agent = undefined
+      throw error
+    })
     const agent = await this.#agent
     const linked = new LinkedSignal(signals)
     const { signal } = linked

@@ -9,6 +9,8 @@ import { errorText } from '../core/base/error-text.ts'
 import { AlthingError } from '../core/contracts/errors.ts'
 import type { EngineRecord, EngineView, StorageEngine } from '../core/contracts/world.ts'
 import type { EngineThreads, RecordReader } from './engine-threads.ts'
+import { isDescriptorShortage } from '../core/base/descriptor-shortage.ts'
+import { assertHeadroom, keepSpares, whenDescriptorsAllow, withSpares } from './descriptors.ts'
 
 type Level = ClassicLevel<Buffer, Uint8Array>
 
@@ -50,6 +52,7 @@ export class LevelEngine implements StorageEngine {
       errorIfExists: isNew,
     })
     await translated(() => level.open())
+    keepSpares()
     return new LevelEngine(level, threads)
   }
 
@@ -104,7 +107,13 @@ export class LevelEngine implements StorageEngine {
   }
 
   #inTurn(work: () => Promise<void>): Promise<void> {
-    return this.#threads.writes.run(() => translated(work))
+    return this.#threads.writes.run(() =>
+      translated(async () => {
+        // Once LevelDB has failed to make a table, it refuses every later write.
+        await whenDescriptorsAllow(assertHeadroom)
+        await work()
+      }),
+    )
   }
 }
 
@@ -134,15 +143,30 @@ function bytesOf(key: string): Buffer {
 }
 
 function viewOf(level: Level, threads: EngineThreads, options: GetOptions<Buffer, Uint8Array>): EngineView {
+  const get = (key: string): Uint8Array | undefined => {
+    try {
+      return level.getSync(bytesOf(key), options)
+    } catch (error) {
+      throw engineError(error)
+    }
+  }
+  // LevelDB opens each table at its first read, and needs the descriptor only to map it.
+  const again = <T>(error: unknown, read: () => T): T => {
+    if (!isDescriptorShortage(error)) throw error
+    return withSpares(read)
+  }
   const reader: RecordReader = {
     now(key) {
       try {
-        return level.getSync(bytesOf(key), options)
+        return get(key)
       } catch (error) {
-        throw engineError(error)
+        return again(error, () => get(key))
       }
     },
-    later: (keys) => translated(() => level.getMany(keys.map(bytesOf), options)),
+    later: (keys) =>
+      translated(() => level.getMany(keys.map(bytesOf), options)).catch((error: unknown) =>
+        again(error, () => keys.map(get)),
+      ),
   }
   return { get: (key) => threads.readOne(key, reader), getMany: (keys) => threads.read(keys, reader) }
 }
@@ -179,6 +203,8 @@ function engineError(error: unknown): AlthingError {
   const reason = errorText(cause)
   if (/No space left|quota exceeded|not enough space/i.test(reason))
     Object.assign(cause as Error, { code: 'ENOSPC' })
+  if (/Too many open files|No file descriptors/i.test(reason))
+    Object.assign(cause as Error, { code: 'EMFILE' })
   const isDamage = /Corruption|Invalid argument|does not exist|No such file/.test(reason)
   return new AlthingError(isDamage ? 'corrupt' : 'disk-failed', reason, { cause })
 }

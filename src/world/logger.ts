@@ -1,4 +1,6 @@
+import { writeSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { inspect } from 'node:util'
 import type pino from 'pino'
 import { isError } from '../core/base/any-realm.ts'
 import { visibleJson } from '../core/base/visible-text.ts'
@@ -18,8 +20,25 @@ export class NodeLogger implements Logger {
 
   log(level: LogLevel, message: string, fields: Readonly<Record<string, unknown>> = {}): void {
     if (ranks[level] < ranks[this.#level]) return
-    this.#pino ??= startPino(this.#level)
+    try {
+      this.#pino ??= startPino(this.#level)
+    } catch {
+      writeWithoutPino(level, message, { ...fields, ...traceFields() })
+      return
+    }
     this.#pino[level]({ ...plainFields(fields), ...traceFields() }, message)
+  }
+}
+
+/** Loading pino takes a file descriptor, and the first line may be about the lack of one. */
+function writeWithoutPino(level: LogLevel, msg: string, fields: Readonly<Record<string, unknown>>): void {
+  const head = { level: 20 + 10 * ranks[level], time: new Date().toISOString(), pid: process.pid }
+  const flat = (name: string, value: unknown): unknown =>
+    name !== '' && (typeof value === 'object' || typeof value === 'bigint') ? inspect(value) : value
+  try {
+    writeSync(2, `${visibleJson(JSON.stringify({ ...head, ...fields, msg }, flat))}\n`)
+  } catch {
+    // Standard error is full or closed, and there is nowhere else to report that.
   }
 }
 

@@ -34,7 +34,7 @@ export function createNodeWorld(options: NodeWorldOptions): World {
     network: new NodeNetwork(logger, security),
     datagrams: new NodeDatagrams(logger),
     probes: new NodeProbes(),
-    disk: new NodeDisk(options.dataFolder),
+    disk: new NodeDisk(options.dataFolder, logger),
     threads: new NodeThreads(options.dataFolder, options.tls),
     logger,
   }

@@ -146,10 +146,16 @@ class OpenActors {
   #load(): Promise<Caller> {
     if (this.#closed !== undefined)
       return Promise.reject(refusal('closed', `the actors '${this.name}' were closed`))
-    this.#loading ??= lateModule(() => import('./calling/caller.ts')).then(({ Caller }) => {
-      this.#caller = new Caller(this.#parts)
-      return this.#caller
-    })
+    this.#loading ??= lateModule(() => import('./calling/caller.ts')).then(
+      ({ Caller }) => {
+        this.#caller = new Caller(this.#parts)
+        return this.#caller
+      },
+      (error: unknown) => {
+        this.#loading = undefined
+        throw error
+      },
+    )
     return this.#loading
   }
 }

@@ -56,6 +56,7 @@ export class CheckedInstance {
       timing: spec,
       run: (ended) => this.#runOnce(ended),
       signal,
+      isRemote: true,
       takeTurn: () => options.take(),
       hasVerdict: () => this.#tracker.health.state !== 'unknown',
       onResult: (ok, note) => this.#onResult(ok, note?.slice(0, 256)),

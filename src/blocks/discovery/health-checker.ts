@@ -4,6 +4,7 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import { WaitLimit, pause, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { CheckTiming } from './check-types.ts'
+import { isDescriptorShortage } from '../../core/base/descriptor-shortage.ts'
 
 /** Until the first verdict an instance gets no work: its checks follow each other quickly. */
 const firstIntervalMs = 250
@@ -16,6 +17,8 @@ export interface HealthCheckerOptions {
   readonly signal: AbortSignal
   /** Waits for a turn, and resolves with its end. The wait does not count towards the timeout. */
   readonly takeTurn?: () => Promise<() => void>
+  /** The instance is another process, so a shortage of file descriptors here gives no result. */
+  readonly isRemote?: boolean
   readonly hasVerdict: () => boolean
   readonly onResult: (ok: boolean, note: string | undefined) => void
 }
@@ -33,7 +36,8 @@ async function keepChecking(options: HealthCheckerOptions): Promise<void> {
     const { ok, note } = await runOnce(options)
     endTurn?.()
     if (signal.aborted) return
-    options.onResult(ok, note)
+    if (ok === undefined) world.logger.log('warn', 'a health check could not run', { error: note })
+    else options.onResult(ok, note)
     const { intervalMs } = timing
     await pause(world, options.hasVerdict() ? intervalMs : Math.min(intervalMs, firstIntervalMs), signal)
   }
@@ -41,7 +45,7 @@ async function keepChecking(options: HealthCheckerOptions): Promise<void> {
 
 async function runOnce(
   options: HealthCheckerOptions,
-): Promise<{ readonly ok: boolean; readonly note?: string }> {
+): Promise<{ readonly ok?: boolean; readonly note?: string }> {
   const { world, run, timing, signal } = options
   const { timeoutMs } = timing
   const limit = new WaitLimit()
@@ -53,6 +57,7 @@ async function runOnce(
     if (result === false) return { ok: false, note: 'the check returned false' }
     return typeof result === 'string' ? { ok: true, note: result } : { ok: true }
   } catch (error) {
+    if (options.isRemote === true && isDescriptorShortage(error)) return { note: errorText(error) }
     return { ok: false, note: errorText(error) }
   } finally {
     limit.dispose()

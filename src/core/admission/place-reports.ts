@@ -27,7 +27,8 @@ export function reportPlaces(
     reporter ??= lateModule(() => import('../block/process-reporter.ts')).then(
       ({ ProcessReporter }) =>
         new ProcessReporter({ ...parts, prefix: placeReportsPrefix, what: 'overload', report }),
-      () => undefined,
+      // Overload often comes with a shortage of file descriptors. The next shed request loads it again.
+      () => (reporter = undefined),
     )
   }
   shedListeners.add(start)

@@ -144,6 +144,8 @@ export interface AttemptFailure {
   readonly canReplay: boolean
   /** The instance closed a kept connection just as the request came: this says nothing of its health, and a new connection may serve. */
   readonly wasIdle: boolean
+  /** The gateway itself had no free file descriptor. */
+  readonly isLocal?: boolean
 }
 
 /**

@@ -159,7 +159,14 @@ export class LocalStore extends CommandStore implements Store {
     this.#release = release
     this.#loadTopics = loadTopics
     this.#loadBlobs = loadBlobs
-    if (loadJobs !== undefined) this.openJobs = async () => (await (this.#jobs ??= loadJobs(this, world)))()
+    if (loadJobs !== undefined)
+      this.openJobs = async () => {
+        this.#jobs ??= loadJobs(this, world).catch((error: unknown) => {
+          this.#jobs = undefined
+          throw error
+        })
+        return (await this.#jobs)()
+      }
     this.capabilities = localCapabilities(durability)
     this.broadcast = new LocalBroadcast(world, this.capabilities)
   }
@@ -241,7 +248,10 @@ export class LocalStore extends CommandStore implements Store {
     if (this.#closing !== undefined) throw closedError()
     if (this.#loadTopics === undefined)
       throw refusal('missing-guarantee', 'this store was made without topics')
-    this.#topics ??= this.#loadTopics()
+    this.#topics ??= this.#loadTopics().catch((error: unknown) => {
+      this.#topics = undefined
+      throw error
+    })
     const topics = await this.#topics
     await topics.start()
     return topics.openLog()

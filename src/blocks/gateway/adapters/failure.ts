@@ -1,5 +1,6 @@
 import type { AttemptFailure } from '../../../core/contracts/http.ts'
 import type { Attempt } from './attempt.ts'
+import { isDescriptorShortage } from '../../../core/base/descriptor-shortage.ts'
 
 /** Names what a socket or the parser of replies reports, for one who must decide whether to try again. */
 export function attemptFailure(
@@ -12,7 +13,14 @@ export function attemptFailure(
   const wasSent = attempt?.wasSent ?? false
   const kind = kindOf(code, wasSent)
   const wasIdle = kind === 'reset' && attempt?.isOnReused === true
-  return { phase: wasSent ? 'reply' : 'connect', kind, message, canReplay, wasIdle }
+  return {
+    phase: wasSent ? 'reply' : 'connect',
+    kind,
+    message,
+    canReplay,
+    wasIdle,
+    ...(isDescriptorShortage(error) && { isLocal: true }),
+  }
 }
 
 function kindOf(code: string, wasSent: boolean): AttemptFailure['kind'] {

@@ -1,5 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { InstanceAttempt } from './instance-attempt.ts'
+import { attemptFailure } from '../adapters/failure.ts'
+import { isBlameless } from './retry-verdict.ts'
 
 test.each([
   ['0', false],
@@ -18,4 +20,11 @@ test.each([
   ).answered(504, 100)
   expect(policy.record.mock.calls).toEqual(counts ? [['a', 'failure', 'status 504', 100]] : [])
   expect(policy.settled.mock.calls).toMatchObject([['a', { tellsLatency: counts }, 100]])
+})
+
+test.each([
+  ['ECONNREFUSED', true],
+  ['EMFILE', false],
+])('a connection that fails with %s counts against the instance: %s', (code, counts) => {
+  expect(isBlameless(attemptFailure(Object.assign(new Error(code), { code }), undefined, true))).toBe(!counts)
 })

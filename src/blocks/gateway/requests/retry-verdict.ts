@@ -8,9 +8,9 @@ export function isSafeMethod(method: string): boolean {
   return safeMethods.has(method)
 }
 
-/** Nothing is wrong with the instance: it closed an idle connection, or the gateway's own bound kept its reply back. */
+/** Nothing is wrong with the instance: it closed an idle connection, or the gateway met a limit of its own. */
 export function isBlameless(failure: AttemptFailure): boolean {
-  return failure.wasIdle || failure.kind === 'too-large'
+  return failure.wasIdle || failure.isLocal === true || failure.kind === 'too-large'
 }
 
 /**

@@ -17,6 +17,7 @@ import { answerError, FailedAnswer, failedAnswer, isFailingStatus } from './answ
 import { ClientThrottle } from './client-throttle.ts'
 import { bodyOf, fieldsOf, isRepeatable, pathOf } from './request-form.ts'
 import type { CallAnswer, CallInput, ServiceApi } from './service-api.ts'
+import { isDescriptorShortage } from '../../../core/base/descriptor-shortage.ts'
 
 export interface CallOptions {
   readonly headers?: Readonly<Record<string, string>> | Headers
@@ -220,7 +221,7 @@ const instrumented = channel('undici:request:create')
 
 /** Not when the caller has left, or another attempt was faster. */
 function isFaultOfInstance(error: unknown, { aborted, reason }: AbortSignal): boolean {
-  return aborted ? isAlthingError(reason, 'timeout') : isFailure(error)
+  return aborted ? isAlthingError(reason, 'timeout') : isFailure(error) && !isDescriptorShortage(error)
 }
 
 /** It could not be reached at all. */

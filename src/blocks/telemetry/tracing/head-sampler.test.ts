@@ -193,3 +193,20 @@ test('refuses an unknown kind of sampling', async () => {
     /traces.sampling.*'head' or 'tail'/,
   )
 })
+
+test('stopping leaves no timer for a request that never ends', () => {
+  const pending = new Set<object>()
+  start(1, {
+    immediate: setImmediate,
+    after() {
+      const timer = { cancel: (): void => void pending.delete(timer) }
+      pending.add(timer)
+      return timer
+    },
+  })
+  const before = pending.size
+  beginServed({ method: 'GET', target: '/', headers: {} })
+  expect(pending.size).toBeGreaterThan(before)
+  tracer?.stop()
+  expect(pending.size).toBe(0)
+})

@@ -18,6 +18,8 @@ export class HeadSampler implements Sampler {
   readonly hear: Sampler['hear']
   readonly #world: Pick<World, 'clock' | 'random' | 'timers'>
   readonly #share: number
+  /** Ends each sample that is still followed. */
+  readonly #ends = new Set<() => void>()
   #skips = 0
   #run = 1
   #leftInRun = 0
@@ -42,7 +44,19 @@ export class HeadSampler implements Sampler {
   }
 
   limit(end: () => void): Timer {
-    return detached(() => this.#world.timers.after(followedMsMax, end))
+    const timer = detached(() => this.#world.timers.after(followedMsMax, end))
+    this.#ends.add(end)
+    return {
+      cancel: () => {
+        this.#ends.delete(end)
+        timer.cancel()
+      },
+    }
+  }
+
+  /** The timers of unfinished requests would keep the process alive. */
+  stop(): void {
+    for (const end of this.#ends) end()
   }
 
   /** Each sampled request brings its own gap, so the length of a run does not change the share. */

@@ -76,8 +76,14 @@ export class Tracer implements TraceHome {
 
   start(): void {
     const { world, sampling, share } = this.#options
-    if (sampling === 'head') this.#removeSampler = addSampler(new HeadSampler(world, share, this.#listen))
-    else subscribe(operationsChannel, this.#listen)
+    if (sampling === 'head') {
+      const sampler = new HeadSampler(world, share, this.#listen)
+      const remove = addSampler(sampler)
+      this.#removeSampler = () => {
+        remove()
+        sampler.stop()
+      }
+    } else subscribe(operationsChannel, this.#listen)
     this.#sent.start()
     this.#blocks.start()
   }
