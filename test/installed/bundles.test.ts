@@ -99,6 +99,14 @@ describe.each(Object.entries(bundlers))('bundled by %s', (_, { command, external
     }
   })
 
+  test('finds a package in the node_modules beside it', async () => {
+    const program = `import { open } from 'althing'
+open('memory:').then(({ world }) => world.disk.openEngine('keys', true)).then((engine) => engine.close()).then(() => console.log('opens'))`
+    const folder = await bundle(folderWith({ 'main.mjs': program }), scratchFolder('bundle'))
+    addPackages(folder, ['classic-level'])
+    expect((await start(folder)).stdout).toBe('opens\n')
+  })
+
   test('a client that was not installed is named', async () => {
     const folder = await bundle(folderWith({ 'main.mjs': clientProgram }), scratchFolder('bundle'))
     const { address } = await startListener()

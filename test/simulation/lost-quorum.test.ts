@@ -112,3 +112,30 @@ test('a watcher leaves a node that is cut off from the majority', async () => {
     expect(live.current).toMatchObject({ stale: false, instances: [{ address: 'two:80' }] })
   })
 })
+
+test('a survivor that restarts without a quorum never shows an empty state', async () => {
+  const cluster = new GrowingCluster(1)
+  await cluster.client(async (world) => {
+    await provide(world)
+    for (const id of [1, 2, 3]) cluster.processOf(id).crash('kill')
+    cluster.processOf(3).start()
+    await sleep(world, 3_000)
+    const althing = await open(url, { world })
+    const following = follow(althing)
+    const { discovery, config } = althing
+    const reads = [
+      discovery.instances('api'),
+      discovery.services(),
+      config.get('api'),
+      config.effective('api'),
+      config.list(),
+    ]
+    for (const { status } of await Promise.allSettled(reads)) expect(status).toBe('rejected')
+    await sleep(world, 30_000)
+    cluster.processOf(2).start()
+    await sleep(world, 30_000)
+    const { instances, pool } = await following
+    expect(instances.join()).toMatch(/^(one:80 stale,)?one:80$/)
+    expect(pool.join()).toMatch(/^(1 stale,)?1$/)
+  })
+})

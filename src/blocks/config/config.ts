@@ -51,7 +51,12 @@ import {
   writeConfig,
 } from './config-writer.ts'
 import { decodeReport, InstanceReporter } from './instance-reporter.ts'
-import { type JsonSchema, JsonSchemaCheck, jsonSchemaFrom } from '../../core/schemas/json-schema.ts'
+import {
+  type JsonSchema,
+  JsonSchemaCheck,
+  jsonSchemaFrom,
+  preloadValidator,
+} from '../../core/schemas/json-schema.ts'
 import type { JsonValue } from '../../core/base/json-value.ts'
 import { jsonValue } from '../../core/schemas/json-value.ts'
 import { LocalCopyFile } from './local-copy.ts'
@@ -114,6 +119,7 @@ export class ConfigService extends Service {
 
   constructor(options: ConfigServiceOptions) {
     super('config', configRequirements, options)
+    preloadValidator()
     const { store, world } = this
     this.#parts = {
       store,
@@ -255,14 +261,18 @@ export class ConfigService extends Service {
   }
 
   async get(scope: string, options: ReadConfigOptions = {}): Promise<ConfigDocument> {
-    return await readOrLastKnown(options, async (call) => {
-      const record = await readRecord(this.#openStore, scope, call)
-      return shownDocument(
-        scope,
-        record ?? { lineage: '', latest: 0, stable: emptyVersion },
-        this.#reveals(options),
-      )
-    })
+    return await readOrLastKnown(
+      options,
+      async (call) => {
+        const record = await readRecord(this.#openStore, scope, call)
+        return shownDocument(
+          scope,
+          record ?? { lineage: '', latest: 0, stable: emptyVersion },
+          this.#reveals(options),
+        )
+      },
+      ({ latest }) => latest > 0,
+    )
   }
 
   /** What an instance of the service would run now, and where each value comes from. */
@@ -275,8 +285,10 @@ export class ConfigService extends Service {
   ): Promise<EffectiveConfig> {
     registryName('service', service)
     const { instance = '', labels = {} } = options
-    const found = await readOrLastKnown(options, (call) =>
-      Promise.all([globalScope, service].map((scope) => readRecord(this.#openStore, scope, call))),
+    const found = await readOrLastKnown(
+      options,
+      (call) => Promise.all([globalScope, service].map((scope) => readRecord(this.#openStore, scope, call))),
+      (records) => records.some(Boolean),
     )
     const [global, own] = found
     const records = { global, service: own }
@@ -299,7 +311,11 @@ export class ConfigService extends Service {
 
   /** Every scope that has a configuration, the global layer first. */
   async list(options: CallOptions = {}): Promise<readonly ScopeSummary[]> {
-    const scopes = await readOrLastKnown(options, (call) => this.#scopes(call))
+    const scopes = await readOrLastKnown(
+      options,
+      (call) => this.#scopes(call),
+      ({ length }) => length > 0,
+    )
     return scopes.stale ? scopes.map((each) => ({ ...each, stale: true })) : scopes
   }
 

@@ -108,19 +108,27 @@ export class Discovery extends Service implements ServiceDirectory {
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<readonly ServiceInstance[] & MaybeStale> {
     this.assertOpen()
-    return await readOrLastKnown(options, async (call) => {
-      const { kvs } = await readWholeRange(this.store, serviceRange(service), call)
-      return kvs.flatMap((kv) => decodeInstance(kv) ?? [])
-    })
+    return await readOrLastKnown(
+      options,
+      async (call) => {
+        const { kvs } = await readWholeRange(this.store, serviceRange(service), call)
+        return kvs.flatMap((kv) => decodeInstance(kv) ?? [])
+      },
+      ({ length }) => length > 0,
+    )
   }
 
   async services(options: { readonly signal?: AbortSignal } = {}): Promise<readonly string[] & MaybeStale> {
     const range = { ...prefixRange(servicesPrefix), keysOnly: true }
     this.assertOpen()
-    return await readOrLastKnown(options, async (call) => {
-      const { kvs } = await readWholeRange(this.store, range, call)
-      return [...new Set(kvs.map((kv) => serviceOfKey(kv.key)))].sort()
-    })
+    return await readOrLastKnown(
+      options,
+      async (call) => {
+        const { kvs } = await readWholeRange(this.store, range, call)
+        return [...new Set(kvs.map((kv) => serviceOfKey(kv.key)))].sort()
+      },
+      ({ length }) => length > 0,
+    )
   }
 
   watch(service: string, options: WatchServiceOptions = {}): LiveSet & AsyncDisposable {

@@ -140,7 +140,11 @@ const registration = {
 const { read, change } = operationsOn(({ store, world, allowsScripts, lookUpServices }) => ({
   lookUp: (range: KeySpan, { consistency, timeout }: Given<typeof readFields>, call: CallOptions) =>
     lookUpServices?.(range, { ...call, consistency, timeoutMs: timeout ?? lookupTimeoutMs }) ??
-    readOrLastKnown(call, (options) => readRegistry(store, range, options)),
+    readOrLastKnown(
+      call,
+      (options) => readRegistry(store, range, options),
+      ({ instances }) => instances.length > 0,
+    ),
   hosted: new HostedRegistrations(store, world),
   allowsScripts,
 }))

@@ -10,10 +10,14 @@ export interface MaybeStale {
 const replicaTimeoutMs = 3_000
 const recheckTimeoutMs = 1_000
 
-/** Reads linearizably. Where that fails for want of a quorum, reads one replica and marks the result. If both fail, rejects with the first error. */
+/**
+ * Reads linearizably. Where that fails for want of a quorum, reads one replica and marks the result. Rejects with the first error
+ * if that fails too, or `isKnown` refuses it: a replica that has restarted may be empty until it learns what was committed.
+ */
 export async function readOrLastKnown<T extends object>(
   options: CallOptions,
   read: (options: ReadOptions) => Promise<T>,
+  isKnown: (found: T) => boolean,
 ): Promise<T & MaybeStale> {
   const tryFor = (maxMs: number, consistency?: 'serializable'): Promise<T | undefined> =>
     read({ ...options, consistency, timeoutMs: Math.min(options.timeoutMs ?? maxMs, maxMs) }).catch(
@@ -26,7 +30,7 @@ export async function readOrLastKnown<T extends object>(
     return await read(options)
   } catch (error) {
     const known = isOutage(error) ? await tryFor(replicaTimeoutMs, 'serializable') : undefined
-    if (known === undefined) throw error
+    if (known === undefined || !isKnown(known)) throw error
     // The replica may have answered only because the whole store has just come back.
     return (await tryFor(recheckTimeoutMs)) ?? Object.assign(known, { stale: true } as const)
   }

@@ -50,18 +50,20 @@ async function follow(options: RangeFollowerOptions): Promise<void> {
   const backoff = new Backoff(options.world.random, pauses)
   const { store, range, signal } = options
   const read = (call: ReadOptions) => readWholeRange(store, range, call)
+  const isKnown = ({ revision, kvs }: Awaited<ReturnType<typeof read>>) => revision > 1 || kvs.length > 0
   let { onLastKnown } = options
   while (!options.signal.aborted) {
     try {
-      const first = await (onLastKnown === undefined ? read({ signal }) : readOrLastKnown({ signal }, read))
+      const first = await (onLastKnown === undefined
+        ? read({ signal })
+        : readOrLastKnown({ signal }, read, isKnown))
       if (signal.aborted) return
       const state = { revision: first.revision, kvs: new Map(first.kvs.map((kv) => [kv.key, kv])) }
       if (!('stale' in first)) {
         onLastKnown = undefined
         backoff.reset()
         await followFrom(state, options)
-      } else if (state.revision > 1 || state.kvs.size > 0) {
-        // A replica that has applied nothing yet is not believed.
+      } else {
         onLastKnown?.(state)
         onLastKnown = undefined
       }

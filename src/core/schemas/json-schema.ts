@@ -31,6 +31,15 @@ const wrappers = new Set([
   'allOf',
 ])
 
+/** Call it at start-up. Node.js treats a package as missing for good once it has looked for it without a free file descriptor. */
+export function preloadValidator(): void {
+  try {
+    validatorOf({}, true)
+  } catch {
+    // A bundle may lack the package. The first schema reports that.
+  }
+}
+
 /** Checks values against a stored schema. */
 export class JsonSchemaCheck {
   /** Stops at the first mistake. */
