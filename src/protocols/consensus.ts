@@ -1,24 +1,29 @@
-/** The protocols in which the members of a group agree on one log by themselves. Any of them can replicate any model. */
+/** The consensus protocols that can replicate a group's log. */
 export const consensusProtocols = ['raft', 'paxos', 'zab', 'pbft'] as const
+/** The consensus protocols that can replicate a group's log. */
 export type ConsensusProtocol = (typeof consensusProtocols)[number]
 
 export function isConsensusProtocol(name: unknown): name is ConsensusProtocol {
   return consensusProtocols.some((each) => each === name)
 }
 
-/** What a protocol offers besides one log and linearizable reads. Hosts read this, and never the protocol's name. */
+/** The optional features of a consensus protocol, beyond a replicated log and linearizable reads. */
 export interface ProtocolCapabilities {
-  /** Members can be added and removed while the group serves. Without it, `changeConfiguration` is never stepped. */
+  /** Whether members can be added and removed while the group is running. */
   readonly reconfiguration: boolean
-  /** Members that get the log and do not vote. */
+  /** Whether the group can have learners, which receive the log but do not vote. */
   readonly learners: boolean
-  /** A leader can answer reads by its clock alone: see `RaftOptions.leaseDriftMax`. Without it, that option is 0. */
+  /** Whether a leader can serve reads under a lease, without a quorum. See `RaftOptions.leaseDriftMax`. */
   readonly leaseReads: boolean
-  /** The leader can hand over to a chosen member. Without it, `transferLeadership` only makes it step down. */
+  /** Whether leadership can be transferred to a chosen member. If not, the leader just steps down. */
   readonly transfer: boolean
-  /** Members may lie. The machine then needs a `Keyring`, and the members agree on each snapshot. */
+  /**
+   * Whether the protocol tolerates Byzantine members. It then needs a `Keyring`, and agrees on each snapshot.
+   */
   readonly toleratesLiars: boolean
-  /** Each entry is decided alone, so a snapshot says nothing about the entries after it: they stay on the disk, whatever the log holds at the snapshot's index. */
+  /**
+   * Whether each log entry is decided independently. If so, installing a snapshot keeps all later entries.
+   */
   readonly independentSlots: boolean
 }
 

@@ -24,10 +24,10 @@ import type {
   SnapshotMeta,
 } from './raft/types.ts'
 
-/** The protocols besides raft, which is the one where none is named. */
+/** The replication protocols other than the default, Raft. */
 export type GroupProtocol = Exclude<ConsensusProtocol, 'raft'> | SyncProtocol | 'quorum' | 'multi-primary'
 
-/** Those that replicate any model, by a {@link SyncSet}. */
+/** The replication protocols that rely on an in-sync replica set ({@link SyncSet}). */
 export const syncProtocols = ['primary-backup', 'chain'] as const
 export type SyncProtocol = (typeof syncProtocols)[number]
 
@@ -35,25 +35,28 @@ export function isSyncProtocol(name: unknown): name is SyncProtocol {
   return syncProtocols.some((each) => each === name)
 }
 
-/** Who holds all that a group has acknowledged. */
+/** The in-sync replicas, which hold every write that the group has acknowledged. */
 export interface SyncSet {
-  /** Grows whenever a copy begins to lead. Only that copy changes the set within an epoch. */
+  /** Increases with each new leader. Only that leader can change the set within an epoch. */
   readonly epoch: number
-  /** Never empty. The first leads; in a chain, entries pass through them in this order. */
+  /** The in-sync replicas in chain order, starting with the leader. It is never empty. */
   readonly inSync: readonly NodeId[]
 }
 
-/** What group 1 says of a group. A node's copy of group 1 may be behind, and may skip views; it never goes back while the node runs. */
+/**
+ * A group's placement, as recorded in the cluster's metadata (group 1). A node's view may lag or skip
+ * versions, but never goes backwards while it runs.
+ */
 export interface GroupView {
-  /** Grows with each change. */
+  /** Increases with each change to the view. */
   readonly revision: number
-  /** Where the copies belong now. */
+  /** The nodes that should hold the replicas. */
   readonly members: readonly NodeId[]
-  /** Where they were when the last move had ended, or at the beginning. Those that are no members are leaving, and keep their copies until the move ends. */
+  /** The nodes that held the replicas before the current move. They keep their data until it ends. */
   readonly holders: readonly NodeId[]
-  /** Quorum and multi-primary: holders that the cluster is removing, and may have lost. */
+  /** In quorum and multi-primary groups, the holders that are being removed and may be lost. */
   readonly evicted?: readonly NodeId[] | undefined
-  /** With fewer copies in sync nothing is committed. */
+  /** The minimum number of in-sync replicas needed to commit. */
   readonly minInSync: number
   readonly sync: SyncSet
 }
@@ -79,15 +82,18 @@ export type MachineEffect =
    */
   | { readonly type: 'takeSnapshot' }
 
-/** A copy's part in its group, for people. */
+/** A replica's role and connectivity, for display. */
 export interface Standing {
-  /** In the words of the protocol. */
+  /** The replica's role, in its protocol's own terms. */
   readonly role: string
-  /** It is in touch with the side that decides. */
+  /** Whether the replica can reach a quorum. */
   readonly hasQuorum: boolean
 }
 
-/** One member of a group, as a pure machine: no I/O, no clock, no promise. It throws when an invariant is broken. `Raft` describes the members. */
+/**
+ * One replica's protocol logic, as a synchronous state machine without I/O. It throws if an invariant is
+ * violated.
+ */
 export interface GroupMachine {
   readonly nextDeadlineMs: number
   readonly configuration: Configuration
@@ -98,7 +104,7 @@ export interface GroupMachine {
   term(index: number): number | undefined
   /** The log after `index`, committed or not. Absent in a machine that applies its own log at once. */
   entriesAfter?(index: number): readonly Entry[]
-  /** Absent in a machine that never has the effect `sendSnapshot`. */
+  /** Builds the message for one snapshot chunk. Needed only by protocols that emit `sendSnapshot`. */
   snapshotMessage?(
     to: NodeId,
     transferId: number,
@@ -107,19 +113,24 @@ export interface GroupMachine {
     data: Uint8Array,
     done: boolean,
   ): Message | undefined
-  /** Absent in a machine that never has the effect `acceptSnapshot`. */
+  /** Builds the reply to a snapshot chunk. Needed only by protocols that emit `acceptSnapshot`. */
   snapshotReply?(to: NodeId, transferId: number, index: number, offset: number): Message
-  /** Where members may lie: whether a snapshot that came whole, with this SHA-256 of its content, may replace the state. One that may not is thrown away. */
+  /**
+   * In Byzantine protocols, tests whether a received snapshot with this SHA-256 can be trusted. If not, it is
+   * discarded.
+   */
   vouchesFor?(snapshot: SnapshotMeta, digest: Uint8Array): boolean
 }
 
 export type MachineOptions = Partial<RaftOptions> & {
   readonly id: NodeId
-  /** Where members may lie. */
+  /** The keys that Byzantine protocols use to authenticate messages. */
   readonly keyring?: Keyring
 }
 
-/** Its first event is `view`, where there is one already, and then `tick`. */
+/**
+ * Creates a replica's state machine. It first receives a `view` event, if there is a view, and then `tick`.
+ */
 export type MakeMachine = (
   options: MachineOptions,
   restored: RestoredState,

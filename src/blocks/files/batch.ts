@@ -4,7 +4,7 @@ import type { Upload } from './blob-space.ts'
 import { Draft, type Known } from './draft.ts'
 import type { Extent } from './records.ts'
 
-/** A change, and the bytes of the small file that it brings. It is told where they will lie. */
+/** A file system change to commit. For a small file, it also carries the contents. */
 export interface Submission<T = unknown> {
   readonly bytes?: Uint8Array | undefined
   change(draft: Draft, packed: Extent | undefined): T

@@ -70,7 +70,7 @@ export class Committer {
     })
   }
 
-  /** What `look` makes of the store at one moment. It may write to its draft: nothing of that is kept. `also` is read at the same moment. */
+  /** Runs `look` on a consistent snapshot, discarding its writes. `also` reads from the same snapshot. */
   async read<T>(
     look: Change<T>,
     signal: AbortSignal,

@@ -13,7 +13,7 @@ import { countBelow } from './tree-walk.ts'
 
 const attemptsMax = 20
 
-/** Runs changes that may have to know what is in a directory, which a transaction cannot ask. */
+/** Runs changes that depend on a directory's contents, which a store transaction cannot check directly. */
 export class DirectoryChanges {
   readonly #store: Store
   readonly #committer: Committer
@@ -25,7 +25,7 @@ export class DirectoryChanges {
     this.#committer = committer
   }
 
-  /** `path` is the directory that `change` may be unprepared for. */
+  /** Commits `change`, inspecting the directory at `path` first if the change needs that. */
   async run<T>(
     path: Path,
     change: (draft: Draft, look: Look | undefined) => T,

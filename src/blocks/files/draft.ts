@@ -28,13 +28,13 @@ export class Unprepared extends Error {
   }
 }
 
-/** The reads and writes of a transaction in the making. A draft on top of another sees that one's writes. */
+/** The reads and writes of an uncommitted transaction. A nested draft sees its parent's writes. */
 export class Draft {
   /** Mod revisions by key. */
   readonly reads = new Map<ByteString, number>()
   /** `undefined` deletes. */
   readonly writes = new Map<ByteString, Uint8Array | undefined>()
-  /** Ranges that are deleted. No path leads into them any more, so `get` need not know. */
+  /** Key ranges to delete. They are already unreachable by path, so `get` does not check them. */
   readonly cleared: KeySpan[] = []
   readonly garbage: Garbage = { extents: [], directories: [], blobs: [] }
   /** Ids of directories that this transaction makes. The store has nothing below them. */
@@ -75,7 +75,7 @@ export class Draft {
     this.writes.set(key, undefined)
   }
 
-  /** Leaves only the reads: a refusal must be as up to date as a success. */
+  /** Discards the writes. The reads remain, so that a rejection is validated just as a success is. */
   undo(): void {
     this.writes.clear()
     this.cleared.length = 0

@@ -1,6 +1,6 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 
-/** The names on the way from the root. */
+/** The segments of a path, starting at the root. */
 export type Path = readonly string[]
 
 /** A transaction compares every directory of two paths. */

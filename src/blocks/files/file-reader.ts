@@ -30,7 +30,10 @@ export class FileReader {
     })
   }
 
-  /** Of this version of the file. `conflict` when it was replaced and its bytes are collected; `corrupt` when they are lost. */
+  /**
+   * Streams a byte range of this file version. Throws `conflict` if the version was replaced and
+   * garbage-collected, or `corrupt` if its data is lost.
+   */
   async *bytes(path: Path, file: FileEntry, span: Span, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     let { extents } = file
     for (let { start } = span; start < span.end; ) {
@@ -70,7 +73,7 @@ export class FileReader {
     }
   }
 
-  /** All of a span of a blob at once. */
+  /** Reads a byte range of a blob into one buffer. */
   async whole(name: string, span: Span, signal: AbortSignal): Promise<Uint8Array> {
     const chunks: Uint8Array[] = []
     for await (const chunk of this.#blob(name, span, signal)) chunks.push(chunk)

@@ -68,22 +68,24 @@ import { decodeEntry } from './records.ts'
 import { pageOf } from './store-view.ts'
 import { countBelow } from './tree-walk.ts'
 
+/** The engine guarantees that files need. */
 export const fileRequirements: Requirements = {
   recipe: 'files',
   uses: 'openBlobs',
   needs: lockRequirements.needs,
 }
 
+/** Options for constructing a {@link FileService}. */
 export interface FileServiceOptions extends ServiceOptions {
-  /** Where the bytes are kept; the service closes what this gives. Default: in the store's own blobs. */
+  /** Opens the blob storage for file contents, which the service later closes. Default: the store's own. */
   readonly openBlobs?: () => Promise<Blobs>
-  /** Of new blocks: 64 bytes to 64 MiB, the default. */
+  /** The block size for new files, from 64 bytes to 64 MiB. Default: 64 MiB. */
   readonly blockSize?: ByteSize
-  /** Of the leases under which this program writes. Default 30 s. */
+  /** The time to live of the leases that protect this process's writes. Default: 30 s. */
   readonly ttl?: Duration
-  /** How long the bytes of a deleted or replaced file stay for readers that have begun. Default 10 minutes. */
+  /** How long deleted or replaced contents stay available to reads in flight. Default: 10 minutes. */
   readonly keepDeletedFor?: Duration
-  /** How often space is given back, once this program has changed a file. Default 1 minute. */
+  /** How often garbage collection runs, starting with this process's first change. Default: 1 minute. */
   readonly collectEvery?: Duration
 }
 
@@ -93,8 +95,8 @@ const readBytesMax = 1024 * mebibyte
 const readAttemptsMax = 10
 
 /**
- * A tree of directories and files: the names in the store, the bytes in blobs. Every change is one transaction, so it is atomic and
- * linearizable. A `conflict` names its cause in `details.reason`.
+ * A shared file system, available as `althing.files`. Names live in the store, and contents in blob storage.
+ * Every change is atomic and linearizable. A `conflict` error gives its cause in `details.reason`.
  */
 export class FileService extends Service {
   readonly #ttlMs: number
@@ -141,17 +143,40 @@ export class FileService extends Service {
     })
   }
 
-  /** Makes the file, or replaces it. Readers see the old content or the new. When a stream throws, the call rejects with that error, and nothing is changed. */
+  /**
+   * Creates or replaces a file atomically. If a `data` stream throws, the call rejects with that error and
+   * changes nothing.
+   * @throws `not-found` if the parent directory is missing, `conflict` if a condition fails or a writer has
+   * the file open, or `no-space` if a quota would be exceeded.
+   *
+   * @example
+   * ```ts
+   * await althing.files.write('/reports/may.csv', 'tea,4\n', { parents: true })
+   * ```
+   */
   async write(path: string, data: FileData, options: WriteFileOptions = {}): Promise<FileInfo> {
     return await this.#write(path, data, false, options)
   }
 
-  /** Adds all of `data` to the end, or nothing. Appends of several programs do not mix. A missing file is made. */
+  /**
+   * Appends data atomically, creating the file if needed. Concurrent appends never interleave. It throws the
+   * same errors as {@link write}. Pass `ifMatch` to make a retry safe.
+   */
   async append(path: string, data: FileData, options: WriteFileOptions = {}): Promise<FileInfo> {
     return await this.#write(path, data, true, options)
   }
 
-  /** Waits to be the only writer of a file. A missing file is made, empty. Until it is closed or lost, other changes of the file fail with `conflict`. */
+  /**
+   * Opens a file for exclusive writing, creating it if needed. Until the writer is closed or lost, other
+   * changes to the file fail with `conflict`.
+   * @throws `timeout` if another writer still has the file after `waitTimeout`.
+   *
+   * @example
+   * ```ts
+   * await using writer = await althing.files.openWriter('/audit.log')
+   * await writer.append('published\n')
+   * ```
+   */
   async openWriter(path: string, options: OpenWriterOptions = {}): Promise<FileWriter> {
     const names = parseInnerPath('path', path)
     checkOptions(options, ['ttl', 'waitTimeout'], ['parents'])
@@ -183,12 +208,24 @@ export class FileService extends Service {
     })
   }
 
-  /** The file, or a range of it, of at most 1 GiB (`too-large`). `not-found`; `corrupt` when bytes are damaged or lost. */
+  /**
+   * Reads a file, or a byte range of it, into memory.
+   * @throws `not-found` if the file is missing, `too-large` beyond 1 GiB (use {@link stream}), or `corrupt`
+   * if its data is damaged or lost.
+   */
   async read(path: string, options: ReadFileOptions = {}): Promise<Uint8Array> {
     return await this.#read(path, options)
   }
 
-  /** UTF-8 or UTF-16, without a byte-order mark; from an `offset`, always UTF-8. Wrong bytes become U+FFFD. */
+  /**
+   * Like {@link read}, but decodes UTF-8 or UTF-16 text and strips any byte-order mark. Reads from an
+   * `offset` always use UTF-8. Invalid bytes become U+FFFD.
+   *
+   * @example
+   * ```ts
+   * const csv = await althing.files.readText('/reports/may.csv')
+   * ```
+   */
   async readText(path: string, options: ReadFileOptions = {}): Promise<string> {
     const bytes = await this.#read(path, options)
     // Only the start of a file tells its encoding.
@@ -197,12 +234,22 @@ export class FileService extends Service {
       : decodeText(bytes).text
   }
 
-  /** For files of any size. The body throws `conflict` when the file was replaced or removed longer ago than `keepDeletedFor`. */
+  /**
+   * Opens a file of any size as a stream.
+   * @throws `not-found` if the file is missing. The body throws `conflict` if the file was replaced or
+   * removed more than `keepDeletedFor` ago.
+   *
+   * @example
+   * ```ts
+   * const { body } = await althing.files.stream('/videos/intro.mp4')
+   * for await (const chunk of body) process.stdout.write(chunk)
+   * ```
+   */
   async stream(path: string, options: ReadFileOptions = {}): Promise<FileContent> {
     return await this.#stream(path, options)
   }
 
-  /** The file's blocks, in order, with the machines that hold them. Only a cluster names any. */
+  /** Lists the file's blocks in order, with the machines that store them. Only a cluster reports machines. */
   async locate(
     path: string,
     options: Pick<ReadFileOptions, 'ifMatch' | 'signal'> = {},
@@ -216,7 +263,7 @@ export class FileService extends Service {
     )
   }
 
-  /** `undefined` when there is nothing of that name. */
+  /** Returns the metadata of a file or directory, or `undefined` if it does not exist. */
   async stat(path: string, options: FileCallOptions = {}): Promise<EntryInfo | undefined> {
     const names = parsePath('path', path)
     checkOptions(options)
@@ -226,7 +273,16 @@ export class FileService extends Service {
     return entry && infoOf(names, entry)
   }
 
-  /** One page of a directory, as it was at one moment. */
+  /**
+   * Lists one page of a directory, from a consistent snapshot.
+   * @throws `not-found` if the directory is missing, or `conflict` if the path is a file.
+   *
+   * @example
+   * ```ts
+   * const { entries } = await althing.files.list('/reports')
+   * for (const { name, kind } of entries) console.log(name, kind)
+   * ```
+   */
   async list(path: string, options: ListFilesOptions = {}): Promise<FileList> {
     const names = parsePath('path', path)
     checkOptions(options, ['after', 'limit'])
@@ -247,6 +303,10 @@ export class FileService extends Service {
     return more ? { entries, next: entries.at(-1)?.name } : { entries }
   }
 
+  /**
+   * Creates a directory. Without `parents`, throws `conflict` if it exists and `not-found` if its parent is
+   * missing.
+   */
   async mkdir(path: string, options: MakeDirectoryOptions = {}): Promise<void> {
     const names = parsePath('path', path)
     checkOptions(options, [], ['parents'])
@@ -254,7 +314,11 @@ export class FileService extends Service {
     await this.#change(options, (signal) => this.#committer.submit({ change }, signal))
   }
 
-  /** Moves a file or a whole directory in one step. A directory that enters or leaves a quota is counted first, unless it has a quota itself. */
+  /**
+   * Moves a file or directory atomically. Moving a directory into or out of a quota first counts its
+   * contents, unless it has its own quota.
+   * @throws `not-found` if the source is missing, or `conflict` if the target exists and cannot be replaced.
+   */
   async rename(from: string, to: string, options: RenameFileOptions = {}): Promise<void> {
     const [source, target] = [parseInnerPath('from', from), parseInnerPath('to', to)]
     checkOptions(options, [], ['replace'])
@@ -269,7 +333,10 @@ export class FileService extends Service {
     )
   }
 
-  /** In one step, also with `recursive`. False when there was nothing of that name. */
+  /**
+   * Removes a file or directory atomically. Returns `false` if it did not exist.
+   * @throws `conflict` if the directory is not empty and `recursive` is not set.
+   */
   async remove(path: string, options: RemoveFileOptions = {}): Promise<boolean> {
     const names = parseInnerPath('path', path)
     checkOptions(options, ['ifMatch'], ['recursive'])
@@ -285,7 +352,10 @@ export class FileService extends Service {
     return await (ifMatch === undefined ? removing.catch(ifError('not-found', false)) : removing)
   }
 
-  /** Replaces the directory's quota; `{}` removes it. Changes that would exceed it fail with `no-space`. It may be less than the directory holds. */
+  /**
+   * Sets a directory's quota; `{}` removes it. Changes that would exceed it fail with `no-space`. The quota
+   * may be lower than the current usage.
+   */
   async setQuota(path: string, quota: Quota, options: FileCallOptions = {}): Promise<void> {
     const names = parsePath('path', path)
     checkOptions(options)
@@ -295,7 +365,10 @@ export class FileService extends Service {
     )
   }
 
-  /** Of all that is below a directory. With a quota it is one exact read; otherwise it walks the tree, which may change meanwhile. */
+  /**
+   * Returns the total size and entry count of a directory tree. With a quota, this is a single exact read.
+   * Otherwise it walks the tree, and concurrent changes may skew the result.
+   */
   async usage(path = '/', options: FileCallOptions = {}): Promise<FileUsage> {
     const names = parsePath('path', path)
     checkOptions(options)
@@ -307,7 +380,7 @@ export class FileService extends Service {
     return await this.whileOpen(options.signal, (signal) => countBelow(this.store, id, { signal }))
   }
 
-  /** Looks for files whose bytes are lost or damaged, and for quotas that count wrongly. It changes nothing. */
+  /** Reports files with lost or damaged data, and incorrect quota counters. It repairs nothing. */
   async check(path = '/', options: CheckFilesOptions = {}): Promise<FileCheck> {
     const names = parsePath('path', path)
     checkOptions(options, [], ['deep'])
@@ -317,13 +390,13 @@ export class FileService extends Service {
     )
   }
 
-  /** Gives back all space that is due, now, and compares every blob with the store. It happens by itself too. */
+  /** Runs garbage collection now, deleting expired and orphaned blobs. It also runs in the background. */
   async collect(options: FileCallOptions = {}): Promise<void> {
     checkOptions(options)
     await this.whileOpen(options.signal, (signal) => new Collector(this.#collectorParts, signal).run(true))
   }
 
-  /** Not for programs: the S3 endpoint works on the same tree with rules of its own. */
+  /** Internal access for the S3 endpoint. Applications should not call this. */
   [treeParts](): TreeParts {
     return {
       store: this.store,

@@ -1,118 +1,148 @@
 import type { Duration } from '../../core/base/duration.ts'
 import type { ByteSize } from '../../core/contracts/byte-size.ts'
 
-/** Bytes, a text (stored as UTF-8), or a stream of either. A stream is read no faster than it can be stored. */
+/**
+ * File contents: bytes, a string (stored as UTF-8), or a stream of either, which is read with backpressure.
+ */
 export type FileData = Uint8Array | string | AsyncIterable<Uint8Array | string>
 
+/** Options that every file operation accepts. */
 export interface FileCallOptions {
+  /** Cancels the call, which then rejects with `aborted`. */
   readonly signal?: AbortSignal
 }
 
+/** A file's metadata. */
 export interface FileInfo {
   readonly kind: 'file'
+  /** The absolute path. */
   readonly path: string
+  /** The last segment of the path. */
   readonly name: string
+  /** The file's size in bytes. */
   readonly size: number
-  /** New with each write and append. A rename keeps it. */
+  /** A version tag that changes with every write or append, but not with a rename. */
   readonly etag: string
-  /** By the writer's wall clock. */
+  /** When the file was last written, in Unix milliseconds by the writer's clock. */
   readonly modifiedMs: number
 }
 
+/** A directory's metadata. */
 export interface DirectoryInfo {
   readonly kind: 'directory'
+  /** The absolute path. */
   readonly path: string
+  /** The last segment of the path. */
   readonly name: string
-  /** By its maker's wall clock; 0 for the root. */
+  /** When the directory was created, in Unix milliseconds by its creator's clock. It is 0 for the root. */
   readonly createdMs: number
 }
 
+/** The metadata of a file or a directory. Check `kind` to tell which. */
 export type EntryInfo = FileInfo | DirectoryInfo
 
+/** Options for `files.mkdir`. */
 export interface MakeDirectoryOptions extends FileCallOptions {
-  /** Makes missing directories above it too. For `mkdir`, a directory that exists is then no error. */
+  /** Creates missing parent directories, and lets `mkdir` accept an existing directory. Default: `false`. */
   readonly parents?: boolean
 }
 
+/** Options for `files.write` and `files.append`. */
 export interface WriteFileOptions extends MakeDirectoryOptions {
-  /** Only if the file exists and has this `etag`. */
+  /** Fails with `conflict` unless the file has this `etag`. */
   readonly ifMatch?: string
-  /** Only if there is no such file. */
+  /** Fails with `conflict` if the file already exists. Default: `false`. */
   readonly ifAbsent?: boolean
 }
 
+/** Options for reading a file. */
 export interface ReadFileOptions extends FileCallOptions {
-  /** Default 0. At or beyond the end, nothing is read. */
+  /** The first byte to read. An offset past the end gives an empty result. Default: 0. */
   readonly offset?: number
-  /** At most so many bytes. Default: all. */
+  /** The maximum number of bytes to read. Default: the rest of the file. */
   readonly length?: number
-  /** Only if the file has this `etag`. */
+  /** Fails with `conflict` unless the file has this `etag`. */
   readonly ifMatch?: string
 }
 
+/** A file opened with `files.stream`. */
 export interface FileContent {
-  /** Of the whole file. */
+  /** The metadata of the whole file, even when you read a range. */
   readonly info: FileInfo
-  /** To be read once. It holds nothing before it is read, fetches no faster than it is read, and never mixes two versions. */
+  /** The contents, fetched on demand from a single version of the file. Iterate over it only once. */
   readonly body: AsyncIterable<Uint8Array>
 }
 
+/** Options for `files.list`. */
 export interface ListFilesOptions extends FileCallOptions {
-  /** Only greater names. */
+  /** Lists only names that sort after this one. Pass the previous page's `next`. */
   readonly after?: string
-  /** 1 to 1,000, the default. */
+  /** The maximum number of entries, from 1 to 1,000. Default: 1,000. */
   readonly limit?: number
 }
 
+/** One page of a directory listing. */
 export interface FileList {
-  /** In the order of the names' UTF-8. */
+  /** The files and directories, sorted by the UTF-8 bytes of their names. */
   readonly entries: readonly EntryInfo[]
-  /** There are more: give this as `after`. */
+  /** Set if there are more entries. Pass it as `after` to get the next page. */
   readonly next?: string
 }
 
+/** Options for `files.remove`. */
 export interface RemoveFileOptions extends FileCallOptions {
-  /** A directory goes with all that is in it. */
+  /** Removes a directory together with its contents. Default: `false`. */
   readonly recursive?: boolean
-  /** Only if it is a file with this `etag`. */
+  /** Fails with `conflict` unless the file has this `etag`. */
   readonly ifMatch?: string
 }
 
+/** Options for `files.rename`. */
 export interface RenameFileOptions extends FileCallOptions {
-  /** A file takes the place of a file that has the new name. */
+  /** Lets a file overwrite an existing file at the target path. Default: `false`. */
   readonly replace?: boolean
 }
 
-/** Bounds on all that is below a directory. One that is left out is no bound. */
+/** Limits on a directory tree. An omitted field means no limit. */
 export interface Quota {
+  /** The maximum total size of the files, in bytes or as a string such as `'1GiB'`. */
   readonly bytes?: ByteSize
-  /** Files and directories together. */
+  /** The maximum number of files and directories. */
   readonly names?: number
 }
 
+/** The space that a directory tree uses. */
 export interface FileUsage {
-  /** The sum of the files' sizes. */
+  /** The total size of the files in bytes. */
   readonly bytes: number
+  /** The number of files and directories. */
   readonly names: number
+  /** The directory's own quota, if it has one. */
   readonly quota?: { readonly bytes?: number; readonly names?: number }
 }
 
+/** Options for `files.openWriter`. */
 export interface OpenWriterOptions extends MakeDirectoryOptions {
-  /** After the writer's death, the file is free within this time. Default: the service's `ttl`. */
+  /** How long the file stays locked if the writer crashes. Default: the service's `ttl`, normally 30 s. */
   readonly ttl?: Duration
-  /** How long to wait for another writer. Default 1 minute; then `timeout`. */
+  /** How long to wait for another writer before failing with `timeout`. Default: 1 minute. */
   readonly waitTimeout?: Duration
 }
 
+/** Options for `files.check`. */
 export interface CheckFilesOptions extends FileCallOptions {
-  /** Reads every byte. Default: only the last byte of each block. */
+  /** Verifies every byte. By default, only the last byte of each block is read. */
   readonly deep?: boolean
 }
 
+/** The result of `files.check`. */
 export interface FileCheck {
+  /** The number of files checked. */
   readonly files: number
+  /** The number of directories checked. */
   readonly directories: number
+  /** The total size of the files in bytes. */
   readonly bytes: number
-  /** The first 1,000. */
+  /** The problems found, up to 1,000. */
   readonly problems: readonly { readonly path: string; readonly problem: string }[]
 }

@@ -9,8 +9,9 @@ import type { FileCallOptions, FileData, FileInfo } from './file-types.ts'
 
 type FencedWrite = (data: FileData, isAppend: boolean, signal: AbortSignal) => Promise<FileInfo>
 
-/** The only writer of a file, until it is closed or lost. Its writes are atomic, and happen in the order of the calls. */
+/** Exclusive write access to a file, until closed or lost. Writes are atomic and applied in call order. */
 export class FileWriter implements AsyncDisposable {
+  /** The absolute path. */
   readonly path: string
   readonly #lock: Lock
   readonly #write: FencedWrite
@@ -22,30 +23,32 @@ export class FileWriter implements AsyncDisposable {
     this.#write = write
   }
 
-  /** Larger than that of every earlier writer of the file. */
+  /** The fencing token, which is greater than that of any earlier writer of the file. */
   get token(): number {
     return this.#lock.token
   }
 
-  /** Fires before another can write the file. Does not fire on `close`. */
+  /** Fires if the file's lock is lost, before another writer can acquire it. It does not fire on `close`. */
   get lost(): AbortSignal {
     return this.#lock.lost
   }
 
+  /** Whether this writer still holds the file's lock. */
   get isHeld(): boolean {
     return this.#lock.isHeld
   }
 
-  /** Replaces the content. `lost` or `stale-token` when this is no longer the writer. */
+  /** Replaces the file's contents. Throws `lost` or `stale-token` if the lock was lost. */
   async write(data: FileData, options: FileCallOptions = {}): Promise<FileInfo> {
     return await this.#run(data, false, options)
   }
 
+  /** Appends to the file. Throws `lost` or `stale-token` if the lock was lost. */
   async append(data: FileData, options: FileCallOptions = {}): Promise<FileInfo> {
     return await this.#run(data, true, options)
   }
 
-  /** Waits for the writes that were started, and lets the next writer in. Idempotent. */
+  /** Waits for writes in flight, then releases the file. Safe to call more than once. */
   async close(): Promise<void> {
     await this.#inOrder.run(() => this.#lock.release())
   }

@@ -21,7 +21,7 @@ import {
   sizeOf,
 } from './records.ts'
 
-/** The time and the chance that a change needs. */
+/** Supplies timestamps and random IDs for file changes. */
 export interface Stamps {
   nowMs(): number
   newId(): string
@@ -38,12 +38,12 @@ interface Place {
 export interface FileWrite extends Omit<WriteFileOptions, 'signal'> {
   readonly path: Path
   readonly isAppend: boolean
-  /** Of the writer whose write this is. */
+  /** The fence of the exclusive writer that makes this write, if any. */
   readonly fence?: Fence
   readonly attributes?: Attributes
 }
 
-/** What a directory held when its key `touched` had this revision. */
+/** Whether a directory was empty, as of a given revision of its `touched` key. */
 export interface Look {
   readonly directory: string
   readonly touchedRevision: number

@@ -2,12 +2,12 @@
 import { BinaryReader, BinaryWriter, readList, writeList } from '../../core/contracts/binary.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 
-/** A stretch of a file, never empty: a slot of a pack, or a whole run of blocks. It belongs to one file only. */
+/** A non-empty piece of one file: either a slot in a shared blob, or a sequence of blocks. */
 export type Extent =
   | { readonly upload: string; readonly length: number; readonly slot: number }
   | { readonly upload: string; readonly length: number; readonly blockBytes: number }
 
-/** What an object or a bucket was given with. A write or an append makes a new version, without them. */
+/** The S3 metadata of an object or bucket. A write or append through the files API drops it. */
 export type Attributes = Readonly<Record<string, string>>
 
 export interface FileEntry {
@@ -42,13 +42,13 @@ export interface Pack {
   readonly slots: readonly { readonly length: number; readonly isFree: boolean }[]
 }
 
-/** The bytes from `start` up to, but without, `end`. */
+/** A byte range from `start` (inclusive) to `end` (exclusive). */
 export interface Span {
   readonly start: number
   readonly end: number
 }
 
-/** Nothing refers to these, and nothing ever will again. */
+/** Unreachable data that the garbage collector may delete. */
 export interface Garbage {
   readonly extents: Extent[]
   readonly directories: string[]

@@ -12,41 +12,47 @@ import {
 import { isUlid, isUuid, parseUuid, ulidTimeMs, type UuidParts } from './uuids.ts'
 import { decodeHistory, decodeLayout, decodeMark, WorkerKeys } from './worker-records.ts'
 
-/** Who had the worker id of an id at the time of the id. */
+/** The process that held a Snowflake ID's worker ID when the ID was generated. */
 export interface IdHolder {
-  /** What it called itself; by default its host and process. */
+  /** The generator's `label`, which defaults to its host and process. */
   readonly label: string
-  /** Its ids have a time from here, in milliseconds since 1970. */
+  /** The inclusive lower bound on the timestamps of this holder's IDs, in Unix milliseconds. */
   readonly fromMs: number
-  /** And below this. */
+  /** The exclusive upper bound on the timestamps of this holder's IDs, in Unix milliseconds. */
   readonly untilMs: number
-  /** Nobody has had the worker id after it. */
+  /** Whether this is the most recent holder of the worker ID. */
   readonly isLatest: boolean
 }
 
+/** The decoded fields of a Snowflake ID. */
 export interface SnowflakeExplanation extends Omit<SnowflakeParts, 'time'> {
   readonly kind: 'snowflake'
-  /** 19 digits. */
+  /** The ID as 19 digits, padded with zeros. */
   readonly text: string
-  /** Milliseconds since 1970. */
+  /** The ID's timestamp in Unix milliseconds. */
   readonly timeMs: number
+  /** The bit layout and epoch of the IDs. */
   readonly layout: SnowflakeLayout
-  /** Absent without a store, and for an id of which the store knows (no more, or never did) who could have given it. */
+  /** The process that generated the ID. Absent without a store, or if the store has no record of it. */
   readonly holder?: IdHolder
 }
 
+/** The decoded fields of a UUID. */
 export interface UuidExplanation extends UuidParts {
   readonly kind: 'uuid'
 }
 
+/** The decoded fields of a ULID. */
 export interface UlidExplanation {
   readonly kind: 'ulid'
+  /** The ID's timestamp in Unix milliseconds. */
   readonly timeMs: number
 }
 
+/** A decoded Snowflake ID, UUID or ULID. Check `kind` to tell which. */
 export type IdExplanation = SnowflakeExplanation | UuidExplanation | UlidExplanation
 
-/** What an id says of itself, without a store; its kind is seen by its form. Throws `invalid-argument` for what is none of them. */
+/** Decodes a Snowflake ID, UUID or ULID without a store. Throws `invalid-argument` for anything else. */
 export function explainId(id: bigint | string, layout: SnowflakeLayout = defaultLayout): IdExplanation {
   if (typeof id === 'string' && isUuid(id)) return { kind: 'uuid', ...parseUuid(id) }
   if (typeof id === 'string' && isUlid(id)) return { kind: 'ulid', timeMs: ulidTimeMs(id) }

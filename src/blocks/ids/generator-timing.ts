@@ -1,3 +1,4 @@
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { OnClockBack } from '../../protocols/snowflake/sequence.ts'
@@ -12,7 +13,10 @@ export interface GeneratorTiming {
   readonly spinMaxMs: number
 }
 
-export function timingOf(options: SnowflakeTimeOptions): GeneratorTiming {
+export const timingAliases = { maxClockBack: 'clockBackMax', maxSpin: 'spinMax' } as const
+
+export function timingOf(given: SnowflakeTimeOptions): GeneratorTiming {
+  const options = resolveAliases(given, timingAliases)
   const onClockBack = options.onClockBack ?? snowflakeDefaults.onClockBack
   if (!['wait', 'borrow', 'throw'].includes(onClockBack))
     throw invalidArgument('onClockBack', onClockBack, "'wait', 'borrow' or 'throw'")

@@ -11,7 +11,7 @@ import { explainIdIn, type IdExplanation, layoutConflict } from './explain-id.ts
 import { FixedWorker } from './fixed-worker.ts'
 import { LeasedWorkers } from './leased-workers.ts'
 import { SegmentIds, type SegmentOptions } from './segment-ids.ts'
-import { timingOf } from './generator-timing.ts'
+import { timingAliases, timingOf } from './generator-timing.ts'
 import { TenuredGenerator } from './snowflake-generator.ts'
 import {
   type SnowflakeGenerator,
@@ -22,25 +22,32 @@ import {
 import { Uuids } from './uuids.ts'
 import { decodeLayout, encodeRecord, WorkerKeys } from './worker-records.ts'
 
-/**
- * Uniqueness stands on transactions whose order is one, that are kept, and whose revisions only grow; not on leases being on time, which only say who
- * may try.
- */
+/** The engine guarantees that unique IDs need. Uniqueness does not depend on leases expiring on time. */
 export const idRequirements: Requirements = { recipe: 'ids', needs: ['linearizable', 'durable', 'fencing'] }
 
+/** Options for constructing an {@link IdService}. */
 export interface IdServiceOptions extends ServiceOptions {
-  /** What holds the worker ids of this process, for people to read. Default 'unnamed'. */
+  /** A readable name for this process, recorded with its worker IDs. Default: `'unnamed'`. */
   readonly label?: string
-  /** Bound on open generators and segments together (`overloaded`). Default 10,000. */
+  /**
+   * The maximum number of open generators and segments. Opening more throws `overloaded`. Default: 10,000.
+   */
   readonly openMax?: number
 }
 
 const openMaxDefault = 10_000
 const layoutTriesMax = 8
 
-/** Ids that need a store to be unique, and UUIDs, which do not. */
+/** Generates Snowflake IDs, sequential numbers, UUIDs and ULIDs. Available as `althing.ids`. */
 export class IdService extends Service {
-  /** One for the process, so that its ids grow over all of its code. */
+  /**
+   * A shared UUID and ULID generator. Use it throughout your application to keep IDs in increasing order.
+   *
+   * @example
+   * ```ts
+   * const id = althing.ids.uuids.v7()
+   * ```
+   */
   readonly uuids: Uuids
   readonly #label: string
   readonly #openMax: number
@@ -54,8 +61,16 @@ export class IdService extends Service {
   }
 
   /**
-   * A generator with a worker id of its own in the namespace: ids are unique among all generators of the namespace. Rejects with `overloaded` when all worker ids are
-   * held, `conflict` when the namespace has another layout, `unavailable` when the clock is behind what all free worker ids were used for, `missing-guarantee`.
+   * Opens a Snowflake generator with its own leased worker ID. IDs are unique within the namespace.
+   * @throws `overloaded` if all worker IDs are taken, `conflict` if the namespace has a different layout,
+   * `unavailable` if the clock is behind the last use of every free worker ID, or `missing-guarantee` if the
+   * engine cannot ensure uniqueness.
+   *
+   * @example
+   * ```ts
+   * await using orders = await althing.ids.snowflake('orders')
+   * const id = await orders.nextAsync()
+   * ```
    */
   async snowflake(namespace = 'default', options: SnowflakeOptions = {}): Promise<SnowflakeGenerator> {
     warnOfUnknownOptions(options, [
@@ -63,7 +78,7 @@ export class IdService extends Service {
       'layout',
       'label',
       'signal',
-      ...Object.keys(snowflakeDefaults),
+      ...Object.keys({ ...timingAliases, ...snowflakeDefaults }),
     ])
     const layout = givenLayout(options.layout)
     const timing = timingOf(options)
@@ -91,7 +106,15 @@ export class IdService extends Service {
     })
   }
 
-  /** Consecutive ids of the tag. Costs nothing before the first id is asked for. */
+  /**
+   * Opens the number sequence named `tag`. Each process reserves numbers in blocks, starting at first use.
+   *
+   * @example
+   * ```ts
+   * const invoices = althing.ids.segment('invoices')
+   * const number = await invoices.nextAsync()
+   * ```
+   */
   segment(tag: string, options: SegmentOptions = {}): SegmentIds {
     this.#admit()
     const { store, world } = this
@@ -101,7 +124,10 @@ export class IdService extends Service {
     return segment
   }
 
-  /** What an id says of itself, and who held its worker id then. Throws `invalid-argument` for what is no id. */
+  /**
+   * Decodes an ID and, for a Snowflake ID, looks up which process generated it. `namespace` defaults to
+   * `'default'`. Throws `invalid-argument` unless it is a Snowflake ID, UUID or ULID.
+   */
   async explain(
     id: bigint | string,
     options: CallOptions & { readonly namespace?: string } = {},
@@ -161,20 +187,28 @@ export class IdService extends Service {
   }
 }
 
+/** Options for {@link openFixedSnowflake}. */
 export interface FixedSnowflakeOptions extends SnowflakeTimeOptions {
+  /** The runtime environment, such as `althing.world` or the result of `createNodeWorld`. */
   readonly world: World
-  /** Yours to number: no two generators that run at the same time may have the same. */
+  /** The worker ID, from 0 to 31 in the default layout. You must keep it unique among running generators. */
   readonly worker: number
+  /** The number that you assign to this data center, from 0 to 31 in the default layout. Default: 0. */
   readonly datacentre?: number
+  /** Overrides the default bit widths and epoch. */
   readonly layout?: Partial<SnowflakeLayout>
   /**
-   * A folder of the world's disk for the high-water mark, for this worker id alone; one process at a time can have it (`conflict`). Without it nothing is kept:
-   * after a restart ids are unique only if the clock shows more than when the last one was given.
+   * A directory on the world's disk in which this worker saves its highest timestamp. Only one process can
+   * use it at a time. Without it, IDs can repeat if the clock moves back across a restart.
    */
   readonly directory?: string
 }
 
-/** A generator without a store. Rejects with `conflict` (the folder), `unavailable` (the clock is behind the mark), `corrupt` (the mark). */
+/**
+ * Opens a Snowflake generator with a worker ID that you assign. It needs no store.
+ * @throws `conflict` if the directory is in use, `unavailable` if the clock is behind the saved timestamp, or
+ * `corrupt` if that timestamp cannot be read.
+ */
 export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promise<SnowflakeGenerator> {
   warnOfUnknownOptions(options, [
     'world',
@@ -182,7 +216,7 @@ export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promis
     'datacentre',
     'layout',
     'directory',
-    ...Object.keys(snowflakeDefaults),
+    ...Object.keys({ ...timingAliases, ...snowflakeDefaults }),
   ])
   const { world, directory } = options
   const layout = givenLayout(options.layout)

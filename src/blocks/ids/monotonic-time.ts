@@ -1,7 +1,7 @@
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 
-/** What to do when the wall clock shows less than before. */
+/** What an ID generator does when the system clock moves backwards. */
 export type OnUuidClockBack = 'borrow' | 'restart' | 'throw'
 
 /** 2^48 - 1: the last millisecond that UUID version 7 and ULID can say, in the year 10889. */

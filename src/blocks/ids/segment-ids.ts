@@ -13,21 +13,25 @@ import { keySegment } from '../../core/block/names.ts'
 import { snowflakeMax } from '../../protocols/snowflake/layout.ts'
 import { type Segment, SegmentBuffer } from '../../protocols/snowflake/segment-buffer.ts'
 
+/** Options for `ids.segment`. */
 export interface SegmentOptions {
-  /** Ids in the first block, and the least in any. Default 1000; 1 to 10,000,000. */
+  /** The initial and minimum number of IDs reserved at a time, from 1 to 10,000,000. Default: 1,000. */
   readonly step?: number
-  /** The most ids in a block. Default 1,000,000, or `step` where that is more. */
+  /** The maximum number of IDs reserved at a time. Default: 1,000,000, or `step` if that is larger. */
   readonly stepMax?: number
-  /** The first id ever given of the tag. Default 1. Without effect once the tag is in the store. */
+  /** The first ID of a new sequence. It is ignored if the sequence exists. Default: 1. */
   readonly start?: bigint | number
 }
 
+/** Options for `nextAsync`. */
 export interface NextSegmentIdOptions {
+  /** Cancels the call, which then rejects with `aborted`. */
   readonly signal?: AbortSignal
-  /** Default '5s'. */
+  /** How long to wait for an ID before failing with `timeout`. Default: 5 s. */
   readonly timeout?: Duration
 }
 
+/** The default options of number sequences. */
 export const segmentDefaults = { step: 1_000, stepMax: 1_000_000, start: 1n, timeout: '5s' } as const
 
 const stepBound = 10_000_000
@@ -36,17 +40,23 @@ const retryMsMax = 2_000
 /** A claim is tried so often against others who are faster. */
 const triesMax = 100
 
+/** The dependencies of {@link SegmentIds}. */
 export interface SegmentParts {
+  /** The store in which blocks of IDs are reserved. */
   readonly store: Store
+  /** The runtime environment, such as `althing.world` or the result of `createNodeWorld`. */
   readonly world: World
+  /** Called when the sequence is closed. */
   readonly onClose?: () => void
 }
 
 /**
- * Consecutive ids of one tag, in blocks claimed from the store, each in one transaction: no id is given twice, by whatever process. Ids of one process grow; ids of
- * a block whose process dies, or closes, are never given (gaps). The next block is fetched when a tenth of the present one is used.
+ * A sequence of numbers that are unique across processes and increase within each. A process reserves a block
+ * at a time, and prefetches the next after using a tenth. Numbers that it has not used when it exits are
+ * skipped.
  */
 export class SegmentIds {
+  /** The name of the sequence. */
   readonly tag: string
   readonly #parts: SegmentParts
   readonly #key: string
@@ -75,17 +85,19 @@ export class SegmentIds {
     this.#known = { revision: 0, next: this.#start }
   }
 
-  /** Ids that can be given without the store. */
+  /** The number of reserved IDs that are available without contacting the store. */
   get buffered(): number {
     return this.#buffer.left
   }
 
-  /** How many ids the next block is to have. */
+  /** The number of IDs that the next block will reserve. */
   get step(): number {
     return this.#buffer.step
   }
 
-  /** The next id, at once. Throws `unavailable` when none is buffered (the next block is on its way), and `closed`. */
+  /**
+   * Returns the next ID synchronously. Throws `unavailable` while no reserved ID is available, or `closed`.
+   */
   next(): bigint {
     if (this.#closing.signal.aborted) throw this.#closing.signal.reason
     const id = this.#buffer.next()
@@ -94,14 +106,19 @@ export class SegmentIds {
     return id
   }
 
-  /** The next id as a number. Throws `invalid-argument` from 2^53 on, and then gives no id. */
+  /**
+   * Like {@link next}, but returns a number. From 2^53 on, throws `invalid-argument` without using up an ID.
+   */
   nextNumber(): number {
     const id = this.next()
     if (id <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(id)
     throw invalidArgument('id', id, 'at most 2^53 - 1 to be a JavaScript number; use next()')
   }
 
-  /** As {@link next}, but waits for a block. Rejects with `timeout`, `aborted`, `closed`, and `no-space` when the tag has come to 2^63. */
+  /**
+   * Returns the next ID, waiting for a new block if needed.
+   * @throws `timeout`, `aborted`, `closed`, or `no-space` once the sequence reaches 2^63.
+   */
   async nextAsync(options: NextSegmentIdOptions = {}): Promise<bigint> {
     const timeoutMs = durationArgument('timeout', options.timeout ?? segmentDefaults.timeout)
     const limit = new WaitLimit()
@@ -126,7 +143,7 @@ export class SegmentIds {
     }
   }
 
-  /** What is buffered is never given. Idempotent. */
+  /** Closes the sequence and discards its unused IDs. Safe to call more than once. */
   async close(): Promise<void> {
     if (this.#closing.signal.aborted) return
     this.#closing.abort(refusal('closed', `the ids of '${this.tag}' are closed`))

@@ -3,86 +3,116 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import type { SnowflakeLayout } from '../../protocols/snowflake/layout.ts'
 import type { OnClockBack } from '../../protocols/snowflake/sequence.ts'
 
-/** How a generator treats time. The same with and without a store. */
+/** How a Snowflake generator handles its clock. */
 export interface SnowflakeTimeOptions {
   /**
-   * What to do when the wall clock shows less than before. `'wait'` (default): give nothing until it has caught up; `'borrow'`: go on from the
-   * last time; `'throw'`: refuse at once. A step of more than `clockBackMax` is refused by all three.
+   * What to do when the system clock moves backwards: `'wait'` (default) until it catches up, `'borrow'`
+   * timestamps by continuing from the last one, or `'throw'` at once. A step larger than `maxClockBack`
+   * always fails with `unavailable`.
    */
   readonly onClockBack?: OnClockBack
-  /** The greatest step back that is waited for or borrowed over. Default '5s'; 1 ms to 10 m. */
+  /** The largest backward clock step to tolerate, from 1 ms to 10 minutes. Default: 5 s. */
+  readonly maxClockBack?: Duration
+  /** Older name of `maxClockBack`. */
   readonly clockBackMax?: Duration
-  /** How far ids may run ahead of the clock in a burst. Default '10ms'; 0 to 1 s. With `'borrow'`: `clockBackMax`. */
+  /**
+   * How far timestamps may run ahead of the clock in a burst, from 0 to 1 s. Default: 10 ms. With
+   * `onClockBack: 'borrow'`, `maxClockBack` applies instead.
+   */
   readonly maxAhead?: Duration
   /**
-   * How much id time is written to the high-water mark in advance; half of it later the next piece is written. Default '3s'; 50 ms to 1 h. Less: a worker
-   * id is free earlier after a crash, and a machine that is copied with its memory has less of it; more: longer without the store.
+   * How far ahead the generator reserves timestamps, from 50 ms to 1 hour. It renews halfway through. A
+   * longer reservation outlasts longer store outages. A shorter one frees the worker ID sooner after a crash,
+   * and limits duplicates from a cloned virtual machine. Default: 3 s.
    */
   readonly reserve?: Duration
-  /** How long `next()` may hold up the program to wait for the clock. Default '20ms'; 0 to 1 s. */
+  /** How long `next()` may block the event loop to wait for the clock, from 0 to 1 s. Default: 20 ms. */
+  readonly maxSpin?: Duration
+  /** Older name of `maxSpin`. */
   readonly spinMax?: Duration
 }
 
+/** Options for `ids.snowflake`. */
 export interface SnowflakeOptions extends SnowflakeTimeOptions {
-  /** Which datacentre this is; yours to number. Default 0. */
+  /** The number that you assign to this data center, from 0 to 31 in the default layout. Default: 0. */
   readonly datacentre?: number
-  /** Widths and epoch. Kept in the store with the first generator of the namespace; another later is refused with `conflict`. */
+  /**
+   * The bit widths and epoch. A namespace's first generator fixes them; a different layout throws `conflict`.
+   */
   readonly layout?: Partial<SnowflakeLayout>
-  /** Time to live of the claim on the worker id; so long after the death of its holder another can have it. Default '30s'. */
+  /** How long the worker ID stays leased if this process crashes. Default: 30 s. */
   readonly ttl?: Duration
-  /** What holds the worker id, for people to read: `explain` tells it. Default: the host and process. At most 256 characters. */
+  /**
+   * A name of up to 256 characters that `ids.explain` reports for these IDs. Default: the host and process.
+   */
   readonly label?: string
+  /** Cancels the call, which then rejects with `aborted`. */
   readonly signal?: AbortSignal
 }
 
-/** What a generator has now. */
+/** A generator's current claim on a worker ID. */
 export interface WorkerHold {
+  /** The data center number. */
   readonly datacentre: number
+  /** The worker ID within the data center. */
   readonly worker: number
-  /** Grows with each holder of a worker id; 0 without a store. */
+  /** The fencing token, which increases with each new holder of the worker ID. It is 0 without a store. */
   readonly token: number
-  /** Fires with the cause before another can have the worker id. The generator then asks for a worker id anew by itself. */
+  /**
+   * Fires if the worker ID is lost, before another generator can take it. A new one is leased automatically.
+   */
   readonly lost: AbortSignal
 }
 
+/** Options for `nextAsync`. */
 export interface NextOptions {
+  /** Cancels the call, which then rejects with `aborted`. */
   readonly signal?: AbortSignal
-  /** Default '5s'. */
+  /** How long to wait for an ID before failing with `timeout`. Default: 5 s. */
   readonly timeout?: Duration
 }
 
 /**
- * Ids of 63 bits that no other generator of the namespace gives, and that grow.
+ * Generates 63-bit IDs that are unique within a namespace.
  *
- * - Unique: the times of each piece of ids are written to the store, under the worker id, before any of them is given, and no time is written twice. No
- *   clock is trusted for it.
- * - Each id is greater than the one before it from this generator. Ids of different generators are in the order of their clocks, no better.
+ * - Timestamps are reserved in the store before use, so a wrong clock cannot cause duplicates.
+ * - One generator's IDs increase. Across generators, the order is only as accurate as their clocks.
  */
 export interface SnowflakeGenerator {
+  /** The bit layout and epoch of the IDs. */
   readonly layout: SnowflakeLayout
-  /** `undefined` while it has none: it was lost, and the next is being asked for. */
+  /** The current worker ID, or `undefined` while the generator is replacing a lost one. */
   readonly hold: WorkerHold | undefined
   /**
-   * The next id, at once. Throws `unavailable` where it must not give one: the worker id may be lost, the clock stepped back, the reserved time is used up
-   * (`details.cause`: `no-worker`, `clock-back`, `reserve`, `clock-out-of-range`), `overloaded` when the sequence is used up for longer than `spinMax`, and `closed`.
+   * Returns the next ID synchronously.
+   * @throws `unavailable` if the ID might not be unique; `details.cause` is `no-worker`, `clock-back`,
+   * `reserve` or `clock-out-of-range`. Also `overloaded` if sequence numbers run out for longer than
+   * `maxSpin`, or `closed`.
    */
   next(): bigint
-  /** As {@link next}, but waits for what comes by itself. Rejects with `timeout`, `aborted`, `closed`, and at once with `unavailable` after a large step back. */
+  /**
+   * Returns the next ID, waiting for the clock or the store if needed.
+   * @throws `timeout`, `aborted`, `closed`, or at once `unavailable` after a large backward clock step.
+   */
   nextAsync(options?: NextOptions): Promise<bigint>
-  /** As text of 19 digits, which sorts as the ids do. */
+  /** Like {@link next}, but returns 19 zero-padded digits, which sort in ID order. */
   nextText(): string
-  /** Throws `invalid-argument` for a layout of more than 53 bits: its ids are no JavaScript numbers. */
+  /**
+   * Like {@link next}, but returns a number. Throws `invalid-argument` if the layout has more than 53 bits.
+   */
   nextNumber(): number
   /**
-   * Throws away what is reserved and the worker id, and claims anew. To be called in a machine that was copied with its memory, before it gives ids; also
-   * ends a refusal after a large step back of the clock. Ids may be less than before from then on.
+   * Discards the worker ID and reserved timestamps, and claims new ones. Call it in a virtual machine cloned
+   * from a memory snapshot, or to recover from a large backward clock step. Later IDs may be smaller than
+   * earlier ones.
    */
   renew(options?: CallOptions): Promise<void>
-  /** Frees the worker id. Idempotent. */
+  /** Releases the worker ID. Safe to call more than once. */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
 
+/** The default options of Snowflake generators. */
 export const snowflakeDefaults = {
   onClockBack: 'wait',
   clockBackMax: '5s',

@@ -3,10 +3,12 @@ import type { World } from '../../core/contracts/world.ts'
 import { MonotonicTime, type OnUuidClockBack } from './monotonic-time.ts'
 import { RandomPool } from './random-pool.ts'
 
+/** Options for constructing {@link Uuids}. */
 export interface UuidOptions {
   /**
-   * What `v7` and `ulid` do when the wall clock shows less than before. `'borrow'` (default): go on from the last time, and so keep the order, however far the clock
-   * stepped; `'restart'`: follow the clock and begin the order anew (ids stay unique, by their random bits); `'throw'`: refuse with `unavailable`.
+   * What `v7` and `ulid` do when the system clock moves backwards. `'borrow'` (default) continues from the
+   * last timestamp, which preserves order. `'restart'` follows the clock, so IDs stay unique but lose their
+   * order. `'throw'` fails with `unavailable`.
    */
   readonly onClockBack?: OnUuidClockBack
 }
@@ -36,10 +38,11 @@ function tables(): Tables {
 }
 
 /**
- * UUIDs of version 4 and 7 (RFC 9562) and ULIDs, from the world's clock and random numbers.
+ * Generates ULIDs, and UUIDs of versions 4 and 7 (RFC 9562).
  *
- * Version 7 is monotonic within one object by a dedicated counter (RFC 9562, section 6.2, method 1): `rand_a` and the first 30 bits of `rand_b` are a counter of 42 bits that begins each
- * millisecond at a random number below 2^41; the last 32 bits are random in each id. A counter that is used up goes on with the next millisecond.
+ * One instance's version 7 UUIDs increase (section 6.2, method 1). A 42-bit counter starts each millisecond
+ * at a random value below 2^41, and is followed by 32 random bits. If it overflows, the timestamp advances by
+ * a millisecond.
  */
 export class Uuids {
   readonly #pool: RandomPool
@@ -65,7 +68,7 @@ export class Uuids {
     for (const kind of ['v4', 'v7', 'ulid'] as const) this[kind] = this[kind].bind(this)
   }
 
-  /** 122 random bits; from the operating system in the Node world, so fit for secrets as far as 122 bits are. */
+  /** Returns a random UUID. Outside the simulator, its 122 random bits are cryptographically secure. */
   v4(): string {
     const [pool, hex] = [this.#pool, this.#hex]
     const version = 0x4000 | (pool.word() & 0x0fff)
@@ -76,7 +79,7 @@ export class Uuids {
     return `${head}${middle}${hex[variant]}-${tail}`
   }
 
-  /** Begins with the time in milliseconds; greater than every one before it from this object, as text and as bytes. */
+  /** Returns a time-ordered UUID. By default, it sorts after all earlier ones from this instance. */
   v7(): string {
     if (this.#time.advance()) this.#seed()
     else if (++this.#counterLow > 0xffff) this.#carry()
@@ -86,7 +89,9 @@ export class Uuids {
     return this.#prefix + tail
   }
 
-  /** 26 characters of Crockford's base 32: 48 bits of time, a counter of 40 bits that begins at random, 40 random bits. Sorts like version 7. */
+  /**
+   * Returns a time-ordered ULID of 26 characters: a 48-bit timestamp, a 40-bit counter and 40 random bits.
+   */
   ulid(): string {
     if (this.#ulidTime.advance()) this.#seedUlid()
     else if (++this.#ulidLow >= 2 ** 20) this.#carryUlid()
@@ -148,23 +153,24 @@ function flat(text: string): string {
   return text
 }
 
-/** What a UUID says of itself. */
+/** The decoded fields of a UUID. */
 export interface UuidParts {
-  /** 0..15; those of RFC 9562 are 1..8. */
+  /** The version field, from 0 to 15. RFC 9562 defines versions 1 to 8. */
   readonly version: number
+  /** The variant field. Standard UUIDs have `'rfc9562'`. */
   readonly variant: 'ncs' | 'rfc9562' | 'microsoft' | 'reserved'
-  /** Milliseconds since 1970, of version 7. */
+  /** The timestamp in Unix milliseconds. It is set only for version 7. */
   readonly timeMs?: number
 }
 
 const uuidPattern = /^[\da-f]{8}-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}$/i
 
-/** Of the text form, in whatever case; any version. */
+/** Tests whether a string is a UUID of any version, ignoring case. */
 export function isUuid(text: string): boolean {
   return typeof text === 'string' && uuidPattern.test(text)
 }
 
-/** Throws `invalid-argument` for what is no UUID. */
+/** Decodes a UUID's version, variant and timestamp. Throws `invalid-argument` if it is malformed. */
 export function parseUuid(text: string): UuidParts {
   if (!isUuid(text)) throw invalidArgument('uuid', text, '8-4-4-4-12 hexadecimal digits')
   const version = Number.parseInt(text.charAt(14), 16)
@@ -176,11 +182,12 @@ export function parseUuid(text: string): UuidParts {
 
 const ulidPattern = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i
 
+/** Tests whether a string is a ULID. */
 export function isUlid(text: string): boolean {
   return typeof text === 'string' && ulidPattern.test(text)
 }
 
-/** Milliseconds since 1970. Throws `invalid-argument` for what is no ULID. */
+/** Returns a ULID's timestamp in Unix milliseconds. Throws `invalid-argument` if it is malformed. */
 export function ulidTimeMs(text: string): number {
   if (!isUlid(text)) throw invalidArgument('ulid', text, "26 characters of Crockford's base 32")
   let time = 0

@@ -4,39 +4,52 @@ import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import type { Datagrams, DatagramSocket, Random } from '../../core/contracts/world.ts'
 import { type DatagramSeal, OpenDatagrams, SealedDatagrams } from './datagram-seal.ts'
 
-/** Carries messages between members: each may be lost, doubled or overtaken. */
+/** Carries messages between members. It may lose, duplicate or reorder them. */
 export interface MembershipTransport {
-  /** Where other members reach this one. */
+  /** The address at which other members reach this one. */
   readonly address: string
-  /** No larger message is given to `send`. */
+  /** The size in bytes of the largest message that `send` must accept. */
   readonly messageBytesMax: number
-  /** Whether a message could be sent to an address of this form. Absent: any text will do. */
+  /** Tests whether a string is a valid address for this transport. If omitted, all strings are accepted. */
   isAddress?(text: string): boolean
-  /** Set once, before anything is sent. `from` is fit to be given to `send`. */
+  /** Sets the handler for incoming messages, once, before any is sent. `from` is the address to reply to. */
   handle(handler: (message: Uint8Array, from: string) => void): void
-  /** Never throws, and tells nobody whether it arrived. */
+  /** Sends a message on a best-effort basis. It never throws or confirms delivery. */
   send(message: Uint8Array, to: string): void
-  /** Idempotent. */
+  /** Closes the transport. Safe to call more than once. */
   close(): Promise<void>
 }
 
+/** Options for {@link openDatagramTransport}. */
 export interface DatagramTransportOptions {
-  /** `host:port` of UDP; port 0 takes a free one. */
+  /** The UDP address to listen on, as `host:port`. Port 0 picks a free port. */
   readonly listen: string
-  /** Where others reach it, when that is not what it listens on (default: as bound). */
+  /**
+   * The address that other members should use. Set it when listening on `0.0.0.0`. Default: the bound
+   * address.
+   */
   readonly advertise?: string
-  /** Members of groups of different names pass each other over (default `'default'`). */
+  /** The group's name. Packets from other groups are ignored. Default: `'default'`. */
   readonly group?: string
-  /** Packets are encrypted and authenticated with it: see {@link SealedDatagrams}. Needed on any but this machine's own addresses. */
+  /**
+   * A shared secret of at least 16 bytes that encrypts and authenticates packets. Required except on
+   * loopback.
+   */
   readonly secret?: string
-  /** Goes without a secret on other addresses: anybody who reaches the port can then take part in the group, and forge what is said in it. */
+  /**
+   * Allows a non-loopback address without a secret. Anyone who can reach the port can then join the group and
+   * forge messages. Default: `false`.
+   */
   readonly isInsecure?: boolean
 }
 
 /** What a packet may be to travel in one piece on any usual network. */
 const packetBytesMax = 1_400
 
-/** Over UDP. Rejects with `invalid-argument`, or `unavailable` when the address is taken. */
+/**
+ * Opens a UDP transport for {@link Membership}.
+ * @throws `invalid-argument` for invalid options, or `unavailable` if the address is in use.
+ */
 export async function openDatagramTransport(
   { datagrams, random }: { readonly datagrams: Datagrams; readonly random: Random },
   options: DatagramTransportOptions,

@@ -1,3 +1,4 @@
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { hostOf, hostPortForm } from '../../core/contracts/address.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -19,53 +20,80 @@ import { checkDegraded, checkMemberAddress, checkTags } from '../../protocols/me
 import { ChangeFeed } from './change-feed.ts'
 import type { MembershipTransport } from './membership-transport.ts'
 
+/** The dependencies of a {@link Membership}. */
 export interface MembershipDependencies {
+  /** The runtime environment, such as `althing.world` or the result of `createNodeWorld`. */
   readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'logger'>
-  /** Closed with the membership. */
+  /** The transport to gossip over. Closing the membership closes it too. */
   readonly transport: MembershipTransport
 }
 
+/** Options for constructing a {@link Membership}. */
 export interface MembershipOptions {
-  /** This member's name in the group, the same after a restart; 1 to 128 bytes. */
+  /** A member's unique name in its group, of 1 to 128 bytes. It stays the same across restarts. */
   readonly id: MemberId
-  /** What others are told of it: up to 32, 400 bytes together. */
+  /** Metadata that other members can see: up to 32 tags, totaling 400 bytes. Default: none. */
   readonly tags?: Readonly<Record<string, string>>
-  /** One other member is probed in each (default 1 s, 10 ms to 10 min). The same for all members. */
+  /** How often to probe a peer, from 10 ms to 10 minutes. Use the same value on all members. Default: 1 s. */
   readonly probeInterval?: Duration
-  /** For an answer, before others are asked to try (default: half of the interval). Well over the usual round trip. */
+  /**
+   * How long to wait for a reply before probing through other members. Keep it well above the round-trip
+   * time. Default: half of `probeInterval`.
+   */
   readonly probeTimeout?: Duration
-  /** How patient a suspicion is: it lasts at least so many intervals, times log10 of the members (default 5). */
+  /**
+   * A suspect has at least `suspicionAlpha * log10(members)` probe intervals to respond before it is declared
+   * failed. Default: 5.
+   */
   readonly suspicionAlpha?: number
-  /** Others that are asked to try where a member does not answer (default 3). */
+  /** How many other members are asked to probe a peer that does not reply. Default: 3. */
   readonly indirectProbes?: number
-  /** How long a member that failed or left is remembered (default 24 h). */
+  /** How long failed and departed members stay in the member list. Default: 24 hours. */
   readonly forgetAfter?: Duration
-  /** Members past which no new one is taken in (default 10,000). */
+  /** The maximum group size. Further members are ignored. Default: 10,000. */
+  readonly maxMembers?: number
+  /** Older name of `maxMembers`. */
   readonly membersMax?: number
 }
 
+/** Options for `Membership.join`. */
 export interface WaitOptions {
-  /** Default 10 s. */
+  /** How long to wait for a member to reply. Default: 10 s. */
   readonly timeout?: Duration
+  /** Cancels the call, which then rejects with `aborted`. */
   readonly signal?: AbortSignal
 }
 
+/** A change in the member list, as reported by `Membership.changes`. */
 export type MembershipChange =
-  /** `before` is absent for a member that was not known; it equals `member.state` when what the member says of itself has changed. */
+  /** `before` is `undefined` for a new member, and equals `member.state` if only its details changed. */
   | { readonly kind: 'changed'; readonly member: MemberView; readonly before: MemberState | undefined }
-  /** It ended long ago and is remembered no more. */
+  /** A failed or departed member was dropped from the list after `forgetAfter`. */
   | { readonly kind: 'forgotten'; readonly id: MemberId }
-  /** Another process goes by this one's name, from `address`. `hasEnded`: it was first, and this one has ended ({@link Membership.lost}); otherwise it is the other that is to end. */
+  /** A process at `address` has the same ID. The newer one stops: this one if `hasEnded` is set. */
   | { readonly kind: 'conflict'; readonly address: string; readonly hasEnded: boolean }
-  /** The reader was too slow: changes were passed over, and this is how it is now. */
+  /** The reader fell behind and missed changes. `members` is the current list. */
   | { readonly kind: 'resync'; readonly members: readonly MemberView[] }
 
 const waitMsDefault = 10_000
 const seedsMax = 256
 
 /**
- * Who of a group of processes is there, as one of them sees it: SWIM with Lifeguard. It tells of crashes within seconds at constant cost for each member, and of slowness as something else
- * than death. It is a view, and each member has its own: it gives no rights, and the two sides of a partition take each other for failed. For what only one may do, use locks and leaders.
+ * Tracks which processes in a group are alive, by gossip (SWIM with Lifeguard). It detects crashes within
+ * seconds, and tells slow members from dead ones.
+ *
+ * Each member has its own view, and the sides of a network partition consider each other failed. Use a lock
+ * or an election for exclusive work.
+ *
+ * @example
+ * ```ts
+ * import { Membership, openDatagramTransport } from 'althing/membership'
+ *
+ * const transport = await openDatagramTransport(world, { listen: '127.0.0.1:7947' })
+ * const membership = new Membership({ world, transport }, { id: 'worker-2' })
+ * await membership.join(['127.0.0.1:7946'])
+ * console.log(membership.live().map(({ id }) => id))
+ * ```
  */
 export class Membership {
   readonly #world: MembershipDependencies['world']
@@ -76,7 +104,9 @@ export class Membership {
   readonly #lost = new AbortController()
   #closing: Promise<void> | undefined
 
-  /** Takes part at once, alone until {@link join}, or until others join it. Throws `invalid-argument`. */
+  /**
+   * Starts a group of one; call {@link join} to find others. Throws `invalid-argument` for invalid options.
+   */
   constructor({ world, transport }: MembershipDependencies, options: MembershipOptions) {
     warnOfUnknownOptions(options, [
       'id',
@@ -86,12 +116,14 @@ export class Membership {
       'suspicionAlpha',
       'indirectProbes',
       'forgetAfter',
+      'maxMembers',
       'membersMax',
     ])
     this.#world = world
     this.#transport = transport
     const probeIntervalMs = durationArgument('probeInterval', options.probeInterval ?? 1_000)
-    const { suspicionAlpha, indirectProbes, membersMax, forgetAfter } = options
+    const { suspicionAlpha, indirectProbes, forgetAfter } = options
+    const { membersMax } = resolveAliases(options, { maxMembers: 'membersMax' })
     this.#feed = new ChangeFeed<MembershipChange>(() => ({ kind: 'resync', members: this.members() }))
     this.#runner = new SwimRunner({
       world,
@@ -118,43 +150,50 @@ export class Membership {
       world.logger.log('warn', 'other machines cannot reach this member: set `advertise`', { address })
   }
 
-  /** This member as others hear of it. */
+  /** This member's own entry in the member list. */
   get self(): MemberView {
     return this.#runner.swim.self
   }
 
-  /** Fires with the cause (`conflict`) when another process that began earlier goes by this one's name: this membership has then closed, and the others see that one. */
+  /** Fires with `conflict` if an older process has the same `id`. This membership then closes. */
   get lost(): AbortSignal {
     return this.#lost.signal
   }
 
-  /** All that are known, this one first, those that failed or left lately too. */
+  /** Returns all known members, starting with this one. It includes those that recently failed or left. */
   members(): MemberView[] {
     return [this.self, ...this.#runner.swim.members()]
   }
 
-  /** Those that are there: alive, degraded, recovered or suspect (who may refute it yet); this one among them. */
+  /** Returns the members that are alive, degraded, recovered or suspect, including this one. */
   live(): MemberView[] {
     return this.members().filter(({ state }) => state !== 'failed' && state !== 'left')
   }
 
+  /** Returns the member with this ID, or `undefined` if it is unknown. */
   member(id: MemberId): MemberView | undefined {
     return id === this.self.id ? this.self : this.#runner.swim.member(id)
   }
 
+  /** Counters of this member's gossip activity since it started. */
   get stats(): SwimStats {
     return this.#runner.swim.stats
   }
 
-  /** What changes from now on, in the order in which it was learned here. A reader that is 1,024 changes behind is told so by `resync`. Ends when the membership closes. */
+  /**
+   * Streams changes to the member list until the membership closes. A reader that falls 1,024 changes behind
+   * gets a `resync` with the full list.
+   */
   changes({ signal }: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<MembershipChange> {
     return this.#feed.read(signal)
   }
 
   /**
-   * Finds the group through any of `addresses` (256 at most; its own is passed over; the first member gives none, and has nobody to wait for). Resolves when one has answered; this member then
-   * has most of the state, and the rest within a few periods. Rejects with `timeout`, `aborted`, `closed`: it has then stopped asking, but may have been heard (`outcome: 'unknown'`);
-   * with `conflict` where one that began earlier lives by this name: this membership has then closed. A name that is on record at another address delays the join until it is known that nobody lives there (3 s).
+   * Joins a group through up to 256 seed addresses, ignoring this member's own. It resolves when one replies,
+   * or at once if there are none. The member list is complete a few probe intervals later. If this `id` is
+   * known at another address, joining takes about 3 s longer.
+   * @throws `timeout`, `aborted` or `closed`, though the group may have seen the request. Throws `conflict`
+   * and closes if an older live process has the same `id`.
    */
   async join(
     addresses: readonly string[],
@@ -192,27 +231,29 @@ export class Membership {
     throw failure
   }
 
-  /** Takes the place of the tags before. Throws `invalid-argument`, `closed`. */
+  /** Replaces this member's tags. Throws `invalid-argument` if they exceed the limits, or `closed`. */
   setTags(tags: Readonly<Record<string, string>>): void {
     this.#assertOpen()
     checkTags(tags)
     this.#runner.step({ type: 'setTags', tags: { ...tags } })
   }
 
-  /** What the program knows of its own health: with a reason (100 bytes at most) the others see this member as degraded; without one, as well, as far as the program goes. */
+  /** Reports this member as degraded, with a reason of up to 100 bytes. Pass `undefined` to clear it. */
   setHealth(degraded: string | undefined): void {
     this.#assertOpen()
     checkDegraded(degraded ?? '')
     this.#runner.step({ type: 'setHealth', degraded: degraded ?? '' })
   }
 
-  /** Tells the others that it goes, so that nobody takes it for failed, and closes. Idempotent. */
+  /** Announces a graceful departure and closes. Others see the state `left`. Safe to call more than once. */
   async leave(): Promise<void> {
     if (this.#closing === undefined) this.#runner.step({ type: 'leave' })
     await this.close()
   }
 
-  /** Takes part no more, without a word: the others find it failed. Idempotent. */
+  /**
+   * Stops without notifying the group, which then sees this member as failed. Safe to call more than once.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing

@@ -4,7 +4,10 @@ import type { CallOptions, KeyValue, Operation, ReadOptions, Store } from '../..
 import { type Codec, jsonCodec } from '../../core/store/codecs.ts'
 import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
 
-/** What a Standard Schema (https://standardschema.dev, version 1) shows: validators such as zod, valibot and arktype. */
+/**
+ * A validator that implements Standard Schema 1 (https://standardschema.dev), such as Zod, Valibot or
+ * ArkType.
+ */
 export interface ValueSchema<T> {
   readonly '~standard': {
     readonly validate: (value: unknown) => SchemaResult<T> | Promise<SchemaResult<T>>
@@ -15,16 +18,20 @@ type SchemaResult<T> =
   | { readonly value: T; readonly issues?: undefined }
   | { readonly issues: readonly { readonly message: string }[] }
 
+/** Options for `atomics.value`. */
 export interface AtomicOptions<T> {
-  /** How it is written. Default: JSON. */
+  /** Converts values to and from bytes. Default: JSON. */
   readonly codec?: Codec<T>
-  /** What it must be: checked before each write (`invalid-argument`) and after each read (`corrupt`). */
+  /**
+   * Validates the value. An invalid write throws `invalid-argument`, and an invalid read throws `corrupt`.
+   */
   readonly schema?: ValueSchema<T>
 }
 
+/** An atomic value together with its revision. */
 export interface AtomicState<T> {
   readonly value: T
-  /** The store's revision at which it was written. */
+  /** The store revision at which the value was written. */
   readonly revision: number
 }
 
@@ -36,7 +43,7 @@ export interface AtomicContext {
   follow<S>(read: (kv: KeyValue | undefined) => S, signal: AbortSignal | undefined): AsyncIterable<S>
 }
 
-/** One value under a name; each change is linearizable. Undefined while it is not set. */
+/** A named value shared between processes, with linearizable updates. It is `undefined` until set. */
 export class AtomicValue<T> {
   readonly name: string
   readonly #context: AtomicContext
@@ -50,10 +57,15 @@ export class AtomicValue<T> {
     this.#schema = options.schema
   }
 
+  /**
+   * Returns the value, or `undefined` if it is not set. Throws `corrupt` if it cannot be decoded or
+   * validated.
+   */
   async get(options?: ReadOptions): Promise<T | undefined> {
     return (await this.state(options))?.value
   }
 
+  /** Like {@link get}, but also returns the revision, for {@link setIfRevision}. */
   async state(options?: ReadOptions): Promise<AtomicState<T> | undefined> {
     const { store, key } = this.#context
     this.#context.assertOpen()
@@ -61,13 +73,19 @@ export class AtomicValue<T> {
     return kv === undefined ? undefined : { value: await this.#read(kv), revision: kv.modRevision }
   }
 
-  /** Returns its revision. */
+  /**
+   * Writes the value and returns its revision. Throws `invalid-argument` if it cannot be validated or
+   * encoded.
+   */
   async set(value: T, options?: WriteOptions): Promise<number> {
     const write = await this.#write(value)
     return (await this.#change(() => ({ write, result: undefined }), options)).revision
   }
 
-  /** True when it was `expected` (by what is written, byte for byte; undefined: not set), and is `next` now. */
+  /**
+   * Writes `next` if the stored bytes equal those of `expected`, and returns whether it did. Pass `undefined`
+   * to expect an unset value.
+   */
   async compareAndSet(expected: T | undefined, next: T, options?: WriteOptions): Promise<boolean> {
     const from = expected === undefined ? undefined : this.#codec.encode(expected)
     const write = await this.#write(next)
@@ -79,7 +97,10 @@ export class AtomicValue<T> {
     return result
   }
 
-  /** True when its revision was this (0: it was not set), and it is `next` now. Unlike a comparison of values it sees that it was changed there and back. */
+  /**
+   * Writes `next` if the value is still at `revision` (0 for unset), and returns whether it did. Unlike
+   * {@link compareAndSet}, this detects a change that was later undone.
+   */
   async setIfRevision(revision: number, next: T, options?: WriteOptions): Promise<boolean> {
     const write = await this.#write(next)
     const { result } = await this.#change(
@@ -90,8 +111,9 @@ export class AtomicValue<T> {
   }
 
   /**
-   * Makes a new value of the present one, and writes it if nobody was faster; otherwise again, up to 100 times (`conflict`). `change` may be called several times, and
-   * must have no effects of its own. Returns the new value.
+   * Atomically replaces the value with the result of `change`, and returns it. Under contention `change` runs
+   * again, so it must have no side effects.
+   * @throws `conflict` after 100 attempts.
    */
   async update(change: (current: T | undefined) => T | Promise<T>, options: WriteOptions = {}): Promise<T> {
     for (let attempt = 0; attempt < updatesMax; attempt++) {
@@ -106,7 +128,7 @@ export class AtomicValue<T> {
     })
   }
 
-  /** False when it was not set. */
+  /** Deletes the value. Returns `false` if it was not set. */
   async delete(options?: WriteOptions): Promise<boolean> {
     const { key } = this.#context
     const { result } = await this.#change(
@@ -116,7 +138,10 @@ export class AtomicValue<T> {
     return result
   }
 
-  /** The state now and after each change; a slow reader skips to the newest. Throws `corrupt` at what cannot be read. */
+  /**
+   * Yields the current state, then each change. A slow reader skips to the latest. Throws `corrupt` if a
+   * value cannot be decoded or validated.
+   */
   async *changes(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<AtomicState<T> | undefined> {
     for await (const kv of this.#context.follow((found) => ({ found }), options.signal)) {
       const { found } = kv

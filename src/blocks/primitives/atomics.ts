@@ -3,18 +3,27 @@ import { keySegment } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { type AtomicOptions, AtomicValue } from './atomic-value.ts'
 
+/** The engine guarantees that atomic values need. */
 export const atomicRequirements: Requirements = {
   recipe: 'atomic value',
   needs: ['linearizable', 'fencing'],
 }
 
-/** Atomic values by name. */
+/** Named values with atomic updates. Available as `althing.atomics`. */
 export class Atomics extends Service {
   constructor(options: ServiceOptions) {
     super('atomics', atomicRequirements, options, [AtomicValue])
   }
 
-  /** The value of this name, as this type. Nothing is read or written yet. */
+  /**
+   * Returns a typed handle to the named value, without contacting the store.
+   *
+   * @example
+   * ```ts
+   * const limit = althing.atomics.value<number>('limit')
+   * await limit.update((current = 100) => current * 2)
+   * ```
+   */
   value<T = unknown>(name: string, options: AtomicOptions<T> = {}): AtomicValue<T> {
     const key = `/althing/atomics/${keySegment('name', name)}`
     return new AtomicValue<T>(

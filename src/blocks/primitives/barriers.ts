@@ -10,11 +10,13 @@ import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { type WaitOptions, waitLimit } from '../../core/block/call-limit.ts'
 import { Gathering, type Passage } from './gathering.ts'
 
+/** The engine guarantees that barriers need. */
 export const barrierRequirements: Requirements = {
   recipe: 'barrier',
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
 }
 
+/** The default options of barriers. */
 export const barrierDefaults = { ttl: '10s', waitTimeout: '1m' } as const
 
 /** What one transaction can compare. */
@@ -28,21 +30,25 @@ export function barrierRange(name: string, isDouble: boolean): KeySpan {
 
 export type BarriersOptions = ServiceOptions
 
+/** Options for waiting at a barrier. */
 export interface BarrierOptions extends WaitOptions {
-  /** How many are waited for, oneself among them: 1..100, the same for all (`conflict`). */
+  /**
+   * The number of parties, including this one, from 1 to 100. If parties disagree, the call throws
+   * `conflict`.
+   */
   readonly parties: number
-  /** A party that dies stands no more after this time. Default 10 s. */
+  /** How long a crashed party still counts as waiting. Default: 10 s. */
   readonly ttl?: Duration
 }
 
-/** A party's stay between the two barriers of a double barrier. */
+/** A party's place in a double barrier, between entering and leaving. */
 export interface DoubleBarrier extends Passage, AsyncDisposable {
   readonly name: string
-  /** Fires with the cause (`lost`) before the others can take this one for gone. */
+  /** Fires if this party's lease is lost, before the others consider it gone. */
   readonly lost: AbortSignal
   /**
-   * Resolves when all of its generation have left, or are dead: at most a ttl after their death. Its own leaving is made known at once. Rejects with `timeout`,
-   * `aborted`, `closed`: it has left all the same.
+   * Leaves the barrier, and waits until every party that entered with this one has left or expired.
+   * @throws `timeout`, `aborted` or `closed`. This party has left even then.
    */
   leave(options?: WaitOptions): Promise<void>
   /** The same as `leave()`. */
@@ -50,10 +56,8 @@ export interface DoubleBarrier extends Passage, AsyncDisposable {
 }
 
 /**
- * Barriers by name, for parties on leases: who dies stands no more.
- *
- * - It opens when as many parties stand as are waited for, for them together and at one revision; never before.
- * - It can be used again: those who come later wait for the next opening.
+ * Reusable barriers, available as `althing.barriers`. A barrier releases its parties together once enough are
+ * waiting. Later arrivals wait for the next round, and crashed parties expire.
  */
 export class Barriers extends Service {
   constructor(options: BarriersOptions) {
@@ -61,8 +65,14 @@ export class Barriers extends Service {
   }
 
   /**
-   * Waits until as many parties wait as are asked for. Rejects with `timeout`, `aborted`, `closed`, `conflict` (another waits for another number), `lost` (the own place),
-   * and then does not count any more.
+   * Waits until `parties` callers are waiting at the barrier.
+   * @throws `timeout`, `aborted`, `closed`, `conflict` if others passed a different `parties`, or `lost` if
+   * the lease expires. This caller then no longer counts.
+   *
+   * @example
+   * ```ts
+   * await althing.barriers.wait('load-test', { parties: 3, waitTimeout: '5m' })
+   * ```
    */
   async wait(name: string, options: BarrierOptions): Promise<Passage> {
     const { passage, gathering, lease } = await this.#gather(name, false, options)
@@ -71,7 +81,10 @@ export class Barriers extends Service {
     return passage
   }
 
-  /** As `wait`, and then one stays until `leave`: nobody of the next generation comes in before all of this one have left. */
+  /**
+   * Enters a double barrier. It waits like {@link wait}, but the next round cannot begin until all parties
+   * have called `leave`.
+   */
   async enter(name: string, options: BarrierOptions): Promise<DoubleBarrier> {
     const { passage, gathering, lease } = await this.#gather(name, true, options)
     const leave = async (wait: WaitOptions = {}): Promise<void> => {

@@ -10,13 +10,15 @@ import { keySegment } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
 
+/** The engine guarantees that counters need. */
 export const counterRequirements: Requirements = {
   recipe: 'counter',
   needs: ['linearizable', 'fencing'],
 }
 
-/** The signed 64-bit integers: what a counter can be. */
+/** The smallest value of a counter, which is a signed 64-bit integer. */
 export const counterMin = -(2n ** 63n)
+/** The largest value of a counter, which is a signed 64-bit integer. */
 export const counterMax = 2n ** 63n - 1n
 
 /** Additions that wait for the one under way, per counter: then `overloaded`. */
@@ -35,9 +37,8 @@ interface Line {
 }
 
 /**
- * Counters by name: 64-bit integers, each change linearizable, none lost and none made twice. A counter that was never written is 0.
- *
- * Additions by one process that come together are made in one write; those of several processes contend, and each is tried up to 100 times.
+ * Named, linearizable 64-bit counters that start at 0. Available as `althing.counters`. Concurrent additions
+ * from one process are batched into one write.
  */
 export class Counters extends Service {
   readonly #lines = new Map<string, Line>()
@@ -46,6 +47,7 @@ export class Counters extends Service {
     super('counters', counterRequirements, options)
   }
 
+  /** Returns the counter's value, or 0 if it was never written. */
   async get(name: string, options?: ReadOptions): Promise<bigint> {
     const key = counterKey(name)
     this.assertOpen()
@@ -53,8 +55,15 @@ export class Counters extends Service {
   }
 
   /**
-   * Adds, and returns the value that this made. Rejects with `invalid-argument` when that is beyond 64 bits, `conflict` when others were faster each time,
-   * `stale-token` (with a fence), and what the store rejects with: with outcome `'unknown'` it may have been added.
+   * Atomically adds `delta` (default 1), and returns the new value. After an error with outcome `'unknown'`,
+   * the addition may have happened.
+   * @throws `invalid-argument` on overflow, `conflict` after 100 contended attempts, or `stale-token` if the
+   * `fence` is no longer valid.
+   *
+   * @example
+   * ```ts
+   * const views = await althing.counters.add('views')
+   * ```
    */
   async add(name: string, delta: bigint | number = 1n, options: WriteOptions = {}): Promise<bigint> {
     const key = counterKey(name)
@@ -68,7 +77,9 @@ export class Counters extends Service {
     return await untilAborted(this.#enqueue(key, by), options.signal, unknownOutcome)
   }
 
-  /** Returns the value before. */
+  /**
+   * Sets the counter and returns its previous value. Throws `invalid-argument` unless it is a 64-bit integer.
+   */
   async set(name: string, value: bigint | number, options: WriteOptions = {}): Promise<bigint> {
     const key = counterKey(name)
     const next = inRange('value', integer('value', value))
@@ -77,7 +88,7 @@ export class Counters extends Service {
     return (await compareAndWrite(this.store, key, change, options)).result
   }
 
-  /** True when it was `expected`, and is `next` now. */
+  /** Sets the counter to `next` if it equals `expected`, and returns whether it did. */
   async compareAndSet(
     name: string,
     expected: bigint | number,
@@ -93,7 +104,7 @@ export class Counters extends Service {
     return (await compareAndWrite(this.store, key, change, options)).result
   }
 
-  /** Takes it out of the store: it is 0 again. False when it was not there. */
+  /** Deletes the counter, which resets it to 0. Returns `false` if it did not exist. */
   async delete(name: string, options?: WriteOptions): Promise<boolean> {
     const key = counterKey(name)
     this.assertOpen()
@@ -102,7 +113,10 @@ export class Counters extends Service {
     return first?.op === 'delete' && first.deleted > 0
   }
 
-  /** The value now and after each change. A slow reader skips to the newest. Ends with the signal, and with the service. */
+  /**
+   * Yields the current value, then each change, until `signal` fires or the service closes. A slow reader
+   * skips to the latest.
+   */
   changes(name: string, options: { readonly signal?: AbortSignal } = {}): AsyncIterable<bigint> {
     return this.follow(counterKey(name), valueOf, options.signal)
   }

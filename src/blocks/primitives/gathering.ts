@@ -31,11 +31,11 @@ export interface GatheringOptions {
   readonly isDouble: boolean
 }
 
-/** What a party knows once it is let through. */
+/** The result of passing a barrier. */
 export interface Passage {
-  /** The revision at which all of its generation were let through. */
+  /** Identifies the round: the store revision at which the barrier opened. */
   readonly generation: number
-  /** Its place in the order of arrival, from 0. */
+  /** This party's position in the order of arrival, from 0. */
   readonly index: number
 }
 

@@ -17,6 +17,7 @@ import {
 } from '../../core/block/compare-and-write.ts'
 import { type WaitOptions, waitLimit } from '../../core/block/call-limit.ts'
 
+/** The engine guarantees that latches need. */
 export const latchRequirements: Requirements = {
   recipe: 'latch',
   needs: ['linearizable', 'fencing', 'watch-resume'],
@@ -25,33 +26,46 @@ export const latchRequirements: Requirements = {
 const countMax = 1_000_000_000
 const attemptsMax = 100
 
+/** The progress of a countdown latch. */
 export interface LatchState {
-  /** What is left: 0 when it is open, for good. */
+  /** The remaining count. The latch is open at 0. */
   readonly count: number
+  /** The count that the latch was created with. */
   readonly initial: number
 }
 
+/** Options for `latches.create`. */
 export interface CreateLatchOptions extends WriteOptions {
-  /** After this time it is taken out of the store, open or not. Default: it stays until `delete`. */
+  /** Deletes the latch after this time, even if it has not opened. Default: keep it until `delete`. */
   readonly keepFor?: Duration
 }
 
+/** Options for `latches.countDown`. */
 export interface CountDownOptions extends SingleFenceOptions {
-  /** Default 1. */
+  /** The amount to subtract. Default: 1. */
   readonly by?: number
-  /** Who counts down: each party counts once, however often it calls; so a call of unknown outcome can be made again. 1..256 characters. */
+  /** Identifies the caller, in 1 to 256 characters. Each party counts only once, which makes retries safe. */
   readonly party?: string
 }
 
-/** Latches by name: opened once, by a number of countings down, and open for good. */
+/**
+ * Countdown latches, available as `althing.latches`. A latch opens when its count reaches 0, and stays open.
+ */
 export class Latches extends Service {
   constructor(options: ServiceOptions) {
     super('latches', latchRequirements, options)
   }
 
   /**
-   * Makes it, with this count (1..1,000,000,000). True when this call has made it, false when it was there with the same initial count; `conflict` when with
-   * another.
+   * Creates a latch with a count from 1 to 1,000,000,000. Returns `false` if it already exists.
+   * @throws `conflict` if it exists with a different initial count.
+   *
+   * @example
+   * ```ts
+   * await althing.latches.create('ready', 2)
+   * await althing.latches.countDown('ready', { party: 'cache' })
+   * await althing.latches.wait('ready') // until a second party counts down
+   * ```
    */
   async create(name: string, count: number, options: CreateLatchOptions = {}): Promise<boolean> {
     const { keepFor, ...call } = options
@@ -78,7 +92,10 @@ export class Latches extends Service {
     throw refusal('conflict', `latch "${name}" exists with another count`, { name })
   }
 
-  /** Returns what is left: never less than 0. `not-found` when there is none; `stale-token` with a fence that has ended. */
+  /**
+   * Decrements the latch and returns the remaining count, which is never below 0.
+   * @throws `not-found` if the latch does not exist, or `stale-token` if the `fence` is no longer valid.
+   */
   async countDown(name: string, options: CountDownOptions = {}): Promise<number> {
     const { by = 1, party, ...write } = options
     const key = latchKey(name)
@@ -93,14 +110,17 @@ export class Latches extends Service {
     return (await compareAndWrite(this.store, key, change, write)).result
   }
 
-  /** `not-found` when there is none. */
+  /** Returns the latch's remaining and initial counts. Throws `not-found` if it does not exist. */
   async state(name: string, options?: ReadOptions): Promise<LatchState> {
     const key = latchKey(name)
     this.assertOpen()
     return latchOf(name, (await this.store.range({ key }, options)).kvs[0])
   }
 
-  /** Resolves when it is open; at once when it is open already. Rejects with `not-found` (also when it is deleted meanwhile), `timeout`, `aborted`, `closed`. */
+  /**
+   * Waits until the latch is open.
+   * @throws `not-found` if the latch is missing or gets deleted; also `timeout`, `aborted` or `closed`.
+   */
   async wait(name: string, options: WaitOptions = {}): Promise<void> {
     const limit = waitLimit(this.world, `the wait for latch "${name}"`, options, this.closing)
     try {
@@ -111,7 +131,10 @@ export class Latches extends Service {
     }
   }
 
-  /** The state now and after each change; undefined while there is none. A slow reader skips to the newest. */
+  /**
+   * Yields the current state, then each change, or `undefined` while the latch does not exist. A slow reader
+   * skips to the latest.
+   */
   changes(
     name: string,
     options: { readonly signal?: AbortSignal } = {},
@@ -120,7 +143,7 @@ export class Latches extends Service {
     return this.follow(latchKey(name), read, options.signal)
   }
 
-  /** Takes it out of the store, with all that it knows of its parties. False when there was none. */
+  /** Deletes the latch and its record of parties. Returns `false` if it did not exist. */
   async delete(name: string, options?: WriteOptions): Promise<boolean> {
     const key = latchKey(name)
     this.assertOpen()

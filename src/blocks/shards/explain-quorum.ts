@@ -2,32 +2,38 @@ import { oneOf } from '../../core/contracts/one-of.ts'
 import { type PartitionPolicy, partitionPolicies } from '../../core/contracts/shards.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
+/** The N, R and W settings of quorum replication. */
 export interface QuorumChoice {
-  /** Copies that a call goes to. */
+  /** The number of replicas that each call is sent to. */
   readonly n: number
-  /** Copies that a read waits for. */
+  /** The number of replicas that a read waits for. */
   readonly r: number
-  /** Copies that a write waits for. */
+  /** The number of replicas that a write waits for. */
   readonly w: number
-  /** Default `read-only`, as of a store. */
+  /** What an isolated replica serves during a network partition. Default: `'read-only'`. */
   readonly onPartition?: PartitionPolicy
 }
 
+/** The consistency and fault tolerance of a set of quorum settings. */
 export interface QuorumExplanation {
-  /** Every read returns the last acknowledged write, or a later one. */
+  /** Whether every read returns the last acknowledged write, or a later one. */
   readonly readsSeeWrites: boolean
-  /** Reads go on with so many of the `n` copies down. */
+  /** How many replicas can be down while reads still succeed. */
   readonly readsSurvive: number
+  /** How many replicas can be down while writes still succeed. */
   readonly writesSurvive: number
-  /** So many disks can be lost for good without losing an acknowledged write. */
+  /** How many disks can be lost permanently without losing an acknowledged write. */
   readonly lostDisksSurvived: number
-  /** All of this in plain sentences. */
+  /** A readable summary of these guarantees. */
   readonly text: string
 }
 
 const copiesMax = 9
 
-/** Says what a read may return with this choice, and which failures reads and writes survive. Throws `invalid-argument`. */
+/**
+ * Explains the consistency and fault tolerance of `n` replicas with read quorum `r` and write quorum `w`.
+ * Throws `invalid-argument` for impossible numbers.
+ */
 export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoice): QuorumExplanation {
   wholeNumber('n', n, 1, copiesMax)
   wholeNumber('r', r, 1, n)

@@ -17,13 +17,18 @@ import { checkShardsName } from './model/shard-settings.ts'
 import { explainQuorum, type QuorumChoice, type QuorumExplanation } from './explain-quorum.ts'
 import { Session } from '../../core/store/session.ts'
 
+/** The engine features that sharded stores need. */
 export const shardRequirements: Requirements = { recipe: 'shards', uses: 'openShards', needs: [] }
 
 const callOptionNames = ['signal', 'timeoutMs']
 const waitMsDefault = 300_000
 const lookEveryMs = 200
 
-/** The sharded stores of a cluster, as {@link ShardAdmin} says. On other engines only `session` and `explain` work; the rest fails with `missing-guarantee`. */
+/**
+ * Manages a cluster's sharded stores. Available as `althing.shards`. Changes continue in the background; use
+ * {@link wait} to see them finish. On other engines, all calls except `session` and `explain` throw
+ * `missing-guarantee`.
+ */
 export class ShardService extends Service implements ShardAdmin {
   #admin: Promise<ShardAdmin> | undefined
 
@@ -31,7 +36,18 @@ export class ShardService extends Service implements ShardAdmin {
     super('shards', shardRequirements, options)
   }
 
-  /** A new session, or the one whose `token` came back in a cookie or header. No method, because methods are traced with their first argument. */
+  // Not a method, because methods are traced with their first argument.
+  /**
+   * Starts a read-your-writes session, or resumes one from its `token`, which fits in a cookie or header.
+   * @throws `invalid-argument` if the token is malformed.
+   *
+   * @example
+   * ```ts
+   * const session = althing.shards.session()
+   * await althing.store.put('ann', 'likes tea', { session })
+   * await althing.store.get('ann', { consistency: 'session', session })
+   * ```
+   */
   readonly session = (token?: string | readonly string[] | null): Session => {
     this.assertOpen()
     if (token === undefined || token === null) return new Session()
@@ -39,53 +55,73 @@ export class ShardService extends Service implements ShardAdmin {
     return new Session(token)
   }
 
-  /** What a read may return when it waits for `r` of `n` copies, and writes for `w`. */
+  /**
+   * Explains the consistency and fault tolerance of `n` replicas with read quorum `r` and write quorum `w`.
+   * Throws `invalid-argument` for impossible numbers.
+   */
   explain(quorum: QuorumChoice): QuorumExplanation {
     return explainQuorum(quorum)
   }
 
+  /** Creates a sharded store. Returns `false` if it exists, or throws `conflict` if its settings differ. */
   create(shards: NewShards, options: CallOptions = {}): Promise<boolean> {
     return this.#ask(options, (admin, call) => admin.create(shards, call))
   }
 
+  /** Lists the settings of all sharded stores. */
   list(options: CallOptions = {}): Promise<readonly ShardSettings[]> {
     return this.#ask(options, (admin, call) => admin.list(call))
   }
 
+  /** Returns the status of a store's shards and replicas. Throws `not-found` for an unknown store. */
   async describe(name: string, options: CallOptions = {}): Promise<ShardsStatus> {
     checkShardsName(name)
     return await this.#ask(options, (admin, call) => admin.describe(name, call))
   }
 
+  /** Changes the given settings of a store. Throws `not-found` for an unknown store. */
   configure(name: string, tuning: ShardTuning, options: CallOptions = {}): Promise<void> {
     return this.#ask(options, (admin, call) => admin.configure(name, tuning, call))
   }
 
+  /** Starts splitting a shard, and returns the new shard's ID. Throws `conflict` during another transfer. */
   split(name: string, shard: number, options: SplitOptions = {}): Promise<number> {
     return this.#ask(options, (admin, call) => admin.split(name, shard, call), ['at', 'replication'])
   }
 
+  /**
+   * Adds a shard to a `consistent-hash` store, and returns its ID. Throws `conflict` during another transfer.
+   */
   grow(name: string, options: CallOptions = {}): Promise<number> {
     return this.#ask(options, (admin, call) => admin.grow(name, call))
   }
 
+  /**
+   * Starts moving all keys of `shard` to `into`, then removes it. Throws `conflict` during another transfer.
+   */
   merge(name: string, shard: number, into: number, options: CallOptions = {}): Promise<void> {
     return this.#ask(options, (admin, call) => admin.merge(name, shard, into, call))
   }
 
+  /** Moves the keys whose first segment is `directory` to a shard. The store must use `by: 'directory'`. */
   assign(name: string, directory: string, shard: number, options: CallOptions = {}): Promise<void> {
     return this.#ask(options, (admin, call) => admin.assign(name, directory, shard, call))
   }
 
+  /** Starts moving a shard's replicas to these nodes. The first is the preferred leader. */
   move(name: string, shard: number, nodes: readonly number[], options: CallOptions = {}): Promise<void> {
     return this.#ask(options, (admin, call) => admin.move(name, shard, nodes, call))
   }
 
+  /** Deletes a sharded store and all its keys. Throws `not-found` for an unknown store. */
   remove(name: string, options: CallOptions = {}): Promise<void> {
     return this.#ask(options, (admin, call) => admin.remove(name, call))
   }
 
-  /** Resolves when no keys and no copies of the store are on their way. Rejects with `timeout` after `timeoutMs` (default five minutes); the cluster goes on. */
+  /**
+   * Waits until the store's key transfers and replica moves have finished.
+   * @throws `timeout` after `timeoutMs` (default: 5 minutes). The work continues regardless.
+   */
   wait(name: string, options: CallOptions = {}): Promise<ShardsStatus> {
     return this.#ask(options, async (admin, { signal, timeoutMs = waitMsDefault }) => {
       if (!(typeof timeoutMs === 'number' && timeoutMs > 0))

@@ -10,15 +10,20 @@ import type { Aggregate, TopOptions } from './stream-types.ts'
 type Measure<Data> = (data: Data) => number
 type Ranked<Data> = readonly [score: number, data: Data]
 
-/** The usual aggregates. */
+/** Built-in aggregates for windows and running totals: `count`, `sum`, `min`, `max`, `average` and `top`. */
 export const aggregates = {
+  /** Counts the events. */
   count: (): Aggregate<unknown, number> =>
     combining({ initial: () => 0, add: (total) => total + 1, merge: merges.sum }),
+  /** Adds up the numbers that `of` returns. */
   sum: <Data>(of: Measure<Data>): Aggregate<Data, number> => folding(of, 0, merges.sum),
+  /** Keeps the smallest number that `of` returns. */
   min: <Data>(of: Measure<Data>): Aggregate<Data, number> =>
     folding(of, Number.POSITIVE_INFINITY, merges.min),
+  /** Keeps the largest number that `of` returns. */
   max: <Data>(of: Measure<Data>): Aggregate<Data, number> =>
     folding(of, Number.NEGATIVE_INFINITY, merges.max),
+  /** Computes the mean of the numbers that `of` returns. */
   average<Data>(of: Measure<Data>): Aggregate<Data, readonly [sum: number, count: number], number> {
     const measure = checked(of)
     return combining<Data, readonly [number, number], number>({
@@ -28,7 +33,7 @@ export const aggregates = {
       result: ([sum, count]) => sum / count,
     })
   },
-  /** The `count` events with the highest scores, the best first. Among equals, the order is that of their JSON. */
+  /** Keeps the `count` (1 to 10,000) highest-scoring events, best first. Ties are ordered by their JSON. */
   top<Data>(
     count: number,
     score: Measure<Data>,

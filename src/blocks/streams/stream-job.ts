@@ -17,13 +17,18 @@ import { Flow } from './stream.ts'
 import { checkFunction, jobSettings } from './stream-options.ts'
 import type { JobOptions } from './stream-types.ts'
 
-/** This process's part in a job. It joins again by itself after an outage. */
+/** A stream job running in this process. It rejoins automatically after an outage. */
 export class StreamJob implements AsyncDisposable {
+  /** The name of the job. */
   readonly name: string
-  /** Resolves when this process has left the job, or when the job has finished or was stopped. Rejects with `failed` when one of your functions has thrown. */
+  /**
+   * Resolves when the job finishes or is stopped, or this process leaves it. Rejects with `failed` if a bad
+   * event fails the job.
+   */
   readonly done: Promise<void>
   readonly #leaving = sharedAbortController()
 
+  /** Starts a job. Applications call `althing.streams.run` instead. */
   static async start(
     parts: JobParts,
     name: string,
@@ -66,7 +71,7 @@ export class StreamJob implements AsyncDisposable {
     signal?.addEventListener('abort', leave)
   }
 
-  /** Commits, and leaves the job to the other processes. Its state stays. Idempotent. */
+  /** Commits, then hands this process's work to the others. State is kept. Safe to call more than once. */
   async close(): Promise<void> {
     this.#leaving.abort(refusal('closed', 'the stream job was closed'))
     await this.done.catch(() => {})

@@ -14,27 +14,34 @@ import type { StreamJob } from './stream-job.ts'
 import { checkStreamName } from './stream-options.ts'
 import type { JobDescription, JobOptions, JobSummary, SavepointDescription } from './stream-types.ts'
 
+/** The engine guarantees that stream jobs need. */
 export const streamRequirements: Requirements = {
   recipe: 'stream',
   uses: 'openLog',
   needs: topicRequirements.needs,
 }
 
+/** Options for constructing a {@link StreamService}. */
 export interface StreamServiceOptions extends ServiceOptions {
   /** The service whose topics the jobs read and publish to. */
   readonly topics: TopicService
-  /** Shown for the members of jobs. */
+  /** A readable name for this process, shown in member lists. */
   readonly program?: string
-  /** For `checkpoints: 'file:FOLDER'`. Default: the folder is one of the world's disk. */
+  /** Opens the folder of `checkpoints: 'file:FOLDER'`. By default, it is on the world's disk. */
   readonly openDisk?: ((folder: string) => Disk) | undefined
 }
 
+/** Options for `streams.savepoint`. */
 export interface SavepointOptions extends CallOptions {
-  /** Ends the job for good at the savepoint, so that a new one can go on without repeating a result. */
+  /**
+   * Stops the job permanently at the savepoint, so that its successor repeats no results. Default: `false`.
+   */
   readonly stop?: boolean
 }
 
+/** Options for `streams.skip`. */
 export interface SkipOptions extends CallOptions {
+  /** The ID of the event to skip, such as `'payments/0/17'`. Default: the event that last failed the job. */
   readonly event?: string | undefined
 }
 
@@ -45,7 +52,9 @@ const eventId = /^(@\d{1,16}\/.{0,1024}|[^@].{0,254}\/\d{1,6}\/\d{1,16})$/s
 const loadOverview = () => lateModule(() => import('./jobs/job-overview.ts'))
 const loadSavepoints = () => lateModule(() => import('./jobs/savepoints.ts'))
 
-/** Stream jobs: pipelines from topics to topics, with state, in which each event counts once. */
+/**
+ * Runs stateful pipelines over topics, by default with exactly-once results. Available as `althing.streams`.
+ */
 export class StreamService extends Service {
   readonly #options: StreamServiceOptions
   readonly #paneAggregates: JobParts['paneAggregates'] = new Map()
@@ -55,7 +64,21 @@ export class StreamService extends Service {
     this.#options = options
   }
 
-  /** Runs the job in this process too, and makes it if it is new. Processes that run the same job share its work. Rejects with `conflict` when the job exists with other stages. */
+  /**
+   * Runs a job in this process, creating it if needed. Processes that run the same job share its work.
+   * @throws `conflict` if the job exists with different stages, or `missing-guarantee` if the log cannot
+   * provide the requested `delivery`.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.topics.topic<{ total: number }>('orders')
+   * const large = althing.topics.topic<{ total: number }>('large-orders')
+   * const job = await althing.streams.run('find-large', (flow) =>
+   *   flow.from(orders).filter(({ total }) => total > 1000).to(large),
+   * )
+   * await job.done
+   * ```
+   */
   async run(name: string, build: (flow: Flow) => unknown, options: JobOptions = {}): Promise<StreamJob> {
     checkStreamName('name', name)
     return await this.whileOpen(options?.signal, async (signal) => {
@@ -68,12 +91,15 @@ export class StreamService extends Service {
     })
   }
 
-  /** All jobs, in the order of their names. */
+  /** Lists all stream jobs, sorted by name. */
   async list(options: CallOptions = {}): Promise<JobSummary[]> {
     return await this.#with(options, async (call) => (await loadOverview()).listJobs(this.#parts, call))
   }
 
-  /** Its stages with their rates, lag, watermarks and back-pressure. */
+  /**
+   * Returns a job's stages with their rates, lag, watermarks and backpressure. Throws `not-found` for an
+   * unknown job.
+   */
   async describe(name: string, options: CallOptions = {}): Promise<JobDescription> {
     checkStreamName('name', name)
     return await this.#with(options, async (call) =>
@@ -82,8 +108,15 @@ export class StreamService extends Service {
   }
 
   /**
-   * The state that an operator has for a key, as of its last commit. Windows give a list of those that are open, each with its total so far; `lookup` gives the newest row. Any
-   * process can ask. With `slices`, a sliding window that keeps a total for each slice of time gives those slices instead.
+   * Reads an operator's committed state for a key, from any process. A window operator returns its open
+   * windows with their totals, and `lookup` the latest row. With `slices`, a sliding window that stores a
+   * total per time slice returns those instead.
+   * @throws `not-found` for an unknown job, or `invalid-argument` if the operator has no readable state.
+   *
+   * @example
+   * ```ts
+   * const spent = await althing.streams.state<number>('totals', 'spent', 'ada')
+   * ```
    */
   async state<State = unknown>(
     name: string,
@@ -100,8 +133,8 @@ export class StreamService extends Service {
   }
 
   /**
-   * Lets a job that has failed at a bad event go on without that event, when a process runs it again. `event` is the id of a bad event; by default, of the last failure's.
-   * Resolves with that id. Rejects with `conflict` when there is no such failure.
+   * Marks a bad event to be skipped when the job next runs, and returns its ID.
+   * @throws `conflict` if `event` is omitted and the job did not fail on an event.
    */
   async skip(name: string, options: SkipOptions = {}): Promise<string> {
     checkStreamName('name', name)
@@ -118,7 +151,11 @@ export class StreamService extends Service {
     )
   }
 
-  /** Keeps a copy of all the job's state and positions, which a new job can begin from. The job reads nothing new meanwhile. `timeoutMs` (default a minute) is for it to come to rest. */
+  /**
+   * Saves a job's state and offsets, so that a new job can start from them. Its sources pause meanwhile.
+   * `timeoutMs` (default: 1 minute) limits the wait for events in flight.
+   * @throws `conflict` if the name is taken, another savepoint is in progress, or the job is a batch run.
+   */
   async savepoint(
     name: string,
     savepoint: string,
@@ -138,13 +175,16 @@ export class StreamService extends Service {
     )
   }
 
+  /** Lists the savepoints of all jobs. */
   async savepoints(options: CallOptions = {}): Promise<SavepointDescription[]> {
     return await this.#with(options, async (call) =>
       (await loadSavepoints()).listSavepoints(this.#parts, call),
     )
   }
 
-  /** Wait until every instance of a job that begins from it has committed once. */
+  /**
+   * Deletes a savepoint. If a job started from it, first wait until all its instances have committed once.
+   */
   async removeSavepoint(savepoint: string, options: CallOptions = {}): Promise<void> {
     checkStreamName('savepoint', savepoint)
     await this.#with(options, async (call) =>
@@ -152,7 +192,7 @@ export class StreamService extends Service {
     )
   }
 
-  /** Deletes the job's state, positions and own topics. Rejects with `conflict` while a process runs it. */
+  /** Deletes a job's state, offsets and internal topics. Throws `conflict` while any process runs it. */
   async remove(name: string, options: CallOptions = {}): Promise<void> {
     checkStreamName('name', name)
     await this.#with(options, async (call) => (await loadOverview()).removeJob(this.#parts, name, call))

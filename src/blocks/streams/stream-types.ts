@@ -2,137 +2,194 @@ import type { Duration } from '../../core/base/duration.ts'
 import type { ByteSize } from '../../core/contracts/byte-size.ts'
 import type { TimePosition, TopicMessage, Unreadable } from '../topics/topic-types.ts'
 
+/** Options for `flow.from`. */
 export interface SourceOptions<Data> {
-  /** When the event happened: a Date, milliseconds since 1970, or ISO 8601 text with a zone. Default: when its message was stored. */
+  /**
+   * Extracts the event time: a `Date`, Unix milliseconds, or an ISO 8601 string with a zone. Default: the
+   * time at which the message was stored.
+   */
   readonly time?: (data: Data, message: TopicMessage<Data>) => number | Date | string
-  /** The watermark of a partition stays so far behind its newest event, so windows wait this long for events that are out of order. Default 0. */
+  /**
+   * How long windows wait for out-of-order events. A partition's watermark trails its latest event by this
+   * much. Default: 0.
+   */
   readonly maxDelay?: Duration
   /**
-   * After a partition has been silent for so long, it holds no other back. When all are silent, windows and timers fire by the clock. Default: `'2s'` without `time` or with
-   * `preload`, and otherwise never.
+   * How long a partition may be silent before it stops holding back the watermark. If all are idle, windows
+   * and timers fire by the clock. Default: 2 s without `time` or with `preload`, otherwise never.
    */
   readonly idle?: Duration
-  /** How far the watermark may run ahead of the time at which a message was stored. Default: not at all, so a fast clock makes no other event late. */
+  /**
+   * How far the watermark may run ahead of a message's storage time. Default: 0, so that one fast clock
+   * cannot make other events late.
+   */
   readonly maxAhead?: Duration
-  /** For the table of a `lookup`: the rows that the topic holds when the job first runs are loaded first, and count for events of any time. */
+  /**
+   * Loads the topic's existing rows before any `lookup` uses them. They then apply to events of any time.
+   * Default: `false`.
+   */
   readonly preload?: boolean
-  /** Where a new job begins. Default `'start'`. */
+  /** Where a new job starts reading. Default: `'start'`. */
   readonly from?: 'start' | 'end' | TimePosition
   /** `'skip'` leaves out messages that cannot be decoded. By default they are bad events: see the job's `onError`. */
   readonly unreadable?: Unreadable
 }
 
-/** What functions are told besides the data. */
+/** The key and time of an event, passed to your functions along with its data. */
 export interface EventInfo {
-  /** From the last `keyBy`; before that, of the message. */
+  /** The key from the last `keyBy`, or else the message key. */
   readonly key: string | undefined
-  /** Milliseconds since 1970. */
+  /** The event time in Unix milliseconds. */
   readonly timeMs: number
 }
 
-/** Folds events into a value. That may be anything made of JSON values, `Map`, `Set`, `Date`, `bigint` and bytes. */
+/** Reduces events to a total, which may contain JSON values, `Map`, `Set`, `Date`, `bigint` and bytes. */
 export interface Aggregate<Data, Total, Result = Total> {
+  /** Returns the total before any event. */
   initial(): Total
-  /** May change `total` and return it. Events come in any order. */
+  /** Adds an event and returns the new total. It may mutate `total`. Events can arrive in any order. */
   add(total: Total, data: Data, event: EventInfo): Total
-  /** May change and return either. Sessions need it, and it makes sliding windows with many steps faster. */
+  /**
+   * Combines two totals, and may mutate either. Session windows need it, as do sliding windows of more than
+   * 1,000 steps.
+   */
   merge?(earlier: Total, later: Total): Total
-  /** Windows add events up before `keyBy(fn)` sends them on. This needs `merge`, and totals below 900 kB. The built-in aggregates do it. */
+  /**
+   * Pre-aggregates a window's events before `keyBy(fn)` repartitions them. It needs `merge`, and totals under
+   * 900 kB. All built-in aggregates except `top` set it. Default: `false`.
+   */
   readonly combine?: boolean
-  /** Default: the total itself. */
+  /** Converts the total to the emitted value. Default: the total itself. */
   result?(total: Total): Result
 }
 
-/** `{ size }`: tumbling. `{ size, every }`: sliding. `{ gap }`: a session, which ends after a pause this long. */
+/**
+ * A tumbling (`{ size }`), sliding (`{ size, every }`) or session (`{ gap }`) window. For `allowedLateness`
+ * after it fires, further events update its result.
+ */
 export type WindowShape =
   | { readonly size: Duration; readonly every?: Duration; readonly allowedLateness?: Duration }
   | { readonly gap: Duration; readonly allowedLateness?: Duration }
 
+/** The aggregate of one key in one window. */
 export interface WindowResult<Value> {
+  /** The key of the event or events. */
   readonly key: string
-  /** The window covers `startMs <= time < endMs`. */
+  /** The inclusive start of the window, in Unix milliseconds. */
   readonly startMs: number
+  /** The exclusive end of the window, in Unix milliseconds. */
   readonly endMs: number
+  /** The aggregate's result. */
   readonly value: Value
-  /** The window had ended before this result, which replaces any earlier one of the key that it covers. */
+  /**
+   * Set if the window had already ended. This result replaces the key's earlier results within the window.
+   */
   readonly isUpdate?: true
 }
 
+/** Options for `aggregates.top`. */
 export interface TopOptions<Data> {
-  /** Also keeps those that have the same score as the last. */
+  /** Also keeps events that tie for the last place. Default: `false`. */
   readonly withTies?: boolean
-  /** Of the events with one id, only the best is kept. */
+  /** Identifies duplicates. Only the highest-scoring event with each ID is kept. */
   readonly id?: (data: Data) => string | number
 }
 
+/** Options for `stream.mapAsync`. */
 export interface AsyncMapOptions {
-  /** Calls in flight in each instance. Default 16. */
+  /** The maximum number of calls in flight per instance. Default: 16. */
   readonly concurrency?: number
-  /** A call that takes longer has failed, and its signal fires. Default '1m'. */
+  /** How long a call may take before it fails and its signal fires. Default: 1 minute. */
   readonly timeout?: Duration
 }
 
-/** An event that a function has thrown at, or that cannot be decoded or published. */
+/** An event that made one of your functions throw, or could not be decoded or published. */
 export interface BadEvent {
-  /** For `streams.skip`. */
+  /** The event's ID, which you can pass to `streams.skip`. */
   readonly id: string
-  /** Its message. Absent for the result of a window or timer. */
+  /** The topic that the event came from. Absent for the output of a window or timer. */
   readonly topic?: string | undefined
+  /** The partition of the source message, if any. */
   readonly partition?: number | undefined
+  /** The offset of the source message, if any. */
   readonly offset?: number | undefined
+  /** The key of the event or events. */
   readonly key?: string | undefined
+  /** The event time in Unix milliseconds. */
   readonly timeMs: number
 }
 
+/** A bad event as it is published to the dead-letter topic. */
 export interface DeadLetter extends BadEvent {
+  /** The name of the job. */
   readonly job: string
+  /** The stage in which the event failed. */
   readonly stage: string
+  /** The error message. */
   readonly error: string
-  /** As the failing function got it, in the form of `althing streams state`. Absent above 500 kB. */
+  /**
+   * The failing function's input, with non-JSON values tagged as in `althing streams state`. Omitted above
+   * 500 kB.
+   */
   readonly data?: unknown
 }
 
+/** Options for operators that keep state per key. */
 export interface StateOptions {
-  /** The state of a key is forgotten so long after its last change, in event time. Default: never. */
+  /** How long a key's state is kept after its last change, in event time. Default: forever. */
   readonly ttl?: Duration
 }
 
-/** An operator of your own. Its calls for one key come one after the other. A crash repeats them, so they should have no other effects. */
+/**
+ * A custom stateful operator. Calls for one key run one at a time. They can repeat after a crash, so avoid
+ * side effects.
+ */
 export interface Processor<Data, State, Out> extends StateOptions {
+  /** Handles one event. */
   onEvent(data: Data, context: ProcessContext<State, Out>): void | Promise<void>
+  /** Handles a timer that was set with `context.setTimer`. */
   onTimer?(context: ProcessContext<State, Out>): void | Promise<void>
 }
 
+/** Gives a custom operator access to the current key's state, timers and output. */
 export interface ProcessContext<State, Out> extends EventInfo {
+  /** The key of the event or events. */
   readonly key: string
-  /** The event came after the watermark had passed its time. */
+  /** Whether the watermark had already passed the event's time when it arrived. */
   readonly isLate: boolean
-  /** Of this key. Assign to it, or change it in place; `undefined` forgets it. */
+  /** The current key's state. Assign to it or mutate it. Assigning `undefined` deletes it. */
   state: State | undefined
+  /** Sends an event downstream. */
   emit(data: Out): void
   /** Calls `onTimer` for this key once the watermark has passed the time. Setting the same time twice gives one call. */
   setTimer(timeMs: number): void
 }
 
+/** Options for `streams.run`. */
 export interface JobOptions {
-  /** Parallel instances of each operator behind a `keyBy` with a function. Fixed when the job first runs. Default 4. */
+  /**
+   * The number of parallel instances of each operator after `keyBy(fn)`. Fixed at the first run. Default: 4.
+   */
   readonly partitions?: number
   /** Where state is kept: `'store'` (default), or `'file:FOLDER'`, which every process of the job must reach. Fixed when the job first runs. */
   readonly checkpoints?: string
-  /** How often each instance commits. Results wait for that at each step. Default '250ms'. */
+  /** How often each instance commits. Each stage can delay results by this much. Default: 250 ms. */
   readonly commitEvery?: Duration
-  /** About so much of its state an instance keeps in memory. Default '64MiB'. */
+  /** The approximate size of each instance's in-memory state cache. Default: 64 MiB. */
   readonly memory?: ByteSize
-  /** After the death of this process its instances go to others within this time. Default '10s'. */
+  /** How long it can take for another process to take over if this one crashes. Default: 10 s. */
   readonly ttl?: Duration
   /** `'end'`: a batch run. It reads what the topics held when the job first ran, closes all windows, and finishes. */
   readonly until?: 'end'
   /**
-   * `'at-least-once'` lets the job run on a log without transactions: Redis or NATS. There, events since the last commit may count twice after a crash. On Kafka, a
-   * job that first runs with it does without transactions. On the built-in logs events count once all the same. Default `'exactly-once'`.
+   * The delivery guarantee. Default: `'exactly-once'`. `'at-least-once'` lets a job run on Redis or NATS, or
+   * on Kafka without transactions; events may then count twice after a crash. Built-in logs are always
+   * exactly-once.
    */
   readonly delivery?: 'exactly-once' | 'at-least-once'
-  /** What a bad event does: it ends the job (default), is skipped, or is published to a dead-letter topic. */
+  /**
+   * How to handle a bad event: fail the job (default), skip the event, or publish it to a dead-letter topic.
+   */
   readonly onError?:
     | 'fail'
     | 'skip'
@@ -142,96 +199,123 @@ export interface JobOptions {
    * unread messages.
    */
   readonly ordered?: boolean
-  /** The savepoint that a new job goes on from. */
+  /** The name of a savepoint from which a new job takes its state and offsets. */
   readonly savepoint?: string
-  /** Stops this process's part, as `close` does. */
+  /** Stops the job in this process, like `job.close()`. */
   readonly signal?: AbortSignal
 }
 
-/** One operator or source of a job, with its instances added up. */
+/** The status of one operator or source in a job. */
 export interface StageDescription {
   readonly name: string
-  /** `source`, `window`, `session`, `aggregate`, `distinct`, `process`, `join` or `lookup`. */
+  /**
+   * The type of stage: `source`, `window`, `session`, `aggregate`, `distinct`, `process`, `join` or `lookup`.
+   */
   readonly kind: string
-  /** Each is a topic, or another stage. */
+  /** The topics and stages that this stage reads from. */
   readonly inputs: readonly ({ readonly topic: string } | { readonly stage: string })[]
-  /** The topics that it publishes to. */
+  /** The topics that this stage publishes to. */
   readonly sinks: readonly string[]
-  /** `'origin'`: it cannot keep up, and earlier stages wait for it. `'held'`: it waits for a later stage. */
+  /**
+   * The backpressure status: `'origin'` if this stage is the bottleneck, or `'held'` if it waits for a later
+   * one.
+   */
   readonly pressure: 'none' | 'origin' | 'held'
-  /** Absent while all partitions that feed it are level. */
+  /** The partition that holds back the watermark. Absent if no input partition is behind. */
   readonly slowest?: SlowestPartition | undefined
+  /** Metrics across a stage's instances: summed counts, the highest `busy` and the lowest watermark. */
   readonly totals: StageTotals
+  /** The metrics of each parallel instance. */
   readonly instances: readonly InstanceDescription[]
 }
 
-/** The instances of a stage together: the sums, the busiest one's share, and the lowest watermark. */
+/** Metrics across a stage's instances: summed counts, the highest `busy` and the lowest watermark. */
 export type StageTotals = Omit<InstanceDescription, 'partition' | 'owner' | 'committedAtMs'>
 
 /** The partition that holds a stage's watermark back. */
 export interface SlowestPartition {
   readonly topic: string
+  /** The partition number, from 0. */
   readonly partition: number
-  /** How far it is behind the fastest, in event time. Absent: it has had no event. */
+  /** How many milliseconds of event time it trails the fastest partition. Absent before its first event. */
   readonly behindMs?: number | undefined
 }
 
+/** The metrics of one parallel instance of a stage. */
 export interface InstanceDescription {
+  /** The partition number, from 0. */
   readonly partition: number
-  /** The process that runs it. */
+  /** The process that runs this instance. */
   readonly owner?: string | undefined
+  /** The number of events received. */
   readonly eventsIn: number
+  /** The number of events emitted. */
   readonly eventsOut: number
-  /** Came after their window had closed. */
+  /** The number of events that arrived after their window had closed. */
   readonly eventsLate: number
-  /** Skipped, or sent to the dead-letter topic. */
+  /** The number of bad events that were skipped or sent to the dead-letter topic. */
   readonly eventsBad: number
-  /** The late and bad events that went nowhere. */
+  /** The number of late or bad events that were discarded. */
   readonly eventsDropped: number
-  /** Over the last seconds. */
+  /** The event rate over the last few seconds. */
   readonly eventsPerSecond: number
-  /** The share of that time that it worked, from 0 to 1. */
+  /** The fraction of the last few seconds spent working, from 0 to 1. */
   readonly busy: number
-  /** No more events before this time are expected. Absent before the first event, and once it has finished. */
+  /** The watermark in Unix milliseconds. Absent before the first event, and after the job finishes. */
   readonly watermarkMs?: number | undefined
-  /** Unread messages of its topics. */
+  /** The number of unread messages in its input topics. */
   readonly lag: number
-  /** What earlier stages have sent it, and it has not taken yet. */
+  /** The bytes that earlier stages have sent and this instance has not yet read. */
   readonly backlogBytes: number
+  /** The size of the state in bytes. */
   readonly stateBytes: number
-  /** Of its last checkpoint. */
+  /** The time of the last checkpoint, in Unix milliseconds. */
   readonly committedAtMs?: number | undefined
 }
 
+/** The status of a stream job. */
 export interface JobSummary {
+  /** The name of the job. */
   readonly name: string
-  /** `'waiting'`: no process runs it. `'paused'`: for a savepoint. `'stopped'`: by a savepoint, for good. */
+  /**
+   * The job is `'waiting'` if no process runs it, `'paused'` while a savepoint is taken, and `'stopped'` once
+   * a savepoint has ended it permanently.
+   */
   readonly status: 'running' | 'waiting' | 'failed' | 'paused' | 'stopped' | 'finished'
-  /** The processes that run it. */
+  /** The processes that run the job. */
   readonly members: readonly string[]
-  /** What last ended one of them, until a process joins again. */
+  /** The last failure. It is cleared when a process joins the job again. */
   readonly failure?:
     | {
+        /** The instance that failed. */
         readonly instance: string
+        /** The error message. */
         readonly message: string
+        /** The time of the failure, in Unix milliseconds. */
         readonly atMs: number
-        /** The event that caused it, if one did. */
+        /** The event that caused the failure, if any. */
         readonly event?: BadEvent | undefined
-        /** The job will skip that event when it runs again. */
+        /** Whether the job will skip the failing event on its next run. */
         readonly isSkipped?: boolean | undefined
       }
     | undefined
 }
 
+/** The status of a stream job and its stages. */
 export interface JobDescription extends JobSummary {
+  /** Where the job stores its state: `store` or `file:FOLDER`. */
   readonly checkpoints: string
-  /** Each comes after those that it reads from. */
+  /** The job's stages, each listed after its inputs. */
   readonly stages: readonly StageDescription[]
 }
 
+/** A saved copy of a job's state and offsets. */
 export interface SavepointDescription {
   readonly name: string
+  /** The name of the job. */
   readonly job: string
+  /** When the savepoint was taken, in Unix milliseconds. */
   readonly atMs: number
+  /** The size of the state in bytes. */
   readonly bytes: number
 }

@@ -22,7 +22,7 @@ import type {
   WindowShape,
 } from './stream-types.ts'
 
-/** Where a pipeline begins. */
+/** The starting point of a pipeline. `streams.run` passes it to your function. */
 export class Flow {
   readonly #graph: Graph
 
@@ -30,6 +30,10 @@ export class Flow {
     this.#graph = graph
   }
 
+  /**
+   * Reads a topic as a stream. Throws `invalid-argument` if called twice for a topic; reuse the stream
+   * instead.
+   */
   from<Data>(topic: Topic<Data>, options: SourceOptions<Data> = {}): Stream<Data> {
     const origin = {
       topic,
@@ -39,7 +43,10 @@ export class Flow {
   }
 }
 
-/** Events. A stream can be used more than once. Its functions run again after a crash, so they should have no other effects. */
+/**
+ * A stream of events, which can feed several operators. Your functions can run again after a crash, so avoid
+ * side effects.
+ */
 export class Stream<Data> {
   protected readonly graph: Graph
   /** One for each stream of a union. */
@@ -50,6 +57,7 @@ export class Stream<Data> {
     this.paths = paths
   }
 
+  /** Transforms each event with a synchronous function. */
   map<Out>(change: (data: Data, event: EventInfo) => Out): Stream<Out> {
     checkFunction('map', change)
     return this.#then(
@@ -57,7 +65,7 @@ export class Stream<Data> {
     )
   }
 
-  /** Like `map`, with several calls in flight. Events keep their order. */
+  /** Transforms events with an async function, several at a time, and preserves their order. */
   mapAsync<Out>(
     change: (data: Data, event: EventInfo & { readonly signal: AbortSignal }) => Out | PromiseLike<Out>,
     options: AsyncMapOptions = {},
@@ -73,6 +81,7 @@ export class Stream<Data> {
     return new Stream(this.graph, paths)
   }
 
+  /** Transforms each event into zero or more events. */
   flatMap<Out>(expand: (data: Data, event: EventInfo) => Iterable<Out>): Stream<Out> {
     checkFunction('flatMap', expand)
     return this.#then((next) => (event) => {
@@ -80,7 +89,7 @@ export class Stream<Data> {
     })
   }
 
-  /** The events of this stream and of the others, each with its key and time. */
+  /** Merges this stream with others of the same job. Events keep their keys and times. */
   union<Other = Data>(...others: readonly Stream<Other>[]): Stream<Data | Other> {
     for (const other of others)
       if (!(other instanceof Stream) || other.graph !== this.graph)
@@ -88,7 +97,9 @@ export class Stream<Data> {
     return new Stream(this.graph, [...this.paths, ...others.flatMap(({ paths }) => paths)])
   }
 
+  /** Keeps the events for which the predicate returns a truthy value. */
   filter<Kept extends Data>(isKept: (data: Data, event: EventInfo) => data is Kept): Stream<Kept>
+  /** Keeps the events for which the predicate returns a truthy value. */
   filter(isKept: (data: Data, event: EventInfo) => unknown): Stream<Data>
   filter(isKept: (data: Data, event: EventInfo) => unknown): Stream<Data> {
     checkFunction('filter', isKept)
@@ -98,8 +109,9 @@ export class Stream<Data> {
   }
 
   /**
-   * Brings the events of a key together. Without a function each keeps its key. That saves a trip through a topic where the events come straight from one that is partitioned
-   * by the keys of its messages.
+   * Groups events by key, for stateful operators. With a function, events are repartitioned through an
+   * internal topic. Without one they keep their keys, which avoids that step if the source topic is
+   * partitioned by key.
    */
   keyBy(keyOf?: (data: Data, event: EventInfo) => string | number): KeyedStream<Data> {
     if (keyOf !== undefined) checkFunction('keyBy', keyOf)
@@ -118,7 +130,7 @@ export class Stream<Data> {
     return new KeyedStream(this.graph, paths)
   }
 
-  /** Publishes each event under its key, exactly once. */
+  /** Publishes each event to a topic under its key, with the job's `delivery` guarantee. */
   to(topic: { readonly name: string; publish: (data: Data) => Promise<unknown> }): void {
     for (const path of this.paths) this.graph.sinks.push({ path, topic })
   }
@@ -131,9 +143,9 @@ export class Stream<Data> {
   }
 }
 
-/** What an operator puts out. */
+/** The output stream of an operator, with a side stream for late events. */
 export class Results<Data, Late> extends Stream<Data> {
-  /** The events that came too late for it. Unless you use them, they are counted, logged and dropped. */
+  /** Events that arrived too late for the operator. If unused, they are counted, logged and dropped. */
   readonly late: Stream<Late>
 
   constructor(graph: Graph, operator: OperatorNode) {
@@ -142,9 +154,24 @@ export class Results<Data, Late> extends Stream<Data> {
   }
 }
 
-/** Events with keys. Each operator has a name, which its state is kept under. */
+/** A stream grouped by key. Each stateful operator needs a unique name, which identifies its saved state. */
 export class KeyedStream<Data> extends Stream<Data> {
-  /** One result for each key and window, once the watermark has reached the window's end. */
+  /**
+   * Aggregates each key's events per window, and emits a result when the watermark reaches the window's end.
+   *
+   * @example
+   * ```ts
+   * import { aggregates } from 'althing/streams'
+   *
+   * await althing.streams.run('page-views', (flow) =>
+   *   flow
+   *     .from(althing.topics.topic<{ page: string }>('clicks'))
+   *     .keyBy((click) => click.page)
+   *     .window('views', { size: '1m' }, aggregates.count())
+   *     .to(althing.topics.topic('views-per-minute')),
+   * )
+   * ```
+   */
   window<Total, Result = Total>(
     name: string,
     shape: WindowShape,
@@ -154,7 +181,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     return this.#operator(name, windowNode(shape, aggregate))
   }
 
-  /** The result so far, after each event. Late events count too. */
+  /** Emits the key's running total after each event, including late ones. */
   aggregate<Total, Result = Total>(
     name: string,
     aggregate: Aggregate<Data, Total, Result>,
@@ -169,13 +196,15 @@ export class KeyedStream<Data> extends Stream<Data> {
     })
   }
 
-  /** Lets the first event of a key pass, and drops those less than `within` from it. */
+  /**
+   * Deduplicates by key: keeps the first event, and drops others less than `within` from it in event time.
+   */
   distinct(name: string, options: { readonly within: Duration }): Results<Data, Data> {
     const withinMs = withinMsOf(options, 1)
     return this.#operator(name, { shape: { kind: 'distinct' }, create: (parts) => distinct(parts, withinMs) })
   }
 
-  /** An operator of your own, with state for each key and timers in event time. It gets late events too. */
+  /** Runs a custom operator with per-key state and event-time timers. It also receives late events. */
   process<State, Out>(name: string, processor: Processor<Data, State, Out>): Stream<Out> {
     assertKnownOptions(processor, ['onEvent', 'onTimer', 'ttl'])
     checkFunction('onEvent', processor.onEvent?.bind?.(processor))
@@ -186,7 +215,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     })
   }
 
-  /** One result for each pair of events that have the same key, and times at most `within` apart. */
+  /** Inner join: emits a result for each pair of events with the same key, at most `within` apart. */
   join<Other, Out>(
     name: string,
     other: KeyedStream<Other>,
@@ -196,7 +225,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     return this.#join(name, other, options, combine)
   }
 
-  /** Like `join`. An event of this stream that finds no partner gives one result too, `within` after its time. */
+  /** Like {@link join}, but also emits this stream's unmatched events once `within` has passed. */
   leftJoin<Other, Out>(
     name: string,
     other: KeyedStream<Other>,
@@ -206,7 +235,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     return this.#join(name, other, options, combine, 'left')
   }
 
-  /** Like `leftJoin`, for the events of the other stream. */
+  /** Like {@link join}, but also emits the other stream's unmatched events once `within` has passed. */
   rightJoin<Other, Out>(
     name: string,
     other: KeyedStream<Other>,
@@ -216,7 +245,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     return this.#join(name, other, options, combine, 'right')
   }
 
-  /** Like `leftJoin`, for the events of both streams. */
+  /** Like {@link join}, but also emits both streams' unmatched events once `within` has passed. */
   fullJoin<Other, Out>(
     name: string,
     other: KeyedStream<Other>,

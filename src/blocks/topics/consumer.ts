@@ -40,11 +40,14 @@ export interface ConsumerParts<Data> {
 const seekTimeoutMs = 60_000
 
 /**
- * A member of a group. It joins at once, and joins again by itself after an outage. It serves one loop; leaving that loop closes it. After `break` or a
- * throw the message at work is not finished, and comes again unless it was committed.
+ * A member of a consumer group. It joins immediately, and rejoins after an outage. Iterate over it once;
+ * leaving the loop closes it. After `break` or an exception, the current message is redelivered unless it was
+ * committed.
  */
 export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data>>, AsyncDisposable {
-  /** Resolves when it has left the group, with the error that ended it, if any. Never rejects. */
+  /**
+   * Resolves when the consumer has left the group, with the error that stopped it, if any. It never rejects.
+   */
   readonly closed: Promise<unknown>
   readonly #parts: ConsumerParts<Data>
   readonly #feed: Feed<GroupMessage<Data>>
@@ -65,27 +68,36 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     this.closed = detached(() => this.#run()).finally(() => signal?.removeEventListener('abort', drain))
   }
 
-  /** The topic. */
+  /** The name of the topic. */
   get name(): string {
     return this.#parts.keys.topic
   }
 
-  /** Resolves when it has joined and has its first partitions. */
+  /** Resolves when the consumer has joined the group and received its first assignment. */
   get ready(): Promise<void> {
     return this.#ready.promise
   }
 
-  /** The partitions that it has now. */
+  /** The partitions currently assigned to this consumer. */
   get partitions(): readonly number[] {
     return [...(this.#member?.owned.keys() ?? [])].sort((a, b) => a - b)
   }
 
+  /** Yields messages one at a time, in order within each partition. */
   [Symbol.asyncIterator](): AsyncIterableIterator<GroupMessage<Data>> {
     this.#beginLoop()
     return this.#feed.messages()
   }
 
-  /** The same messages, as many of one partition as there are, up to `batchSize`. */
+  /**
+   * Yields batches of up to `batchSize` messages, each from one partition.
+   *
+   * @example
+   * ```ts
+   * const consumer = althing.topics.topic('clicks').consume('archive', { batchSize: 100 })
+   * for await (const { messages } of consumer.batches()) console.log(messages.length)
+   * ```
+   */
   batches(): AsyncIterableIterator<GroupBatch<Data>> {
     this.#beginLoop()
     return this.#feed.batches(this.#parts.settings.batchSize, (messages) => {
@@ -94,7 +106,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     })
   }
 
-  /** The group goes on after this message or batch. Rejects with `stale-token` when the partition has left this consumer. */
+  /** Commits the offset after this message or batch. Throws `stale-token` if the partition was reassigned. */
   async commit(work: GroupMessage<Data> | GroupBatch<Data>, options: CallOptions = {}): Promise<void> {
     assertKnownOptions(options, callOptionNames)
     const span = spanOf(work)
@@ -102,8 +114,21 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
   }
 
   /**
-   * Commits the message or batch together with all that `run` does through `tx`, or nothing. `run` may be called again, so it should have no other effects.
-   * If this rejects, the message comes again, unless you repeat its transaction or commit it before you ask for the next.
+   * Atomically commits a message's or batch's offset with everything that `run` does through `tx`. `run` can
+   * be retried, so avoid other side effects. If the transaction fails, the message is redelivered, unless you
+   * retry or commit it before reading on.
+   * @throws `stale-token` if the partition was reassigned, or `conflict` if the message is already committed,
+   * an earlier transaction failed, or the keys kept changing.
+   *
+   * @example
+   * ```ts
+   * const consumer = althing.topics.topic<number>('payments').consume('totals')
+   * for await (const message of consumer) {
+   *   await consumer.transaction(message, async (tx) => {
+   *     tx.put('total', ((await tx.get<number>('total')) ?? 0) + message.data)
+   *   })
+   * }
+   * ```
    */
   async transaction<Result>(
     work: GroupMessage<Data> | GroupBatch<Data>,
@@ -116,7 +141,11 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     return await this.#ownerOf(work).transaction(span, run, options)
   }
 
-  /** Moves one partition of this consumer, or by time all of them, and commits that. Messages from before can no longer be committed. */
+  /**
+   * Moves one assigned partition to an offset, or all of them to a time, and commits the position. Messages
+   * received earlier can no longer be committed.
+   * @throws `conflict` if the partition is not assigned to this consumer.
+   */
   async seek(to: SeekTarget, options: CallOptions = {}): Promise<void> {
     assertKnownOptions(options, callOptionNames)
     checkSeekTarget(to)
@@ -148,13 +177,18 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     }
   }
 
-  /** Ends the loop after the message at work, commits, and leaves the group. Do not await it inside the loop. */
+  /**
+   * Ends the loop after the current message, commits, and leaves the group. Do not await it inside the loop.
+   */
   async drain(): Promise<void> {
     this.#leave()
     await keepingAlive(this.#parts.world, this.closed)
   }
 
-  /** Commits what is finished and leaves the group, without waiting for the message at work. Idempotent. */
+  /**
+   * Commits finished messages and leaves the group, without waiting for the current message. Safe to call
+   * more than once.
+   */
   close(): Promise<void> {
     return this.#close()
   }

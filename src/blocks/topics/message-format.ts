@@ -20,7 +20,7 @@ export interface Outgoing {
   readonly message: NewTopicMessage<unknown>
 }
 
-/** Only an asynchronous schema makes anybody wait. */
+/** A value or a promise of it. */
 export type Soon<T> = T | Promise<T>
 
 export function allSoon<T>(values: readonly Soon<T>[]): Soon<readonly T[]> {
@@ -56,7 +56,7 @@ export class MessageFormat<Data> {
     this.#turn = options.partitioner === 'round-robin' ? world.random.integer(0, logLimits.partitionsMax) : 0
   }
 
-  /** Fails with `invalid-argument` or `too-large`. */
+  /** Validates and encodes a message. Throws `invalid-argument` or `too-large`. */
   encode(message: NewTopicMessage<Data>): Soon<Outgoing> {
     const { schema, compact } = this.#options
     if (message.data === undefined && compact === true) return this.forgetting(message)
@@ -66,13 +66,13 @@ export class MessageFormat<Data> {
     return this.#checked(message, acceptedData(result))
   }
 
-  /** A record without a value. */
+  /** Encodes a tombstone: a record without a value. */
   forgetting(message: NewTopicMessage<unknown>): Outgoing {
     if (message.key === undefined) throw invalidArgument('key', undefined, 'the key to forget')
     return outgoing(message, undefined)
   }
 
-  /** Data may be a promise itself, so it comes in a box. */
+  /** Decodes a value. The result is wrapped, because the data itself may be a promise. */
   decode(value: Uint8Array | undefined): Soon<{ readonly data: Data }> {
     if (value === undefined) return { data: undefined as Data }
     const data = this.#codec.decode(value)
@@ -82,7 +82,7 @@ export class MessageFormat<Data> {
     return { data: acceptedData(result) }
   }
 
-  /** `undefined`: any will do. Throws `invalid-argument`. */
+  /** Chooses a message's partition, or returns `undefined` if any will do. Throws `invalid-argument`. */
   partitionOf({ record, message }: Outgoing, topic: TopicSettings): number | undefined {
     const { partitioner = 'key' } = this.#options
     if (topic.compact === true && record.key === undefined)

@@ -14,7 +14,9 @@ type Work = (signal: AbortSignal, progressed: () => void, subject: Subject) => P
 
 const pauses = { minMs: 100, maxMs: 5_000 }
 
-/** A projection, feed or sink at work in this process. After a failure it starts again from its saved position, so it skips nothing. */
+/**
+ * A projection, feed or sink running in this process. After a failure, it resumes from its saved position.
+ */
 export class Runner {
   readonly #parts: TopicAccess
   readonly #stop: LinkedSignal
@@ -32,12 +34,12 @@ export class Runner {
     )
   }
 
-  /** Why its last step failed; `undefined` once it gets on again. */
+  /** The error that is blocking progress, or `undefined` after recovery. */
   get failure(): unknown {
     return this.#failure
   }
 
-  /** Stops it. Its position stays in the store. Idempotent. */
+  /** Stops running in this process, and keeps the saved position. Safe to call more than once. */
   close(): Promise<void> {
     this.#stop.abort()
     return this.#ended

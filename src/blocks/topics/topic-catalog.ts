@@ -8,7 +8,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { settingsFrom } from './topic-options.ts'
 import type { TopicOptions } from './topic-types.ts'
 
-/** What a handle asks of its topic. */
+/** The topic settings that a caller requested. */
 export type WantedTopic = Pick<TopicOptions<never>, 'partitions' | 'retention' | 'compact' | 'create'>
 
 /** How often a shared log is asked for added partitions. */
@@ -43,7 +43,7 @@ export class TopicCatalog {
     return await this.#log
   }
 
-  /** The settings as they were seen last, if they fit. */
+  /** Returns the topic's cached settings, if they match the requested partition count. */
   known(name: string, { partitions }: WantedTopic): TopicSettings | undefined {
     const known = this.#known.get(name)
     return known !== undefined && this.#fits(known, partitions) ? known : undefined
@@ -53,7 +53,7 @@ export class TopicCatalog {
     this.#known.delete(name)
   }
 
-  /** Asks the log, and makes the topic if it may. Rejects with `not-found` or `conflict`. */
+  /** Fetches a topic's settings, creating it if allowed. Throws `not-found` or `conflict`. */
   async find(name: string, wanted: WantedTopic, call: CallOptions = {}): Promise<TopicSettings> {
     const log = await this.log()
     if (log.shared !== undefined) this.#refreshing ??= detached(() => this.#keepRefreshing())

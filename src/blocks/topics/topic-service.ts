@@ -22,29 +22,36 @@ import type { ConsumeOptions, TopicOptions } from './topic-types.ts'
 import type { Changes, Target } from './transaction-draft.ts'
 import { Transactions, type TransactionWork } from './transactions.ts'
 
+/** The engine guarantees that topics need. */
 export const topicRequirements: Requirements = {
   recipe: 'topic',
   uses: 'openLog',
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
 }
 
+/** Options for constructing a {@link TopicService}. */
 export interface TopicServiceOptions extends ServiceOptions {
-  /** Where the messages are. Called at the first use; the service closes the log. Default: the store's own. */
+  /**
+   * Opens the log that stores messages, at first use. The service later closes it. Default: the store's own.
+   */
   readonly openLog?: (() => Promise<Log>) | undefined
-  /** Shown for the members of groups. */
+  /** A readable name for this process, shown in member lists. */
   readonly program?: string
 }
 
-/** For blocks that are built on topics. */
+/** Internal access for blocks built on topics. Applications should not use this. */
 export interface TopicInternals {
   readonly catalog: TopicCatalog
-  /** Throws `invalid-argument` for what is no topic of the service. */
+  /** Resolves a topic handle. Throws `invalid-argument` if it does not belong to this service. */
   targetOf(topic: object): Target
   /** The revision of the commit; `undefined` when a comparison failed. */
   commit(changes: Changes): Promise<number | undefined>
 }
 
-/** The topics of a log, with their consumer groups in a store. Closing it sends what was published, and commits what was consumed. */
+/**
+ * Partitioned, replayable message logs, available as `althing.topics`. Closing the service flushes published
+ * messages and commits consumed offsets.
+ */
 export class TopicService extends Service {
   readonly #program: string
   readonly #catalog: TopicCatalog
@@ -72,6 +79,7 @@ export class TopicService extends Service {
     this.held.set(this.#catalog, () => this.#closeAll())
   }
 
+  /** Internal access for blocks built on topics. Applications should not use this. */
   static internalsOf(service: TopicService): TopicInternals {
     return {
       catalog: service.#catalog,
@@ -80,12 +88,25 @@ export class TopicService extends Service {
     }
   }
 
-  /** A compacted topic: `data` is `undefined` in the message that forgets a key. */
+  /**
+   * Returns a handle to a compacted topic, which is created at first use. Tombstones have `data: undefined`.
+   */
   topic<Data = unknown>(
     name: string,
     options: TopicOptions<Data> & { readonly compact: true },
   ): Topic<Data | undefined>
-  /** A topic, to publish and to read. Its first call makes it. */
+  /**
+   * Returns a handle to a topic, which is created at first use.
+   * @throws `invalid-argument` for an invalid name or option.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.topics.topic<{ total: number }>('orders', {
+   *   partitions: 4,
+   *   retention: { time: '7d' },
+   * })
+   * ```
+   */
   topic<Data = unknown>(name: string, options?: TopicOptions<Data>): Topic<Data>
   topic<Data>(name: string, options: TopicOptions<Data> = {}): Topic<Data> {
     this.assertOpen()
@@ -109,7 +130,7 @@ export class TopicService extends Service {
     return topic
   }
 
-  /** All topics, in the order of their names. */
+  /** Lists all topics, sorted by name. */
   async list(options: CallOptions = {}): Promise<readonly TopicSettings[]> {
     assertKnownOptions(options, callOptionNames)
     return await this.whileOpen(options.signal, async (signal) =>
@@ -117,19 +138,49 @@ export class TopicService extends Service {
     )
   }
 
-  /** Publishes and changes keys of the store, all or nothing. `run` may be called again, so it should have no other effects. */
+  /**
+   * Publishes messages and changes store keys atomically. `run` can be retried, so avoid other side effects.
+   * @throws `conflict` if the keys that it reads change in each of 30 attempts, or `missing-guarantee` if the
+   * engine cannot commit these changes together.
+   *
+   * @example
+   * ```ts
+   * await althing.topics.transaction((tx) => {
+   *   tx.put('/orders/17', { status: 'paid' })
+   *   tx.publish(althing.topics.topic('paid'), { order: 17 })
+   * })
+   * ```
+   */
   async transaction<Result>(run: TransactionWork<Result>, options: CallOptions = {}): Promise<Result> {
     assertKnownOptions(options, callOptionNames)
     if (typeof run !== 'function') throw invalidArgument('run', run, 'a function')
     return await this.#transactions.run(run, options)
   }
 
-  /** Streams of events in the topic of this name. */
+  /**
+   * Returns an event store that keeps its streams in the named topic.
+   *
+   * @example
+   * ```ts
+   * import { z } from 'zod'
+   *
+   * const accounts = althing.topics.events('accounts', { types: { deposited: { schema: z.number() } } })
+   * await accounts.append('ann', [{ type: 'deposited', data: 100 }], { expectedVersion: 0 })
+   * ```
+   */
   events<Types extends EventTypes>(name: string, options: EventStoreOptions<Types>): EventStore<Types> {
     return new EventStore(this.#access, name, options)
   }
 
-  /** Publishes the keys under a prefix to the topic: first their content, then every change. Start it in any number of processes. */
+  /**
+   * Starts a change feed, which publishes the store's keys under a prefix, and then every change to them. Run
+   * it in several processes for failover.
+   *
+   * @example
+   * ```ts
+   * const feed = althing.topics.feed('prices', { prefix: '/prices/', compact: true })
+   * ```
+   */
   feed(topic: string, options: FeedOptions): Runner {
     return startFeed(this.#access, topic, options)
   }

@@ -5,196 +5,284 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { Codec } from '../../core/store/codecs.ts'
 
-/** The settings that a topic keeps. */
+/** The topic settings that `topic.configure` can change. */
 export interface TopicConfiguration {
-  /** Old messages are deleted beyond either limit; `size` counts for each partition. Default: they stay. */
+  /** Deletes the oldest messages beyond this age, or this size per partition. Default: keep everything. */
   readonly retention?: { readonly time?: Duration; readonly size?: ByteSize }
-  /** Keeps only the newest message of each key. Every message then needs a key. */
+  /** Keeps only the latest message of each key. Every message then needs a key. Default: `false`. */
   readonly compact?: boolean
 }
 
-/** `partitions`, `retention` and `compact` count when the topic is made. Later, `configure` changes the last two. */
+/**
+ * Options for `topics.topic`. `partitions`, `retention` and `compact` apply only when the topic is created.
+ */
 export interface TopicOptions<Data> extends TopicConfiguration {
-  /** 1 to 100. Default: those that the topic has, and 1 for a new one. Another number than it has is a `conflict`, but a Kafka topic may have more. */
+  /**
+   * The number of partitions, from 1 to 100. Default: the existing count, or 1 for a new topic. Calls throw
+   * `conflict` if the topic has a different count, except that a Kafka topic may have more.
+   */
   readonly partitions?: number
-  /** False: calls fail with `not-found` while the topic does not exist. Default: the first call makes it. */
+  /**
+   * Whether to create the topic at first use. If not, a missing topic throws `not-found`. Default: `true`.
+   */
   readonly create?: boolean
-  /** Checks what is published and what is read: zod, valibot, arktype or any other Standard Schema. */
+  /**
+   * Validates messages on publish and on read. Accepts any Standard Schema, such as Zod, Valibot or ArkType.
+   */
   readonly schema?: StandardSchema<Data>
-  /** Default: JSON. */
+  /** Converts values to and from bytes. Default: JSON. */
   readonly codec?: Codec<Data>
-  /** Default `'key'`: the partition that Kafka's Java client would choose. Messages without a key fill one partition's batch, then the next. */
+  /**
+   * Chooses each message's partition. The default, `'key'`, hashes keys as Kafka's Java client does, and
+   * sends keyless messages to one partition per batch.
+   */
   readonly partitioner?: Partitioner<Data>
-  /** Default `'quorum'`. */
+  /**
+   * What `publish` waits for: full durability (`'quorum'`, the default), one server (`'leader'`), or only
+   * sending (`'none'`).
+   */
   readonly acks?: Acks
-  /** Default `'none'`. */
+  /** How to compress batches of messages. Default: `'none'`. */
   readonly compression?: 'none' | 'gzip'
-  /** Once a later producer of this name has published to a partition, this one is refused there with `stale-token`. */
+  /**
+   * A producer name for fencing. Once a newer producer with this name publishes to a partition, this one gets
+   * `stale-token` there.
+   */
   readonly producer?: string
 }
 
+/** Assigns messages to partitions: by key hash, in turn, or with your own function. */
 export type Partitioner<Data> =
   | 'key'
   | 'round-robin'
   | ((message: NewTopicMessage<Data>, partitions: number) => number)
 
+/** The key, headers and partition of a message to publish. */
 export interface TopicMessageOptions {
-  /** Messages of one key go to one partition, and so stay in order. */
+  /** The message key. By default, messages with the same key go to the same partition and stay in order. */
   readonly key?: string | undefined
+  /** Metadata that travels with the message. */
   readonly headers?: Readonly<Record<string, string>> | undefined
-  /** Overrides the partitioner. */
+  /** The partition to publish to, from 0. Default: the partitioner's choice. */
   readonly partition?: number | undefined
 }
 
+/** A message for `topic.publishMany`. */
 export interface NewTopicMessage<Data> extends TopicMessageOptions {
+  /** The payload. */
   readonly data: Data
 }
 
+/** Options for `topic.publish`. */
 export interface TopicPublishOptions extends TopicMessageOptions, CallOptions {}
 
+/** Where a published message was stored. */
 export interface Published {
+  /** The partition number, from 0. */
   readonly partition: number
-  /** Always there with `acks: 'quorum'`. */
+  /** The message's offset. It can be `undefined` unless `acks` is `'quorum'`. */
   readonly offset: number | undefined
 }
 
+/** A message read from a topic. */
 export interface TopicMessage<Data> {
-  /** `undefined` where the key was forgotten. */
+  /** The decoded payload, or `undefined` for a tombstone. */
   readonly data: Data
-  /** `keyToBytes` gives the bytes of a binary key. */
+  /** The message key, if any. Use `keyToBytes` to decode a binary key. */
   readonly key: string | undefined
+  /** Metadata that travels with the message. */
   readonly headers: Readonly<Record<string, string>>
+  /** The name of the topic. */
   readonly topic: string
+  /** The partition number, from 0. */
   readonly partition: number
+  /** The message's position in its partition. */
   readonly offset: number
-  /** When it was stored, in milliseconds since 1970. */
+  /** When the message was stored, in Unix milliseconds. */
   readonly timeMs: number
 }
 
+/** A message delivered to a member of a consumer group. */
 export interface GroupMessage<Data> extends TopicMessage<Data> {
-  /** Fires when the partition leaves this consumer with work unfinished, before another member can have it. Commits are refused from then on. */
+  /**
+   * Fires if this consumer loses the partition with work unfinished, before another member receives it.
+   * Commits then fail with `stale-token`.
+   */
   readonly lost: AbortSignal
 }
 
 /** One or more messages of one partition, in order. */
 export interface GroupBatch<Data> {
+  /** The partition number, from 0. */
   readonly partition: number
   readonly messages: readonly GroupMessage<Data>[]
+  /**
+   * Fires if this consumer loses the partition with work unfinished, before another member receives it.
+   * Commits then fail with `stale-token`.
+   */
   readonly lost: AbortSignal
 }
 
-/** A number is milliseconds since 1970. */
+/** A position in a topic, given as a time. */
 export interface TimePosition {
+  /** A `Date` or Unix milliseconds. */
   readonly time: number | Date
 }
 
-/** `offsets`: by partition, such as `{ 0: 17, 3: 4 }`. */
+/** A position in a topic: its start, its end, a time, or offsets by partition such as `{ 0: 17, 3: 4 }`. */
 export type TopicPosition =
   | 'start'
   | 'end'
   | TimePosition
   | { readonly offsets: Readonly<Record<number, number>> }
 
-/** For a message that cannot be decoded or fails the schema. `'fail'`: the loop throws `corrupt`. `'skip'`: it is logged and left out. */
+/**
+ * How to handle a message that cannot be decoded or validated: `'fail'` (default) throws `corrupt`, and
+ * `'skip'` logs and skips it.
+ */
 export type Unreadable = 'fail' | 'skip'
 
+/** Options for `topic.read`. */
 export interface TopicReadOptions {
-  /** Default `'start'`, also for partitions that `offsets` does not name. */
+  /** Where to start reading. Default: `'start'`, which also applies to partitions missing from `offsets`. */
   readonly from?: TopicPosition
-  /** Default: all. */
+  /** The partitions to read. Default: all. */
   readonly partitions?: readonly number[]
-  /** `'end'`: stops where the partitions ended when the loop began. Default: waits for more. */
+  /**
+   * Pass `'end'` to stop after the messages that exist when iteration starts. Default: wait for new messages.
+   */
   readonly until?: 'end'
-  /** Default `'fail'`. */
+  /**
+   * How to handle a message that cannot be decoded or validated: `'fail'` (default) throws `corrupt`, and
+   * `'skip'` logs and skips it.
+   */
   readonly unreadable?: Unreadable
   /** Ends the loop. With `until`, the loop throws `aborted`, because messages are missing. */
   readonly signal?: AbortSignal
 }
 
-/** `'sticky'` and `'cooperative'` are the same: every strategy hands over only the partitions that move. */
+/**
+ * How a consumer group divides its partitions. `'sticky'` is the same as `'cooperative'`. With every
+ * strategy, a rebalance pauses only the partitions that move.
+ */
 export type Assignment = 'cooperative' | 'sticky' | 'range' | 'round-robin'
 
+/** Options for `topic.consume`. */
 export interface ConsumeOptions {
-  /** The oldest member's choice counts. Default `'cooperative'`. */
+  /**
+   * The partition assignment strategy. The group uses that of its oldest member. Default: `'cooperative'`.
+   */
   readonly assignment?: Assignment
-  /** Default `'auto'`: a message is finished when the loop asks for the next. */
+  /**
+   * With `'auto'` (default), a message is marked for commit when your loop asks for the next. With
+   * `'manual'`, call `consumer.commit` yourself.
+   */
   readonly commit?: 'auto' | 'manual'
-  /** How soon finished messages are committed. Default '500ms'. */
+  /** How often offsets are committed automatically. Default: 500 ms. */
   readonly commitEvery?: Duration
-  /** Where a new group begins. Default `'start'`. */
+  /** Where a new consumer group starts reading. Default: `'start'`. */
   readonly from?: 'start' | 'end' | TimePosition
-  /** The most messages in one of `batches()`. Default 500. */
+  /** The maximum number of messages in each batch from `batches()`. Default: 500. */
   readonly batchSize?: number
-  /** After the death of this member its partitions go to others within this time. Default '10s'. */
+  /** How long it can take for another process to take over if this one crashes. Default: 10 s. */
   readonly ttl?: Duration
-  /** How long a partition that must move waits for the message or batch at work. Default '30s'. */
+  /**
+   * How long a rebalance waits for the current message or batch before moving its partition. Default: 30 s.
+   */
   readonly handOverTimeout?: Duration
-  /** Default `'fail'`. */
+  /**
+   * How to handle a message that cannot be decoded or validated: `'fail'` (default) throws `corrupt`, and
+   * `'skip'` logs and skips it.
+   */
   readonly unreadable?: Unreadable
-  /** Drains the consumer: the loop ends after the message at work. */
+  /** Drains the consumer: the loop ends after the current message. */
   readonly signal?: AbortSignal
 }
 
+/** The target of `consumer.seek`: an offset in one partition, or a time in all assigned partitions. */
 export type SeekTarget = { readonly partition: number; readonly offset: number } | TimePosition
 
+/** The offsets and status of a partition. */
 export interface PartitionDescription {
+  /** The partition number, from 0. */
   readonly partition: number
   /** The lowest offset that can be read. */
   readonly start: number
   /** The offset after the last message. */
   readonly end: number
+  /** The partition's size in bytes, if the engine reports it. */
   readonly bytes: number | undefined
+  /** The server that leads the partition, if the engine reports it. */
   readonly leader: string | undefined
-  /** Readers wait at the first of them. */
+  /** The number of open transactions. Readers cannot advance past the oldest. */
   readonly openTransactions: number
 }
 
+/** The settings and partitions of a topic. */
 export interface TopicDescription {
+  /** The name of the topic. */
   readonly name: string
+  /** How long messages are kept, in milliseconds, or `undefined` for no limit. */
   readonly retentionMs: number | undefined
+  /** How many bytes each partition keeps, or `undefined` for no limit. */
   readonly retentionBytes: number | undefined
+  /** Whether the topic keeps only the latest message of each key. */
   readonly compact: boolean
   readonly partitions: readonly PartitionDescription[]
 }
 
+/** A consumer group's progress in one partition. */
 export interface PartitionLag {
+  /** The partition number, from 0. */
   readonly partition: number
-  /** Where the group goes on. Absent for a group that has never run. */
+  /** The offset at which the group resumes, or `undefined` if it has never run. */
   readonly committed: number | undefined
+  /** The offset after the partition's last message. */
   readonly end: number
-  /** In offsets: gaps left by compaction and transactions count too. */
+  /** How many offsets the group is behind, including gaps from compaction and transactions. */
   readonly lag: number
-  /** The member that has the partition. */
+  /** The member that the partition is assigned to, if any. */
   readonly owner: string | undefined
 }
 
+/** How far a consumer group is behind, in total and per partition. */
 export interface GroupLag {
+  /** The sum of all partitions' lag, in offsets. */
   readonly total: number
   readonly partitions: readonly PartitionLag[]
 }
 
+/** The members and lag of a consumer group. */
 export interface GroupDescription {
   readonly name: string
-  /** Absent while it has no members. */
+  /** The assignment strategy in use, or `undefined` if the group has no members. */
   readonly assignment: Assignment | undefined
-  /** The oldest first. */
+  /** The group's members, oldest first. */
   readonly members: readonly {
     readonly id: string
+    /** The readable name of the member's process. */
     readonly program: string
+    /** The partitions currently assigned to this consumer. */
     readonly partitions: readonly number[]
   }[]
+  /** How far a consumer group is behind, in total and per partition. */
   readonly lag: GroupLag
 }
 
+/** Options for `topic.resetOffsets`. */
 export interface ResetOptions extends CallOptions {
-  /** With `offsets`, only the partitions named. */
+  /** The new position. With `offsets`, only the listed partitions change. */
   readonly to: TopicPosition
-  /** Changes nothing, and works while the group has members. */
+  /** Previews the changes without applying them, even while the group has members. Default: `false`. */
   readonly dryRun?: boolean
 }
 
+/** How a reset changes a group's offset in one partition. */
 export interface OffsetChange {
+  /** The partition number, from 0. */
   readonly partition: number
+  /** The previously committed offset, if any. */
   readonly from: number | undefined
+  /** The new offset. */
   readonly to: number
 }

@@ -65,11 +65,23 @@ export class Topic<Data = unknown> {
     this.#parts = parts
   }
 
+  /** The name of the topic. */
   get name(): string {
     return this.#parts.name
   }
 
-  /** Resolves when the message is stored. Calls keep their order within a partition, and are batched by themselves. */
+  /**
+   * Publishes a message, and resolves once it is acknowledged (see `acks`). Concurrent calls are batched, and
+   * keep their order within a partition.
+   * @throws `invalid-argument` for an invalid message, `too-large` above 1 MB, or `overloaded` if too much is
+   * queued. After an error with outcome `'unknown'`, the message may be stored.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.topics.topic<{ total: number }>('orders')
+   * await orders.publish({ total: 7 }, { key: 'ada' })
+   * ```
+   */
   publish(data: Data, options: TopicPublishOptions = noOptions): Promise<Published> {
     try {
       this.#assertMayPublish(options, publishOptionNames)
@@ -85,7 +97,10 @@ export class Topic<Data = unknown> {
     }
   }
 
-  /** One bad message refuses them all. If the engine fails, some may be stored (outcome `unknown`); a transaction stores all or none. */
+  /**
+   * Publishes several messages. If one is invalid, none is sent. After an error with outcome `'unknown'`,
+   * some may be stored; use `topics.transaction` for atomicity.
+   */
   publishMany(
     messages: readonly NewTopicMessage<Data>[],
     options: CallOptions = noOptions,
@@ -109,7 +124,7 @@ export class Topic<Data = unknown> {
     }
   }
 
-  /** Publishes a message without data. A compacted topic then drops the key's earlier messages. */
+  /** Publishes a tombstone for a key. A compacted topic then drops the key's earlier messages. */
   async forget(key: string, options: Omit<TopicPublishOptions, 'key'> = {}): Promise<Published> {
     this.#assertMayPublish(options, ['headers', 'partition', ...callOptionNames])
     const { headers, partition } = options
@@ -117,7 +132,15 @@ export class Topic<Data = unknown> {
     return await this.#send([outgoing], undefined, options)
   }
 
-  /** Messages in the order of each partition, without a group. Each loop over the result begins anew. */
+  /**
+   * Reads messages without a consumer group, in order within each partition. Each loop over the result starts
+   * again at `from`.
+   *
+   * @example
+   * ```ts
+   * for await (const { data } of althing.topics.topic('orders').read({ until: 'end' })) console.log(data)
+   * ```
+   */
   read(options: TopicReadOptions = {}): AsyncIterable<TopicMessage<Data>> {
     checkReadOptions(options)
     this.#parts.closing.throwIfAborted()
@@ -125,11 +148,21 @@ export class Topic<Data = unknown> {
     return { [Symbol.asyncIterator]: () => new PlainRead({ ...this.#parts, open }, options).feed.messages() }
   }
 
-  /** Joins a group. Its members share the partitions, and it goes on where it last committed. */
+  /**
+   * Joins a consumer group, whose members share the partitions and resume from committed offsets. Each
+   * message is delivered at least once.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.topics.topic<{ total: number }>('orders')
+   * for await (const { key, data } of orders.consume('billing', { signal })) console.log(key, data.total)
+   * ```
+   */
   consume(group: string, options: ConsumeOptions = {}): Consumer<Data> {
     return this.#parts.consumer(group, options)
   }
 
+  /** Returns the topic's settings, and each partition's offsets and size. */
   async describe(options: CallOptions = {}): Promise<TopicDescription> {
     return await this.#with(options, async (open) => {
       const { name, retentionMs, retentionBytes, compact = false } = open.topic
@@ -143,17 +176,18 @@ export class Topic<Data = unknown> {
     })
   }
 
-  /** How far a group is behind. A group that has never run is behind by everything. */
+  /** Returns how far a consumer group is behind. For a group that has never run, all messages count. */
   async lag(group: string, options: CallOptions = {}): Promise<GroupLag> {
     const keys = new GroupKeys(this.name, group)
     return await this.#with(options, (open) => overview.groupLag(open, keys))
   }
 
+  /** Lists the topic's consumer groups with their members and lag. */
   async groups(options: CallOptions = {}): Promise<GroupDescription[]> {
     return await this.#with(options, overview.describeGroups)
   }
 
-  /** Sets where a group goes on. Rejects with `conflict` while it has members. */
+  /** Sets the offsets at which a consumer group resumes. Throws `conflict` while it has members. */
   async resetOffsets(group: string, options: ResetOptions): Promise<OffsetChange[]> {
     const keys = new GroupKeys(this.name, group)
     assertKnownOptions(options, ['to', 'dryRun', ...callOptionNames])
@@ -163,13 +197,16 @@ export class Topic<Data = unknown> {
     return await this.#with(call, (open) => overview.resetOffsets(open, keys, to, dryRun))
   }
 
-  /** Forgets a group's offsets. Rejects with `conflict` while it has members, and with `not-found`. */
+  /**
+   * Deletes a consumer group's offsets. Throws `conflict` while it has members, or `not-found` if it is
+   * unknown.
+   */
   async removeGroup(group: string, options: CallOptions = {}): Promise<void> {
     const keys = new GroupKeys(this.name, group)
     await this.#with(options, (open) => overview.removeGroup(open, keys))
   }
 
-  /** Changes the settings that are named. `retention` replaces both limits, so `{}` lifts them. */
+  /** Changes the given settings. `retention` replaces both limits, so `retention: {}` removes them. */
   async configure(changes: TopicConfiguration, options: CallOptions = {}): Promise<void> {
     assertKnownOptions(changes, ['retention', 'compact'])
     const settings = settingsFrom(changes)

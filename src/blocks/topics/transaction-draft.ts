@@ -19,24 +19,31 @@ import type { TopicCatalog, WantedTopic } from './topic-catalog.ts'
 import { messageOptionNames } from './topic-options.ts'
 import type { TopicMessageOptions } from './topic-types.ts'
 
-/** A topic, as far as a transaction needs it. */
+/** A topic that a transaction can publish to. Pass the result of `topics.topic`. */
 export interface TransactionTopic<Data> {
+  /** The name of the topic. */
   readonly name: string
   publish(data: Data): Promise<unknown>
 }
 
-/** Collects what a transaction does. Nothing is sent before its function has returned. */
+/** Collects a transaction's messages and writes, which are committed after your function returns. */
 export interface TopicTransaction {
+  /** Publishes a message when the transaction commits. */
   publish<Data>(topic: TransactionTopic<Data>, data: NoInfer<Data>, options?: TopicMessageOptions): void
+  /** Publishes a tombstone for a key when the transaction commits. */
   forget(topic: TransactionTopic<never>, key: string): void
-  /** The value of a key of the store, or what this transaction has put. If it changes before the commit, the function runs again. */
+  /**
+   * Reads a store key, including this transaction's own writes. If another writer changes the key before the
+   * commit, your function runs again.
+   */
   get<Value = unknown>(key: string): Promise<Value | undefined>
-  /** Default `codec`: JSON. */
+  /** Writes a store key when the transaction commits. `codec` defaults to JSON. */
   put<Value>(key: string, value: Value, codec?: Codec<Value>): void
+  /** Deletes a store key when the transaction commits. */
   delete(key: string): void
 }
 
-/** What lies behind the handle of a topic. */
+/** The name, settings and message format behind a topic handle. */
 export interface Target {
   readonly name: string
   readonly wanted: WantedTopic

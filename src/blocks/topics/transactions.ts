@@ -27,6 +27,7 @@ export interface TransactionParts extends DraftParts {
   keeper(): LeaseKeeper
 }
 
+/** The body of a transaction. It can run more than once, so it should act only through `tx`. */
 export type TransactionWork<Result> = (tx: TopicTransaction) => Soon<Result>
 
 /** The two ways to commit. */

@@ -2,61 +2,72 @@ import type { Duration } from '../../core/base/duration.ts'
 import type { LeaseId } from '../../core/contracts/store.ts'
 
 /**
- * What kind of node it is:
- *
- * - `persistent`: stays until it is deleted.
- * - `ephemeral`: is deleted with its session. Has no children.
- * - `container`: is deleted when its last child has gone.
- * - `ttl`: is deleted when its data was not set for so long. Has no children.
+ * The lifetime of a tree node:
+ * - `persistent`: stays until deleted.
+ * - `ephemeral`: is deleted when its session ends, and cannot have children.
+ * - `container`: is deleted after its last child.
+ * - `ttl`: is deleted if its data is not set within `ttl`, and cannot have children.
  */
 export type NodeKind = 'persistent' | 'ephemeral' | 'container' | 'ttl'
 
+/** Options for `tree.create`. */
 export interface CreateOptions {
-  /** Default `'persistent'`. */
+  /** The kind of node, which determines its lifetime. Default: `'persistent'`. */
   readonly kind?: NodeKind
-  /** A number of ten digits is added to the name: never the same twice under a parent, while that lives. */
+  /**
+   * Appends a ten-digit number to the name, which never repeats while the parent exists. Default: `false`.
+   */
   readonly sequential?: boolean
-  /** For `'ephemeral'`, and only there. */
+  /** The session that owns the node. Required for `'ephemeral'` nodes, and not allowed for others. */
   readonly session?: TreeSession
-  /** For `'ttl'`, and only there. */
+  /**
+   * How long the node lives after its data was last set. Required for `'ttl'` nodes, and not allowed for
+   * others.
+   */
   readonly ttl?: Duration
 }
 
-/** A session: a lease that is renewed, on which ephemeral nodes hang. */
+/** An automatically renewed lease that owns ephemeral nodes. */
 export interface TreeSession extends AsyncDisposable {
-  /** As in `stat.ephemeralOwner`. */
+  /** The session's ID, which its nodes report as `stat.ephemeralOwner`. */
   readonly id: LeaseId
-  /** Computed at each reading. */
+  /** Whether the session is still valid right now. */
   readonly isAlive: boolean
-  /** Fires with the cause (`lost`) before its nodes can be gone. */
+  /** Fires if the session is lost, before its ephemeral nodes can expire. */
   readonly lost: AbortSignal
-  /** Ends it with all its nodes. Idempotent. */
+  /** Ends the session and deletes its ephemeral nodes. Safe to call more than once. */
   close(): Promise<void>
 }
 
-/** As in ZooKeeper; ids of transactions are revisions of the store. */
+/** A node's metadata, like ZooKeeper's `Stat`. Store revisions serve as transaction IDs (zxids). */
 export interface NodeStat {
   readonly kind: NodeKind
-  /** Revision of its creation. */
+  /** The revision at which the node was created. */
   readonly czxid: number
-  /** Revision of its last data. */
+  /** The revision at which the node's data was last set. */
   readonly mzxid: number
-  /** Revision of the last creation or deletion of a child. What ends with its lease is counted a moment later, and only where a ZooKeeper door runs. 0: none. */
+  /**
+   * The revision at which a child was last created or deleted, or 0. Expired children count slightly later,
+   * and only if a server runs the ZooKeeper API.
+   */
   readonly pzxid: number
-  /** How often its data was set since its creation. */
+  /** The number of changes to the node's data. */
   readonly version: number
-  /** How often a child came or went. */
+  /** The number of times that a child was created or deleted. */
   readonly cversion: number
-  /** The session of an ephemeral node; 0 for others. */
+  /** The ID of the session that owns an ephemeral node, or 0 for other nodes. */
   readonly ephemeralOwner: LeaseId
+  /** The size of the node's data in bytes. */
   readonly dataLength: number
+  /** The number of direct children. */
   readonly numChildren: number
 }
 
+/** A node's data and metadata. */
 export interface NodeState {
   readonly data: Uint8Array
   readonly stat: NodeStat
-  /** Of this the state was read: `after` for a watch that is to miss nothing. */
+  /** The store revision of this read. Pass it to a watch as `after` to miss no change. */
   readonly revision: number
 }
 
@@ -67,24 +78,33 @@ export type TreeOperation =
   | { readonly op: 'delete'; readonly path: string; readonly version?: number }
   | { readonly op: 'check'; readonly path: string; readonly version?: number }
 
+/** The result of one operation in `tree.multi`. */
 export interface TreeResult {
-  /** With its number, where it is a sequential node. */
+  /** The node's path, including the suffix of a sequential node. */
   readonly path: string
-  /** Of the transaction. */
+  /** The store revision at which the change was committed. */
   readonly revision: number
 }
 
-/** What a one-shot watch waits for: the data or the end of a node; its coming, data or end; its children's coming and going, or its own end. */
+/**
+ * What a one-shot watch waits for: a data change (`'data'`), creation or a data change (`'exist'`), or a
+ * child being added or removed (`'child'`). All three also fire on deletion.
+ */
 export type WatchKind = 'data' | 'exist' | 'child'
 
+/** A change to a tree node. */
 export interface TreeEvent {
   readonly type: 'created' | 'deleted' | 'data-changed' | 'children-changed'
   readonly path: string
+  /** The store revision at which the change was committed. */
   readonly revision: number
 }
 
-/** Of a recursive watch: an event, or that some are lost since they were compacted away: read again. */
+/**
+ * An event from a recursive watch. `resync` means that events were lost to compaction, so read the tree
+ * again.
+ */
 export type TreeChange = TreeEvent | { readonly type: 'resync'; readonly revision: number }
 
-/** `details.reason` of a `conflict` of a tree. */
+/** The `details.reason` of a `conflict` error from the tree. */
 export type TreeConflict = 'node-exists' | 'not-empty' | 'bad-version' | 'no-children-allowed'

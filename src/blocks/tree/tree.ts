@@ -40,11 +40,13 @@ import type {
 } from './tree-types.ts'
 import { changesBelow, nextEvent } from './tree-watch.ts'
 
+/** The engine guarantees that the tree needs. */
 export const treeRequirements: Requirements = {
   recipe: 'tree',
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
 }
 
+/** The default session time to live, and the interval between sweeps of empty containers. */
 export const treeDefaults = { sessionTtl: '10s', sweepMs: 60_000 } as const
 
 /** How many of them fit into one transaction depends on what they do: 20 always fit. */
@@ -53,9 +55,11 @@ const operationsMax = 128
 export type TreeOptions = ServiceOptions
 
 /**
- * A tree of nodes with data, as ZooKeeper has it, seen on the store: each change is one transaction, and linearizable; reads are, too, unless asked otherwise.
+ * ZooKeeper's data model on any store, available as `althing.tree`. Changes are atomic and linearizable, as
+ * are reads by default.
  *
- * Errors: `not-found` (NoNode), and `conflict` with `details.reason`: `node-exists`, `not-empty`, `bad-version`, `no-children-allowed`.
+ * A missing node throws `not-found`. A `conflict` has the `details.reason` `node-exists`, `not-empty`,
+ * `bad-version` or `no-children-allowed`.
  */
 export class Tree extends Service {
   #sweeping: Timer | undefined
@@ -65,7 +69,9 @@ export class Tree extends Service {
     this.closing.addEventListener('abort', () => this.#sweeping?.cancel())
   }
 
-  /** Starts a session, which is renewed until it is closed or lost. Default ttl 10 s: so long after the death of this process its nodes are gone. */
+  /**
+   * Starts a session for ephemeral nodes. If this process crashes, they expire after `ttl` (default: 10 s).
+   */
   async session(
     options: { readonly ttl?: Duration; readonly signal?: AbortSignal } = {},
   ): Promise<TreeSession> {
@@ -79,7 +85,17 @@ export class Tree extends Service {
     return session
   }
 
-  /** Returns its path, with its number where it is sequential. The parent must be there. */
+  /**
+   * Creates a node and returns its path, including any sequence number.
+   * @throws `not-found` if the parent is missing, or `conflict` if the node exists or the parent cannot have
+   * children.
+   *
+   * @example
+   * ```ts
+   * await using session = await althing.tree.session()
+   * await althing.tree.create('/worker-1', Buffer.from('10.0.0.1'), { kind: 'ephemeral', session })
+   * ```
+   */
   async create(
     path: string,
     data: Uint8Array = new Uint8Array(0),
@@ -90,14 +106,18 @@ export class Tree extends Service {
     return result?.path as string
   }
 
-  /** Rejects with `not-found`. */
+  /** Returns a node's data and metadata. Throws `not-found` if it does not exist. */
   async getData(path: string, options?: ReadOptions): Promise<NodeState> {
     const { node, revision } = await this.#read(path, options)
     if (node === undefined) throw noNode(path)
     return { data: node.data ?? noData, stat: statOf(node), revision }
   }
 
-  /** `version`: only if it is this; -1 and absent: whatever it is. Returns its new version's revision. */
+  /**
+   * Replaces a node's data, and returns the revision of the write.
+   * @throws `not-found` if the node is missing, or `conflict` if `version` is set, is not -1, and does not
+   * match.
+   */
   async setData(
     path: string,
     data: Uint8Array,
@@ -108,13 +128,16 @@ export class Tree extends Service {
     return result?.revision as number
   }
 
-  /** Its stat; undefined when it is not there. */
+  /** Returns a node's metadata, or `undefined` if it does not exist. */
   async exists(path: string, options?: ReadOptions): Promise<NodeStat | undefined> {
     const { node } = await this.#read(path, options)
     return node === undefined ? undefined : statOf(node)
   }
 
-  /** The names of its children, in order, and of which revision this is. Rejects with `not-found`. */
+  /**
+   * Returns the sorted names of a node's children, and the revision of the read. Throws `not-found` if the
+   * node is missing.
+   */
   async children(
     path: string,
     options?: ReadOptions,
@@ -131,7 +154,10 @@ export class Tree extends Service {
     return { names: names.sort((a, b) => (a < b ? -1 : 1)), revision }
   }
 
-  /** Rejects with `not-found`, and `conflict` while it has children, or another version than `version`. */
+  /**
+   * Deletes a node.
+   * @throws `not-found` if it is missing, or `conflict` if it has children or `version` does not match.
+   */
   async delete(path: string, options: { readonly version?: number } & WriteOptions = {}): Promise<void> {
     const { version, ...call } = options
     await this.multi([{ op: 'delete', path, ...versionOf(version) }], call)
@@ -139,7 +165,10 @@ export class Tree extends Service {
     await this.#dropEmptyContainers(parentOf(path)).catch(() => 0)
   }
 
-  /** All operations, one after the other, in one transaction, or none. Rejects with `too-large` if they do not fit into one; 20 always do. */
+  /**
+   * Applies operations in order, atomically. Throws `too-large` if they exceed one transaction; 20 always
+   * fit.
+   */
   async multi(
     operations: readonly TreeOperation[],
     options: WriteOptions = {},
@@ -152,9 +181,15 @@ export class Tree extends Service {
   }
 
   /**
-   * A one-shot watch: the first event after `after` (a revision that a read has told, so that nothing is missed in between). Rejects with `timeout`, `aborted`, `closed`,
-   * and `compacted` when what came since may be forgotten: then read again. The end of the node itself may be told in place of
-   * changes of its children before.
+   * Waits for the first matching change after the revision `after`, which you get from a read. A node's
+   * deletion may hide earlier changes to its children.
+   * @throws `timeout`, `aborted`, `closed`, or `compacted` if the revision is too old; then read again.
+   *
+   * @example
+   * ```ts
+   * const { revision } = await althing.tree.children('/workers')
+   * await althing.tree.nextChange('/workers', 'child', { after: revision })
+   * ```
    */
   async nextChange(
     path: string,
@@ -175,7 +210,10 @@ export class Tree extends Service {
     }
   }
 
-  /** A recursive watch: every change of the node and of all below it, from the one after `after` on (default: from now), until the signal fires. */
+  /**
+   * Streams changes to a node and its descendants after the revision `after` (default: now), until `signal`
+   * fires.
+   */
   changes(
     path: string,
     options: { readonly after?: number; readonly signal?: AbortSignal } = {},
@@ -187,8 +225,8 @@ export class Tree extends Service {
   }
 
   /**
-   * Deletes containers that have had children, and have none any more; returns how many. Done by `delete`, and every minute by each tree with a session, for
-   * children that ended with theirs.
+   * Deletes containers that have lost their last child, and returns how many. It also runs every minute in a
+   * process that has a session.
    */
   async sweep(options: CallOptions = {}): Promise<number> {
     this.assertOpen()

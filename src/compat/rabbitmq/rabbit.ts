@@ -21,12 +21,13 @@ import {
 import { openRabbitLink, rabbitError, type RabbitLink } from './rabbit-link.ts'
 import { fromRabbit, type RabbitProperties, toRabbit } from './rabbit-message.ts'
 
+/** The RabbitMQ side of a bridge. Set either `queue` or `exchange`. */
 export interface RabbitOptions {
-  /** It must exist. */
+  /** The name of an existing RabbitMQ queue. */
   readonly queue?: string
-  /** To send to an exchange in place of a queue. It must exist. */
+  /** The name of an existing exchange to publish to, instead of a queue. */
   readonly exchange?: string
-  /** For the exchange. Default: the subject of the message. */
+  /** The routing key for `exchange`. Default: the message's subject. */
   readonly routingKey?: string
 }
 
@@ -35,7 +36,11 @@ const backoff = { minMs: 100, maxMs: 5_000 }
 const sizeLimitKeptMs = 60_000
 const maxShortTextBytes = 255
 
-/** A queue of RabbitMQ, or an exchange to send to. Needs the package `amqplib`. */
+/**
+ * Describes a RabbitMQ queue or exchange as one end of a bridge. It needs the `amqplib` package.
+ * @throws `invalid-argument` unless the URL is `amqp://` or `amqps://` and exactly one of `queue` and
+ * `exchange` is set.
+ */
 export function rabbit(url: string, options: RabbitOptions): BridgePlace {
   const { queue, exchange } = options
   if (typeof url !== 'string' || !/^amqps?:\/\//.test(url))

@@ -19,16 +19,13 @@ import {
 } from './types.ts'
 
 /**
- * One node of a Chord ring, as a pure machine (paper, sections IV and V, with the corrections of Zave): finds the node responsible for an identifier in O(log n) messages,
- * keeps its place while others come, go and crash, and holds items with copies on the nodes after it.
+ * A node of the Chord distributed hash table, as a state machine without I/O. It finds a key's owner in O(log
+ * n) messages, repairs the ring as nodes come and go, and replicates items to its successors.
  *
- *     event ──> step ──┬─ stabilise, rectify, check     RingKeeper ─┐
- *                      ├─ lookups                       Searcher ───┼─ RoutingTable (predecessor, successor list, fingers)
- *                      ├─ put, get, hand over, refresh  ItemKeeper ─┘
- *                      └─ answers and silence           Messenger ──> effects
- *
- * What Zave changes: a node's whole successor list comes from the node that it follows, checked to be alive at that moment; a node takes another for its predecessor
- * only after the present one does not answer; and the ring stays one ring only while it has r + 1 nodes at least and no node loses its whole list at once.
+ * It follows sections IV and V of the paper, with Zave's corrections: a node copies its successor list from a
+ * live successor, and replaces an unresponsive predecessor only after checking it. With r successors per
+ * node, the ring stays connected while it has at least r + 1 nodes and no node loses all its successors at
+ * once.
  */
 export class ChordNode {
   readonly #table: RoutingTable
@@ -37,7 +34,11 @@ export class ChordNode {
   readonly #items: ItemKeeper
   readonly #ring: RingKeeper
 
-  /** `place`: as it is in a ring already: `{ predecessor: undefined, successors: [], fingers: [] }` begins one. Without it the node joins by an event. Throws `invalid-argument`. */
+  /**
+   * Creates a node. Pass `{ predecessor: undefined, successors: [], fingers: []
+   * }` as `place` to start a new ring, or omit it and send a `join` event. Throws `invalid-argument` for
+   * invalid options.
+   */
   constructor(
     given: Pick<ChordOptions, 'self'> & Partial<ChordOptions>,
     hash: ChordHash,
@@ -61,30 +62,33 @@ export class ChordNode {
     this.#ring.enter()
   }
 
+  /** A Chord node's routing state: its predecessor, successors and finger table. */
   get place(): ChordPlace {
     const { predecessor, successors, fingers } = this.#table
     return { predecessor, successors, fingers }
   }
 
+  /** Whether this node is part of a ring. */
   get isIn(): boolean {
     return this.#ring.isIn
   }
 
-  /** Items held, copies included. */
+  /** The number of items stored here, including replicas. */
   get itemCount(): number {
     return this.#items.size
   }
 
-  /** Keys that this node takes itself to be responsible for. */
+  /** Returns the keys that this node believes it owns. */
   ownKeys(): string[] {
     return this.#items.ownItems().map(({ key }) => key)
   }
 
+  /** When the next `tick` event is due, in monotonic milliseconds. */
   get nextDeadlineMs(): number {
     return Math.min(this.#ring.nextDeadlineMs, this.#messenger.nextDeadlineMs)
   }
 
-  /** `nowMs` never goes back. */
+  /** Handles an event and returns the effects for you to perform. `nowMs` must never decrease. */
   step(event: ChordEvent, nowMs: number): ChordEffect[] {
     this.#messenger.nowMs = nowMs
     if (!this.#ring.isGone) this.#handle(event)

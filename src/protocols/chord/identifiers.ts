@@ -2,7 +2,10 @@ import xxhash from 'xxhash-wasm'
 import { keyText } from '../../core/base/key-text.ts'
 import type { ChordId } from './types.ts'
 
-/** m of the paper. With 52 bits identifiers are exact as JavaScript numbers; a million nodes collide once in ten thousand rings. */
+/**
+ * The width of Chord identifiers (m in the paper). 52 bits fit a JavaScript number, and give a million nodes
+ * a 1 in 10,000 chance of a collision.
+ */
 export const chordIdBits = 52
 export const chordIdEnd = 2 ** chordIdBits
 
@@ -27,11 +30,12 @@ export function fingerStart(id: ChordId, finger: number): ChordId {
   return (id + 2 ** finger) % chordIdEnd
 }
 
+/** Maps a key or address to its position on the ring. */
 export type ChordHash = (text: string) => ChordId
 
 /**
- * The place of a key or of an address: the upper 52 bits of XXH64 with seed 0 of its UTF-8. The paper has SHA-1; this one spreads as well and is
- * much faster, but does not stop an adversary from choosing places. Asynchronous only because the WebAssembly module is compiled first.
+ * Loads the Chord hash function: the top 52 bits of XXH64 with seed 0, over UTF-8. It is faster than the
+ * paper's SHA-1, but does not resist an attacker who chooses keys.
  */
 export async function createChordHash(): Promise<ChordHash> {
   const { h64 } = await xxhash()

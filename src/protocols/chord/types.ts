@@ -5,15 +5,16 @@
  * IEEE/ACM Transactions on Networking 11(1), 2003; "Zave" is Zave, *Reasoning About Identifier Spaces: How to Make Chord Correct*, IEEE Transactions on Software Engineering 43(12), 2017.
  */
 
-/** A place on the ring: a whole number in 0..2^52 - 1. */
+/** A position on the ring: an integer from 0 to 2^52 - 1. */
 export type ChordId = number
 
-/** A node and where it is reached. */
+/** A Chord node's identifier and address. */
 export interface ChordPeer {
   readonly id: ChordId
   readonly address: string
 }
 
+/** A versioned key-value pair stored on the ring. */
 export interface ChordItem {
   readonly key: string
   readonly id: ChordId
@@ -21,14 +22,14 @@ export interface ChordItem {
   readonly version: ChordVersion
 }
 
-/** A ballot: the greater counter is the later one, of equal ones the greater writer. */
+/** An item's version. The higher counter wins, and the higher writer ID breaks ties. */
 export interface ChordVersion {
-  /** Above all that the writer found with the owner and the copies, and above its own last one. */
+  /** Greater than the writer's previous counter, and than any it found on the item's replicas. */
   readonly counter: number
   readonly writer: ChordId
 }
 
-/** `request` is the asker's number for it, and comes back with the answer. */
+/** A message between Chord nodes. A reply carries the `request` number of its request. */
 export type ChordMessage = { readonly from: ChordPeer; readonly to: ChordPeer; readonly request: number } & (
   | { readonly type: 'findSuccessor'; readonly id: ChordId }
   /** `owners`: the node at or after the identifier and those that follow it, if the list of the answerer reaches so far; `closer`: nodes before it, the nearest first. */
@@ -66,9 +67,9 @@ export type ChordMessage = { readonly from: ChordPeer; readonly to: ChordPeer; r
     }
 )
 
-/** What happens to the machine. Every step also takes `nowMs`, the monotonic time of this node. */
+/** An input to the state machine. It has no clock, so each step also takes the monotonic time `nowMs`. */
 export type ChordEvent =
-  /** Time may have come for something. Call it at `nextDeadlineMs` or a little after. */
+  /** Runs due timers. Send it at `nextDeadlineMs` or a little after. */
   | { readonly type: 'tick' }
   | { readonly type: 'receive'; readonly message: ChordMessage }
   /** Join the ring that `contact` is in. Answered by `joined` or `joinFailed`. */
@@ -80,7 +81,10 @@ export type ChordEvent =
   | { readonly type: 'put'; readonly request: number; readonly key: string; readonly value: Uint8Array }
   | { readonly type: 'get'; readonly request: number; readonly key: string }
 
-/** What the shell must do. A message may be lost, doubled and overtaken: what is not answered in time is taken for a crash of the other. */
+/**
+ * An action or result for the caller to handle. The network may lose, duplicate or reorder messages. A peer
+ * that does not reply in time is treated as crashed.
+ */
 export type ChordEffect =
   | { readonly type: 'send'; readonly message: ChordMessage }
   | { readonly type: 'joined' }
@@ -107,26 +111,35 @@ export type ChordEffect =
   /** All of the successor list has failed: more at once than the machine is made for. It must join anew. */
   | { readonly type: 'isolated' }
 
+/** Options for constructing a Chord node. */
 export interface ChordOptions {
+  /** This node's identifier and address. */
   readonly self: ChordPeer
-  /** Length of the successor list, r (default 16): as many nodes in a row may fail at once, less one. With 2·log2 n no list is lost whole, but with odds of 1 in n, when half of all nodes fail at once. */
+  /**
+   * The length r of the successor list. The ring survives r - 1 adjacent nodes failing at once. With 2·log2
+   * n, it very likely survives losing half its nodes. Default: 16.
+   */
   readonly successorsMax: number
-  /** Nodes that hold each item, the owner included (default 3, at most r + 1). */
+  /** The number of replicas of each item, including the owner's, up to `successorsMax + 1`. Default: 3. */
   readonly copies: number
-  /** Default 1000. */
+  /** The interval between stabilization rounds, in milliseconds. Default: 1,000. */
   readonly stabiliseMs: number
-  /** One finger is looked up so often (default 1000). */
+  /** The interval between refreshes of one finger table entry, in milliseconds. Default: 1,000. */
   readonly fixFingersMs: number
-  /** What is not answered within it is sent again (default 500). Set it over the longest round trip. */
+  /** Milliseconds to wait before resending a request. Keep it above the longest round trip. Default: 500. */
   readonly timeoutMs: number
-  /** A request is sent so often before the other counts as crashed (default 3). Lookups do not wait for that, and go round it after the first. */
+  /** Attempts before a peer is considered crashed. Lookups route around it after the first. Default: 3. */
   readonly tries: number
-  /** Owners send all their items to the copies so often; a copy that is not sent three times is given back to the owner (default 60,000). */
+  /**
+   * How often owners resend items to their replicas, in milliseconds. A replica that misses three refreshes
+   * is returned to the owner. Default: 60,000.
+   */
   readonly refreshMs: number
-  /** Items that a node holds; past it puts are refused (default 1,000,000). */
+  /** The maximum number of items per node. Further puts are rejected. Default: 1,000,000. */
   readonly itemsMax: number
 }
 
+/** The default options of Chord nodes. */
 export const chordDefaults: Omit<ChordOptions, 'self'> = {
   successorsMax: 16,
   copies: 3,
@@ -138,11 +151,11 @@ export const chordDefaults: Omit<ChordOptions, 'self'> = {
   itemsMax: 1_000_000,
 }
 
-/** Where a node stands: for tests, tools, and a start without joining. */
+/** A Chord node's routing state: its predecessor, successors and finger table. */
 export interface ChordPlace {
   readonly predecessor: ChordPeer | undefined
-  /** The next one first; empty while the node is alone. */
+  /** The following nodes on the ring, nearest first. Empty if the node is alone. */
   readonly successors: readonly ChordPeer[]
-  /** `fingers[i]`: the first node known at or after the own identifier + 2^i. */
+  /** The finger table. Entry i is the first known node at or after this node's identifier + 2^i. */
   readonly fingers: readonly (ChordPeer | undefined)[]
 }

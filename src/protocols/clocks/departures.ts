@@ -2,19 +2,19 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkNodeName } from './node-name.ts'
 
-/** A node that is gone for good, and how many events it had. */
+/** A node that has left permanently, with its final event count. */
 export interface Departure {
   readonly node: string
-  /** No clock anywhere has, or will ever have, a larger entry for the node. */
+  /** The node's total number of events. No clock may ever have a larger entry for it. */
   readonly finalCount: number
 }
 
 /**
- * The nodes that have left, in an order that all agree on (a key of the store, a replicated log): what `VectorClock.prune` needs. Every copy of the list is a prefix of
- * every longer one.
+ * The list of departed nodes that `VectorClock.prune` needs. All processes must add them in the same order,
+ * for example from a replicated log.
  *
- * What makes a pruned clock compare as before is that each `finalCount` is final: the node makes no event after it. A node that comes back does so under
- * another name. So record a departure only after the node has said its last count itself, or is fenced off and its last count has been read.
+ * Record a departure only when its count is final: the node has reported it, or has been fenced off. A node
+ * that returns must use a new name.
  */
 export class Departures {
   readonly #list: Departure[] = []
@@ -24,11 +24,12 @@ export class Departures {
     for (const departure of departures) this.add(departure)
   }
 
-  /** How many there are: the epoch of a clock that was pruned by all of them. */
+  /** The number of departures, which is the epoch of a clock pruned with this list. */
   get epoch(): number {
     return this.#list.length
   }
 
+  /** Records a departure. Throws `invalid-argument` if the node is already listed. */
   add({ node, finalCount }: Departure): void {
     checkNodeName('departure.node', node)
     if (this.#finalCounts.has(node))
@@ -38,11 +39,12 @@ export class Departures {
     this.#finalCounts.set(node, finalCount)
   }
 
+  /** Tests whether a node has departed. */
   has(node: string): boolean {
     return this.#finalCounts.has(node)
   }
 
-  /** Those that a clock of the epoch `from` has not been pruned by. */
+  /** Returns the departures recorded after the epoch `from`. */
   since(from: number): readonly Departure[] {
     return this.#list.slice(from)
   }

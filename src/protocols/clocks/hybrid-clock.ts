@@ -6,27 +6,32 @@ import { AlthingError, invalidArgument, refusal } from '../../core/contracts/err
  */
 export type HybridTimestamp = bigint
 
+/** Options for constructing a {@link HybridClock}. */
 export interface HybridClockOptions {
-  /** The last timestamp used by this node, if it has a past and must not repeat one. */
+  /** The last timestamp issued before a restart. Pass it to avoid repeating timestamps. */
   readonly last?: HybridTimestamp
   /**
-   * How far, in milliseconds, a remote timestamp may be ahead of this node's wall clock. One that is further is refused, for a single wrong clock would carry
-   * everyone along. Set it over the worst difference of two honest clocks. Default 500; 0..2^47.
+   * How many milliseconds a remote timestamp may be ahead of the local clock, up to 2^47. Rejecting more
+   * keeps one wrong clock from dragging the others along. Default: 500.
    */
   readonly skewMsMax?: number
 }
 
-/** What a clock has seen of other clocks' error, and its own. All in milliseconds. */
+/** The clock skew that a hybrid clock has observed, in milliseconds. */
 export interface HybridClockSkew {
-  /** How far the last timestamp is ahead of the wall clock: over 0 after the wall clock was stepped back, or where others are ahead. */
+  /**
+   * How far the last timestamp is ahead of the wall clock, after a backward step or a fast peer's message.
+   */
   readonly aheadMs: number
-  /** The most that an accepted remote timestamp was ahead of the wall clock. */
+  /** The furthest that an accepted remote timestamp was ahead of the wall clock. */
   readonly remoteAheadMsMax: number
-  /** The most that a refused one was; 0 for none. */
+  /** The furthest that a rejected remote timestamp was ahead of the wall clock, or 0. */
   readonly refusedAheadMsMax: number
+  /** The number of remote timestamps rejected for being too far ahead. */
   readonly refusedCount: number
 }
 
+/** The default options of hybrid clocks. */
 export const hybridClockDefaults = { skewMsMax: 500 } as const
 
 const counterBits = 16n
@@ -54,19 +59,20 @@ export class HybridClock {
     this.#skewMsMax = skewMsMax
   }
 
-  /** The last timestamp given; 0n before the first. */
+  /** The last timestamp issued, or `0n` before the first. */
   get last(): HybridTimestamp {
     return this.#last
   }
 
-  /** The timestamp of an event here, or of a message to be sent: greater than all before. */
+  /** Returns a timestamp for a local event or outgoing message, greater than all earlier ones. */
   now(wallMs: number): HybridTimestamp {
     return this.#advance(this.#last, wallMs)
   }
 
   /**
-   * The timestamp of the receipt of a message: greater than its own and than all before here. Throws `conflict`, with `details.aheadMs`, and takes nothing over,
-   * when the remote timestamp is further ahead of the wall clock than `skewMsMax`: drop the message, or have someone look at the clocks.
+   * Merges a received timestamp, and returns one greater than both it and all earlier local ones.
+   * @throws `conflict`, with `details.aheadMs`, if it is more than `skewMsMax` ahead of the wall clock. The
+   * timestamp is then not merged.
    */
   receive(remote: HybridTimestamp, wallMs: number): HybridTimestamp {
     checkTimestamp('remote', remote)
@@ -80,7 +86,7 @@ export class HybridClock {
     return this.#advance(remote > this.#last ? remote : this.#last, wallMs)
   }
 
-  /** As of the last call of `now` or `receive`. */
+  /** Returns the observed clock skew, as of the last `now` or `receive`. */
   skew(): HybridClockSkew {
     return {
       aheadMs: this.#last === 0n ? 0 : Math.max(0, hybridWallMs(this.#last) - this.#lastWallMs),
@@ -100,17 +106,17 @@ export class HybridClock {
   }
 }
 
-/** Milliseconds since 1970, as far as the timestamp tells the time. */
+/** Returns the physical part of a hybrid timestamp, in Unix milliseconds. */
 export function hybridWallMs(timestamp: HybridTimestamp): number {
   return Number(timestamp >> counterBits)
 }
 
-/** What happened before within the same millisecond. */
+/** Returns the logical part of a hybrid timestamp, which orders events within a millisecond. */
 export function hybridCounter(timestamp: HybridTimestamp): number {
   return Number(timestamp & counterMax)
 }
 
-/** 16 hexadecimal digits, whose order as texts is that of the timestamps: fit for keys. */
+/** Formats a timestamp as 16 hexadecimal digits, which sort in timestamp order. */
 export function formatHybrid(timestamp: HybridTimestamp): string {
   return checkTimestamp('timestamp', timestamp).toString(16).padStart(16, '0')
 }

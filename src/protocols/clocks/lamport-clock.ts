@@ -1,27 +1,29 @@
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkNodeName } from './node-name.ts'
 
-/** When something happened, by the clock of {@link LamportTimestamp.node}. Plain data: fit for a message. */
+/** A logical time and the node that issued it. It is plain data that you can send in a message. */
 export interface LamportTimestamp {
-  /** From 1 on. */
+  /** The logical time, starting at 1. */
   readonly time: number
   readonly node: string
 }
 
-/** 2^52: a clock that took over the largest time a message may carry can still count on for longer than any program runs. */
+/** The largest Lamport time that a message may carry. It leaves ample room to keep counting. */
 export const lamportTimeMax = 2 ** 52
 
 /**
- * A logical clock (Lamport, *Time, Clocks, and the Ordering of Events in a Distributed System*, 1978). If one event can have caused another, its time is
- * smaller; the reverse does not hold, and two events that know nothing of each other are ordered by chance (for those, see `VectorClock`).
- *
- * Volatile: a node that restarts and must not repeat a time gives its last one to the constructor.
+ * A logical clock (Lamport, 1978). A cause always has a smaller time than its effect, but concurrent events
+ * are ordered arbitrarily; use `VectorClock` to detect them. It is not persisted, so pass the last time to
+ * the constructor after a restart.
  */
 export class LamportClock {
   readonly node: string
   #time: number
 
-  /** `time`: the last time used by this node, if it has a past (default 0). Throws `invalid-argument`. */
+  /**
+   * Creates a node's clock, resuming after `time` (default 0). Throws `invalid-argument` if either is
+   * invalid.
+   */
   constructor(node: string, time = 0) {
     this.node = checkNodeName('node', node)
     this.#time = wholeNumber('time', time, 0, lamportTimeMax)
@@ -32,20 +34,20 @@ export class LamportClock {
     return this.#time
   }
 
-  /** An event of this node: one later than the last (rule IR1 of the paper). */
+  /** Advances the clock for a local event, and returns its timestamp. */
   tick(): LamportTimestamp {
     this.#time += 1
     return { time: this.#time, node: this.node }
   }
 
-  /** The sending of a message is an event; the timestamp goes along with the message (rule IR2 a). */
+  /** Advances the clock, and returns the timestamp to attach to an outgoing message. */
   send(): LamportTimestamp {
     return this.tick()
   }
 
   /**
-   * The receipt of a message is an event, later than its sending and than all before it here (rule IR2 b). Throws `invalid-argument` for a time that is no
-   * whole number in 0..2^52, and has then not moved.
+   * Advances the clock past a received timestamp, and returns the new time.
+   * @throws `invalid-argument` unless its time is an integer from 0 to 2^52. The clock is then unchanged.
    */
   receive(remote: LamportTimestamp): LamportTimestamp {
     checkNodeName('remote.node', remote.node)
@@ -54,7 +56,7 @@ export class LamportClock {
   }
 }
 
-/** The total order of the paper: by time, then by node name. 0 only for the same event. Consistent with causality. */
+/** Compares timestamps by time, then by node name. This total order is consistent with causality. */
 export function compareLamport(a: LamportTimestamp, b: LamportTimestamp): -1 | 0 | 1 {
   if (a.time !== b.time) return a.time < b.time ? -1 : 1
   if (a.node !== b.node) return a.node < b.node ? -1 : 1

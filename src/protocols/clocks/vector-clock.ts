@@ -6,7 +6,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Departures } from './departures.ts'
 import { checkNodeName } from './node-name.ts'
 
-/** How one clock stands to another: it happened `before` it, `after` it, is `equal`, or neither knows of the other (`concurrent`). */
+/** The causal order of two vector clocks. They are `concurrent` if each has events that the other lacks. */
 export type Causality = 'before' | 'after' | 'equal' | 'concurrent'
 
 type Counts = ReadonlyMap<string, number>
@@ -14,12 +14,12 @@ type Counts = ReadonlyMap<string, number>
 const none: Counts = new Map()
 
 /**
- * A vector clock (Fidge, *Timestamps in Message-Passing Systems That Preserve the Partial Ordering*, 1988; Mattern, *Virtual Time and Global States of Distributed
- * Systems*, 1989): how many events of each node are known. Of two events, one can have caused the other exactly if its clock is `before` the other's.
- *
- * A value that never changes: each operation makes a new one. It has one entry for each node that ever ticked, until {@link prune} takes out those who left.
+ * An immutable vector clock (Fidge, 1988; Mattern, 1989), which counts the known events of each node. One
+ * event can have caused another only if its clock is `before` the other's. It keeps an entry per node until
+ * you {@link prune} it.
  */
 export class VectorClock {
+  /** The clock before any event. */
   static readonly zero = new VectorClock(none, none, 0)
 
   /** Entries of nodes that are not known to have departed: all > 0; absent means 0. */
@@ -34,7 +34,7 @@ export class VectorClock {
     this.#epoch = epoch
   }
 
-  /** From plain counts, each a whole number of 0 or more. */
+  /** Creates a clock from a non-negative integer count per node. */
   static of(counts: Readonly<Record<string, number>>): VectorClock {
     const kept = new Map<string, number>()
     for (const [node, count] of Object.entries(counts)) {
@@ -45,34 +45,38 @@ export class VectorClock {
     return new VectorClock(kept, none, 0)
   }
 
-  /** How many departures it has been pruned by. Clocks of different epochs must be pruned to the same before they meet. */
+  /**
+   * The number of departures pruned from this clock. Only clocks of the same epoch can be merged or compared.
+   */
   get epoch(): number {
     return this.#epoch
   }
 
-  /** Number of entries: what its size grows with. */
+  /** The number of entries in the clock. */
   get size(): number {
     return this.#counts.size + this.#behind.size
   }
 
-  /** Events known of a node that has not departed. */
+  /** Returns the event count of a node that has not departed. */
   get(node: string): number {
     return this.#counts.get(node) ?? 0
   }
 
-  /** Entries in the order of the names. Those of departed nodes are not among them. */
+  /** Returns the count of each node that has not departed, sorted by name. */
   entries(): ReadonlyMap<string, number> {
     return new Map(inOrder(this.#counts))
   }
 
-  /** An event of `node`, the sending of a message included. Only the node itself counts its events, each once. */
+  /** Returns a clock with one more event of `node`. Only that node should call it, once per event or send. */
   tick(node: string): VectorClock {
     checkNodeName('node', node)
     if (this.#behind.has(node)) throw invalidArgument('node', node, 'a node that has not departed')
     return new VectorClock(new Map(this.#counts).set(node, this.get(node) + 1), this.#behind, this.#epoch)
   }
 
-  /** All that either knows: the least clock that is not before any of the two. To receive a message is `own.merge(its).tick(self)`. */
+  /**
+   * Returns the entry-wise maximum of two clocks. On receiving a message, use `own.merge(theirs).tick(self)`.
+   */
   merge(other: VectorClock): VectorClock {
     this.#checkEpoch(other)
     const counts = new Map(this.#counts)
@@ -86,7 +90,9 @@ export class VectorClock {
     return new VectorClock(counts, behind, this.#epoch)
   }
 
-  /** Throws `conflict` when the two have not been pruned by the same departures. */
+  /**
+   * Returns how this clock is causally ordered relative to `other`. Throws `conflict` if their epochs differ.
+   */
   compare(other: VectorClock): Causality {
     this.#checkEpoch(other)
     const isLess = exceeds(other.#counts, this.#counts, 0) || exceeds(other.#behind, this.#behind, Infinity)
@@ -97,11 +103,10 @@ export class VectorClock {
   }
 
   /**
-   * Takes out the entries of nodes that have departed. Two clocks that are pruned by the same list compare exactly as before, in all four answers, provided that
-   * the final counts are final (see {@link Departures}). An entry goes for good when this clock has seen all events of the node; an old clock, which has not, keeps a
-   * smaller entry, and whatever is merged from it and a newer one drops it. So clocks in use are bounded by the nodes that are there.
-   *
-   * Throws `invalid-argument` when an entry is over the final count: the list is wrong, and nothing that was pruned by it can be trusted.
+   * Returns a clock without the entries of departed nodes. Clocks pruned with the same {@link Departures}
+   * compare as they did before. An entry remains until the clock has seen all of that node's events.
+   * @throws `invalid-argument` if an entry exceeds its final count. The list is then wrong, and clocks pruned
+   * with it cannot be trusted.
    */
   prune(departures: Departures): VectorClock {
     if (departures.epoch < this.#epoch)
@@ -124,14 +129,14 @@ export class VectorClock {
     return new VectorClock(counts, behind, departures.epoch)
   }
 
-  /** A few bytes an entry: names in order, numbers as LEB128. Equal clocks have equal bytes. */
+  /** Serializes the clock compactly. Equal clocks give equal bytes. */
   encode(): Uint8Array {
     const writer = new BinaryWriter()
     clockFormat.write(writer, { epoch: this.#epoch, counts: this.#counts, behind: this.#behind })
     return writer.copy()
   }
 
-  /** The inverse of {@link encode}. Throws `corrupt` for bytes that are no clock. */
+  /** Restores a clock from {@link encode}. Throws `corrupt` if the bytes are malformed. */
   static decode(bytes: Uint8Array): VectorClock {
     try {
       const { epoch, counts, behind } = form.decode(clockFormat, bytes, 'it')

@@ -1,6 +1,6 @@
 import * as form from '../../core/contracts/binary-format.ts'
 
-/** What each replica has counted by itself; all > 0. */
+/** The positive total that each replica has added, by replica name. */
 export type Counts = ReadonlyMap<string, bigint>
 
 /** Bits of one replica's count on the wire: far beyond what can be counted by ones. */

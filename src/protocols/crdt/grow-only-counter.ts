@@ -7,15 +7,15 @@ import { countBitsMax, type Counts, countsFormat, mergeCounts, sumOf } from './c
 import { decode } from '../../core/contracts/binary-format.ts'
 
 /**
- * A counter that only grows, without coordination (G-Counter: Shapiro, Preguiça, Baquero and Zawirski, *A Comprehensive Study of Convergent and Commutative Replicated
- * Data Types*, INRIA 7506, 2011, specification 6). Each replica adds to an entry of its own; to merge is to take the greater of each entry. So replicas that have seen the same
- * additions agree, in whatever order, however often, and over whomever they heard.
+ * A grow-only counter CRDT (G-Counter; Shapiro et al., 2011). Replicas count independently, and converge
+ * whatever the order or repetition of merges. Exchange full states with `encode`, or changes with
+ * `takeDelta`.
  *
- * A state travels whole (`encode`) or as what is new (`takeDelta`: Almeida, Shoker and Baquero, *Delta State Replicated Data Types*, 2018); `merge` takes both.
- *
- * A replica's name belongs to one live object at a time. One that restarts goes on from its saved state, or takes a new name: two that add under one name lose additions.
+ * Two live counters with the same replica name lose increments. After a restart, restore the saved state or
+ * use a new name.
  */
 export class GrowOnlyCounter {
+  /** The unique name of this replica. */
   readonly replica: string
   readonly #counts = new Map<string, bigint>()
   #delta = new Map<string, bigint>()
@@ -24,7 +24,7 @@ export class GrowOnlyCounter {
     this.replica = checkNodeName('replica', replica)
   }
 
-  /** Goes on from what {@link encode} saved. Throws `corrupt`. */
+  /** Restores a counter from {@link encode}. Throws `corrupt` if the bytes are malformed. */
   static decode(replica: string, state: Uint8Array): GrowOnlyCounter {
     const counter = new GrowOnlyCounter(replica)
     counter.merge(state)
@@ -32,16 +32,17 @@ export class GrowOnlyCounter {
     return counter
   }
 
+  /** The total of all changes that this replica has seen. */
   get value(): bigint {
     return sumOf(this.#counts)
   }
 
-  /** What each replica has added. */
+  /** The positive total that each replica has added, by replica name. */
   get counts(): Counts {
     return new Map(this.#counts)
   }
 
-  /** Adds a whole number of 0 or more (default 1). Throws `invalid-argument`. */
+  /** Adds `amount` (default 1). Throws `invalid-argument` unless it is a non-negative integer. */
   increment(amount: bigint | number = 1): void {
     const added = counterAmount('amount', amount)
     if (added === 0n) return
@@ -56,20 +57,23 @@ export class GrowOnlyCounter {
     this.#delta.set(this.replica, count)
   }
 
-  /** Takes over what another replica knows: itself, or its encoded state or delta. Commutative, associative, idempotent. Throws `corrupt`, and is then unchanged. */
+  /**
+   * Merges another replica, or its encoded state or delta. Order and repetition do not matter. Throws
+   * `corrupt` for malformed bytes.
+   */
   merge(other: GrowOnlyCounter | Uint8Array): void {
     const counts = other instanceof GrowOnlyCounter ? other.#counts : decodeCounts(other)
     for (const [replica, count] of mergeCounts(this.#counts, counts)) this.#delta.set(replica, count)
   }
 
-  /** The whole state. Equal states have equal bytes. */
+  /** Serializes the full state. Equal states give equal bytes. */
   encode(): Uint8Array {
     return encodeCounts(this.#counts)
   }
 
   /**
-   * What is new since the last call, to be merged by others; `undefined` when nothing is. What was taken is not kept: when it may not have arrived, send the whole
-   * state once.
+   * Returns the changes since the last call for others to merge, or `undefined` if there are none. If a delta
+   * may have been lost, send the full state.
    */
   takeDelta(): Uint8Array | undefined {
     if (this.#delta.size === 0) return undefined

@@ -5,10 +5,11 @@ import { GrowOnlyCounter } from './grow-only-counter.ts'
 import { counterAmount } from './counter-amount.ts'
 
 /**
- * A counter that grows and shrinks without coordination (PN-Counter: Shapiro et al., 2011, specification 7): one grow-only counter of what was added, and one
- * of what was taken. May go below zero: no replica can know what the others take at the same time. For all else, see {@link GrowOnlyCounter}.
+ * A counter CRDT that can increase and decrease without coordination (PN-Counter; Shapiro et al., 2011). It
+ * can go below zero. Otherwise it works like {@link GrowOnlyCounter}.
  */
 export class PositiveNegativeCounter {
+  /** The unique name of this replica. */
   readonly replica: string
   readonly #added: GrowOnlyCounter
   readonly #taken: GrowOnlyCounter
@@ -19,7 +20,7 @@ export class PositiveNegativeCounter {
     this.replica = replica
   }
 
-  /** Goes on from what {@link encode} saved. Throws `corrupt`. */
+  /** Restores a counter from {@link encode}. Throws `corrupt` if the bytes are malformed. */
   static decode(replica: string, state: Uint8Array): PositiveNegativeCounter {
     const counter = new PositiveNegativeCounter(replica)
     counter.merge(state)
@@ -27,27 +28,31 @@ export class PositiveNegativeCounter {
     return counter
   }
 
+  /** The total of all changes that this replica has seen. */
   get value(): bigint {
     return this.#added.value - this.#taken.value
   }
 
-  /** A whole number of 0 or more (default 1). */
+  /** Adds `amount` (default 1). Throws `invalid-argument` unless it is a non-negative integer. */
   increment(amount: bigint | number = 1): void {
     this.#added.increment(amount)
   }
 
-  /** A whole number of 0 or more (default 1). */
+  /** Subtracts `amount` (default 1). Throws `invalid-argument` unless it is a non-negative integer. */
   decrement(amount: bigint | number = 1): void {
     this.#taken.increment(amount)
   }
 
-  /** Adds a number of either sign. */
+  /** Adds a positive or negative integer. */
   add(amount: bigint | number): void {
     if (amount < 0) this.decrement(counterAmount('amount', -amount))
     else this.increment(amount)
   }
 
-  /** As for {@link GrowOnlyCounter.merge}. */
+  /**
+   * Merges another replica, or its encoded state or delta. Order and repetition do not matter. Throws
+   * `corrupt` for malformed bytes.
+   */
   merge(other: PositiveNegativeCounter | Uint8Array): void {
     if (other instanceof PositiveNegativeCounter) {
       this.#added.merge(other.#added)
@@ -60,11 +65,15 @@ export class PositiveNegativeCounter {
     this.#taken.merge(taken)
   }
 
+  /** Serializes the full state. Equal states give equal bytes. */
   encode(): Uint8Array {
     return joinStates(this.#added.encode(), this.#taken.encode())
   }
 
-  /** As for {@link GrowOnlyCounter.takeDelta}. */
+  /**
+   * Returns the changes since the last call for others to merge, or `undefined` if there are none. If a delta
+   * may have been lost, send the full state.
+   */
   takeDelta(): Uint8Array | undefined {
     const added = this.#added.takeDelta()
     const taken = this.#taken.takeDelta()

@@ -12,7 +12,10 @@ import {
   type NodeId,
 } from './types.ts'
 
-/** `term`: of the leader in `elected`, `alive` and `resigned`; else the greatest that the sender has heard of. */
+/**
+ * A message of the bully election. `term` is the leader's in `elected`, `alive` and `resigned`, and otherwise
+ * the highest that the sender has seen.
+ */
 export interface BullyMessage {
   readonly type:
     | 'areYouUp'
@@ -40,11 +43,9 @@ export interface BullyMessage {
 type Phase = 'normal' | 'asking' | 'waiting' | 'halting' | 'halted'
 
 /**
- * The bully election (Garcia-Molina, *Elections in a Distributed Computing System*, IEEE Transactions on Computers C-31, 1982, section III): the greatest node that is up leads. A
- * node that misses the leader asks all greater ones; if none answers in time it halts the smaller ones, and leads. A greater node that comes up takes over.
- *
- * The halt is what keeps two from leading at once while the system is synchronous: the one who led has stopped, or crashed, before the next one leads. It also
- * brings the greatest term that anyone remembers.
+ * The bully election (Garcia-Molina, 1982): the live node with the highest ID leads. A node that misses the
+ * leader asks all higher nodes. If none replies, it halts the lower ones and takes over. There is at most one
+ * leader only while messages arrive within `delayMsMax`.
  */
 export class Bully implements ElectionMachine<BullyMessage> {
   readonly #options: ElectionOptions
@@ -59,7 +60,10 @@ export class Bully implements ElectionMachine<BullyMessage> {
   #heartbeatMs = Number.POSITIVE_INFINITY
   #nowMs: number
 
-  /** Starts an election at its first `tick`, as a node that recovers does. Throws `invalid-argument`. */
+  /**
+   * Creates a node that starts an election at its first `tick`. Throws `invalid-argument` for invalid
+   * options.
+   */
   constructor(options: Pick<ElectionOptions, 'id' | 'members'> & Partial<ElectionOptions>, nowMs: number) {
     this.#options = withDefaults(electionMachineDefaults, options)
     checkElectionOptions(this.#options)
@@ -72,14 +76,17 @@ export class Bully implements ElectionMachine<BullyMessage> {
     if (eligible && electsAtStart) this.#phaseEndsMs = nowMs
   }
 
+  /** This node's role, and the term and leader that it knows. */
   get state(): ElectionState {
     return this.#standing.state
   }
 
+  /** When the next `tick` event is due, in monotonic milliseconds. */
   get nextDeadlineMs(): number {
     return Math.min(this.#phaseEndsMs, this.#heartbeatMs)
   }
 
+  /** Handles an event and returns the effects for you to perform. `nowMs` must never decrease. */
   step(event: ElectionEvent<BullyMessage>, nowMs: number): ElectionEffect<BullyMessage>[] {
     this.#nowMs = nowMs
     switch (event.type) {

@@ -13,7 +13,7 @@ import {
   type NodeId,
 } from './types.ts'
 
-/** What goes round the ring. */
+/** The token that nodes pass around the ring during an election. */
 export interface RingToken {
   readonly type: /** `about` is a candidate: the greatest that the token has met so far. */
     | 'candidate'
@@ -23,14 +23,15 @@ export interface RingToken {
     | 'alive'
     | 'resigned'
   readonly about: NodeId
-  /** Tells the tokens about one node apart: each node passes each token on once, though it comes twice. */
+  /** Distinguishes tokens about the same node, so that duplicates are forwarded only once. */
   readonly serial: number
-  /** Of the leader; of a candidate, the greatest that the token has met. */
+  /** The leader's term, or for a candidate's token the highest term seen so far. */
   readonly term: number
-  /** Nodes that it has passed: one that is nobody's any more ends after a round. */
+  /** The number of nodes visited. An orphaned token is dropped after one round. */
   readonly hops: number
 }
 
+/** A message of the ring election. */
 export type RingMessage = { readonly from: NodeId; readonly to: NodeId; readonly sequence: number } & (
   | { readonly type: 'pass'; readonly token: RingToken }
   /** The token of that sequence has arrived. */
@@ -43,11 +44,9 @@ export type RingMessage = { readonly from: NodeId; readonly to: NodeId; readonly
 const tokensKept = 1_024
 
 /**
- * The ring election of Chang and Roberts (*An Improved Algorithm for Decentralized Extrema-Finding in Circular Configurations of Processes*, CACM 22(5), 1979): a candidate's number goes round one way;
- * each node passes greater numbers on and stops smaller ones; whose number comes back is the greatest, and leads. The paper has a ring that never breaks. Here a node that does not
- * acknowledge a token in time is passed over ({@link Successors}), the leader's heartbeat goes round too, and an election whose result does not come is begun again.
- *
- * Le Lann's older algorithm (1977), which it improves, passes every number all the way round: n² messages when all begin.
+ * The ring election of Chang and Roberts (1979). Nodes forward higher candidate IDs and drop lower ones; the
+ * node whose ID returns becomes leader. Unlike the paper, it skips unresponsive nodes, circulates heartbeats
+ * and restarts stalled elections.
  */
 export class RingElection implements ElectionMachine<RingMessage> {
   readonly #options: ElectionOptions
@@ -63,7 +62,10 @@ export class RingElection implements ElectionMachine<RingMessage> {
   #announcesMs: number
   #nowMs: number
 
-  /** Announces itself at its first `tick`, and two delays later starts an election. Throws `invalid-argument`. */
+  /**
+   * Creates a node that announces itself at its first `tick`, and starts an election two message delays
+   * later. Throws `invalid-argument` for invalid options.
+   */
   constructor(options: Pick<ElectionOptions, 'id' | 'members'> & Partial<ElectionOptions>, nowMs: number) {
     this.#options = withDefaults(electionMachineDefaults, options)
     checkElectionOptions(this.#options)
@@ -86,15 +88,18 @@ export class RingElection implements ElectionMachine<RingMessage> {
     if (eligible && electsAtStart) this.#silenceEndsMs = nowMs + 2 * delayMsMax
   }
 
+  /** This node's role, and the term and leader that it knows. */
   get state(): ElectionState {
     return this.#standing.state
   }
 
+  /** When the next `tick` event is due, in monotonic milliseconds. */
   get nextDeadlineMs(): number {
     const ownMs = Math.min(this.#announcesMs, this.#silenceEndsMs, this.#heartbeatMs)
     return Math.min(ownMs, this.#successors.nextDeadlineMs)
   }
 
+  /** Handles an event and returns the effects for you to perform. `nowMs` must never decrease. */
   step(event: ElectionEvent<RingMessage>, nowMs: number): ElectionEffect<RingMessage>[] {
     this.#nowMs = nowMs
     switch (event.type) {

@@ -9,14 +9,14 @@
  * remember; a leader that nobody of them has heard of may have had a greater one. So a term names a leadership, but fences nothing.
  */
 
-/** A member's number, > 0. The greatest that is up and eligible leads. */
+/** A member's ID, a positive integer. The highest live, eligible member leads. */
 export type NodeId = number
 
 export type ElectionRole = 'follower' | 'candidate' | 'leader'
 
-/** What happens to a machine. Every step also takes `nowMs`, the monotonic time of this node: the machine has no clock. */
+/** An input to the state machine. It has no clock, so each step also takes the monotonic time `nowMs`. */
 export type ElectionEvent<Message> =
-  /** Time may have come for something. Call it at `nextDeadlineMs` or a little after; more often does no harm. */
+  /** Runs due timers. Send it at `nextDeadlineMs` or a little after; more often does no harm. */
   | { readonly type: 'tick' }
   | { readonly type: 'receive'; readonly message: Message }
   /** A failure detector of the shell's says that the leader is gone: no need to wait for its silence. */
@@ -26,7 +26,7 @@ export type ElectionEvent<Message> =
   /** Whether this node may lead. A leader that is told false resigns, and the others elect at once. */
   | { readonly type: 'setEligible'; readonly eligible: boolean }
 
-/** What the shell must do, in order. Messages may be lost, doubled and reordered; a lost one costs a timeout. */
+/** An action for the caller to perform, in order. The network may lose, duplicate or reorder messages. */
 export type ElectionEffect<Message> =
   /**
    * To be durable before any later effect is performed; then the shell steps `persisted`. Replaces what was there before, and is given to the machine
@@ -42,33 +42,42 @@ export type ElectionEffect<Message> =
       readonly leader: NodeId
     }
 
+/** This node's role, and the term and leader that it knows. */
 export interface ElectionState {
   readonly role: ElectionRole
-  /** Of the leader that is followed, or of the own leadership; of the last one while there is none. 0 before the first. */
+  /** The term of the current or most recent leader, or 0 before the first. */
   readonly term: number
-  /** 0: unknown. */
+  /** The leader's ID, or 0 if it is unknown. */
   readonly leader: NodeId
 }
 
+/** Options for the bully and ring elections. */
 export interface ElectionOptions {
+  /** This node's ID. */
   readonly id: NodeId
-  /** All that may ever be up, this node included; for the ring, in its order. The same on all. */
+  /** The IDs of all members, including this one, in ring order. Use the same list on every node. */
   readonly members: readonly NodeId[]
-  /** The longest that a message may take, handling included (default 200). */
+  /** The longest time to deliver and handle a message, in milliseconds. Default: 200. */
   readonly delayMsMax: number
-  /** A leader shows itself this often (default 500). */
+  /** The leader's heartbeat interval in milliseconds. Default: 500. */
   readonly heartbeatMs: number
-  /** The greatest term that this node has led in (default 0). One that restarts without it may lead in a term of its own again. */
+  /**
+   * The highest term in which this node has led. Pass it after a restart to avoid reusing a term. Default: 0.
+   */
   readonly term: number
-  /** Whether it elects when it comes up, as a node does that recovers (default true). If not it waits to hear of a leader, or for `suspect`. */
+  /**
+   * Whether to start an election at startup, rather than wait for a leader or a `suspect` event. Default:
+   * `true`.
+   */
   readonly electsAtStart: boolean
-  /** Whether this node stands from the start (default true). */
+  /** Whether this node may become leader initially. Default: `true`. */
   readonly eligible: boolean
 }
 
-/** The leader's heartbeats that a node misses before it takes it for gone. */
+/** The number of missed heartbeats after which the leader is considered dead. */
 export const heartbeatsMissedMax = 3
 
+/** The default options of the bully and ring elections. */
 export const electionMachineDefaults = {
   delayMsMax: 200,
   heartbeatMs: 500,
@@ -77,11 +86,14 @@ export const electionMachineDefaults = {
   eligible: true,
 } as const
 
-/** A pure machine that elects: events in, effects out. The same events at the same times give the same effects. */
+/**
+ * A deterministic leader election without I/O. You feed it events and perform the effects that it returns.
+ */
 export interface ElectionMachine<Message> {
-  /** `nowMs` never goes back. */
+  /** Handles an event and returns the effects for you to perform. `nowMs` must never decrease. */
   step(event: ElectionEvent<Message>, nowMs: number): ElectionEffect<Message>[]
-  /** When `tick` has something to do next; `Infinity` for never. */
+  /** When the next `tick` event is due, in monotonic milliseconds. */
   readonly nextDeadlineMs: number
+  /** This node's role, and the term and leader that it knows. */
   readonly state: ElectionState
 }

@@ -3,24 +3,26 @@ import { FixedTimeoutDetector, type FixedTimeoutOptions } from './fixed-timeout.
 import { PhiAccrualDetector, type PhiAccrualOptions } from './phi-accrual.ts'
 
 /**
- * Judges one process by the heartbeats that come from it. Complete: one that has stopped is suspected for ever from some time on. Accurate in the end: one whose heartbeats come
- * within bounded time is suspected no more. It tells of silence, not of death: one that is suspected may come back at any moment.
+ * Monitors one process through its heartbeats. A crashed process is eventually suspected. A suspected process
+ * may only be slow, and can return at any time.
  */
 export interface FailureDetector {
-  /** One has come. `nowMs`, monotonic, never goes back. */
+  /** Records a heartbeat. `nowMs` is monotonic time in milliseconds, and must never decrease. */
   heartbeat(nowMs: number): void
-  /** How much the silence speaks against the process: 0 nothing; it only grows until the next heartbeat. From {@link threshold} on the process is suspected. */
+  /** Returns the suspicion level, which grows from 0 until the next heartbeat. */
   suspicion(nowMs: number): number
+  /** The suspicion level at which the process is suspected. */
   readonly threshold: number
-  /** Before the first heartbeat nothing is known, and nothing suspected. */
+  /** Tests whether suspicion has reached the threshold. It is `false` before the first heartbeat. */
   isSuspected(nowMs: number): boolean
 }
 
+/** Selects a fixed-timeout or phi accrual failure detector, with its options. */
 export type FailureDetectorOptions =
   | ({ readonly kind: 'fixed' } & Partial<FixedTimeoutOptions>)
   | ({ readonly kind: 'phi-accrual' } & Partial<PhiAccrualOptions>)
 
-/** By its kind. Throws `invalid-argument`. */
+/** Creates a fixed-timeout or phi accrual failure detector. Throws `invalid-argument` for invalid options. */
 export function createFailureDetector(options: FailureDetectorOptions): FailureDetector {
   switch (options.kind) {
     case 'fixed':

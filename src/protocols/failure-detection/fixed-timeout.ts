@@ -1,10 +1,11 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { FailureDetector } from './failure-detector.ts'
 
+/** Options for a failure detector with a fixed timeout. */
 export interface FixedTimeoutOptions {
-  /** How often heartbeats are sent: 1 to 5 s is usual (default 1,000). */
+  /** The expected heartbeat interval in milliseconds. Default: 1,000. */
   readonly intervalMs: number
-  /** Intervals without one after which the process is suspected: 3 to 5 is usual (default 4). */
+  /** The number of missed heartbeats after which the process is suspected. Default: 4. */
   readonly missedMax: number
 }
 

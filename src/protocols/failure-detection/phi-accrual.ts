@@ -1,16 +1,20 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { FailureDetector } from './failure-detector.ts'
 
+/** Options for a phi accrual failure detector, which adapts to the observed heartbeat intervals. */
 export interface PhiAccrualOptions {
-  /** From this phi on the process is suspected (default 8): by the model one mistake in 10^8 heartbeats. */
+  /** The phi at which the process is suspected. Default: 8, in theory one false alarm in 10^8 heartbeats. */
   readonly threshold: number
-  /** Heartbeats whose intervals are remembered (default 200). */
+  /** The number of recent heartbeat intervals to learn from. Default: 200. */
   readonly windowSize: number
-  /** The intervals are never taken for more regular than that (default 100): a quiet hour must not make it rash. */
+  /**
+   * The minimum standard deviation in milliseconds, so that very regular heartbeats do not make the detector
+   * oversensitive. Default: 100.
+   */
   readonly deviationMsMin: number
-  /** A pause that is nothing out of the ordinary, such as a garbage collection (default 0); it is added to the mean. */
+  /** Extra milliseconds of silence to tolerate, for example for garbage collection. Default: 0. */
   readonly acceptablePauseMs: number
-  /** Believed before any interval was seen (default 1,000), with a quarter of it as deviation. */
+  /** The interval to assume until one is measured, in milliseconds, with a 25% deviation. Default: 1,000. */
   readonly firstIntervalMs: number
 }
 

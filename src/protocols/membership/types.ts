@@ -1,4 +1,4 @@
-/** A member's name in its group, for as long as it is the same member: a restart keeps it. 1 to {@link membershipLimits.idBytesMax} bytes of UTF-8. */
+/** A member's unique name in its group, of 1 to 128 bytes. It stays the same across restarts. */
 export type MemberId = string
 
 /** What one member says of another (or of itself), in the order in which one overrules another at the same incarnation. */
@@ -127,26 +127,45 @@ export interface Page {
 export type SwimMessage = Ping | Ack | PingRequest | Nack | Gossip | Slow | Sync | Page
 
 /**
- * How a member looks from here. `suspect`: someone had no answer from it, and it has not refuted that yet. `failed`: nobody has refuted in time. `degraded`: it
- * answers, but late, or says itself that it is not well. `recovered`: alive after it had been taken for failed, for a while.
+ * A member's state, as this process sees it:
+ * - `alive`: it responds.
+ * - `degraded`: it responds slowly, or reports a problem.
+ * - `suspect`: it missed a probe, and has not yet refuted the suspicion.
+ * - `failed`: it did not refute the suspicion in time.
+ * - `recovered`: it recently returned after being declared failed.
+ * - `left`: it shut down gracefully.
  */
 export type MemberState = 'alive' | 'degraded' | 'suspect' | 'failed' | 'recovered' | 'left'
 
+/** What this process knows about a group member. */
 export interface MemberView {
+  /** A member's unique name in its group, of 1 to 128 bytes. It stays the same across restarts. */
   readonly id: MemberId
+  /** The address at which other members reach this one. */
   readonly address: string
+  /** The metadata that the member publishes. */
   readonly tags: Readonly<Record<string, string>>
+  /**
+   * A member's state, as this process sees it:
+   * - `alive`: it responds.
+   * - `degraded`: it responds slowly, or reports a problem.
+   * - `suspect`: it missed a probe, and has not yet refuted the suspicion.
+   * - `failed`: it did not refute the suspicion in time.
+   * - `recovered`: it recently returned after being declared failed.
+   * - `left`: it shut down gracefully.
+   */
   readonly state: MemberState
-  /** Since when, by this node's monotonic clock. */
+  /** When the member entered this state, in milliseconds on the local monotonic clock. */
   readonly sinceMs: number
+  /** A version number that the member increases to override older gossip about it. */
   readonly incarnation: number
-  /** Of a degraded member: why. */
+  /** The reason, if the member is degraded. */
   readonly degraded: string
-  /** Of a suspect: who suspects it; of a failed one: who found it so. */
+  /** The members that suspect this one, or that declared it failed. */
   readonly suspectedBy: readonly MemberId[]
-  /** The last round trip of a ping from here. */
+  /** The round-trip time of the last ping to the member, in milliseconds. */
   readonly roundTripMs: number | undefined
-  /** Its local health score as it said last; 0 is best. */
+  /** The health score that the member last reported. Lower is better, and 0 is healthy. */
   readonly healthScore: number | undefined
 }
 
@@ -277,18 +296,18 @@ export function swimTimes(
   }
 }
 
-/** Counts since the start. */
+/** Counters of this member's gossip activity since it started. */
 export interface SwimStats {
   readonly probes: number
   readonly probesFailed: number
   readonly indirectProbes: number
   readonly messagesSent: number
-  /** Suspicions that this member raised itself. */
+  /** The number of suspicions that this member raised. */
   readonly suspicions: number
-  /** Members that it declared failed itself. */
+  /** The number of members that this member declared failed. */
   readonly failures: number
   readonly refutations: number
   readonly stalls: number
-  /** Members that were not taken in for want of room. */
+  /** The number of members ignored because the group was full. */
   readonly refusedMembers: number
 }

@@ -5,14 +5,14 @@
  * "thesis" is Ongaro, "Consensus: Bridging Theory and Practice", 2014.
  */
 
-/** A member's number, > 0: given to one member for all time, never reused (a member that lost its disk comes back under a new one). */
+/** A member's ID, a positive integer that is never reused. A member that loses its disk needs a new one. */
 export type NodeId = number
 
-/** Written by `propose`, by a new leader (an empty entry, paper section 8), or by a membership change. */
+/** The type of a log entry: a proposed command, a new leader's empty entry, or a membership change. */
 export type EntryKind = 'command' | 'empty' | 'configuration'
 
 export interface Entry {
-  /** First entry of all is 1; no gaps. */
+  /** The entry's position in the log. Indexes start at 1 and have no gaps. */
   readonly index: number
   readonly term: number
   readonly kind: EntryKind
@@ -20,25 +20,27 @@ export interface Entry {
 }
 
 /**
- * Who decides, and who only listens (thesis chapter 4). The newest configuration in a node's log is the one it uses, committed or not; when its entry is
- * overwritten the one before it is in use again.
+ * A group's voters and learners (Raft thesis, chapter 4). A node uses the latest configuration in its log,
+ * even if uncommitted, and reverts if that entry is overwritten.
  */
 export interface Configuration {
-  /** Members that vote. Empty only on a node that is not told yet to what it belongs: it waits to be contacted, and never campaigns. */
+  /** The voting members. Empty only on a joining node, which waits to be contacted and never campaigns. */
   readonly voters: readonly NodeId[]
   /**
-   * Present while a change of more than one voter is under way (joint consensus, thesis section 4.3): the voters before it. Every decision then takes a
-   * majority of these and of `voters`. The leader leaves the joint configuration by itself once it is committed.
+   * The previous voters during joint consensus (Raft thesis, section 4.3). Decisions then need a majority of
+   * both these and `voters`. The leader ends this phase once it is committed.
    */
   readonly outgoingVoters?: readonly NodeId[]
   /**
-   * Members that receive the log and never count (thesis section 4.2.1). None is in `voters`; one that is in `outgoingVoters` still votes there, and is a learner
-   * when the joint configuration is left.
+   * Non-voting members that receive the log. One that is also in `outgoingVoters` votes until joint consensus
+   * ends.
    */
   readonly learners?: readonly NodeId[]
-  /** `host:port` of every member, in the group that says who belongs to the cluster. Carried along: the machine does not read it. */
+  /**
+   * Each member's `host:port`. Only the cluster's metadata group sets it, and the protocol does not read it.
+   */
   readonly addresses?: Readonly<Record<NodeId, string>>
-  /** Only in the snapshots of members that may lie: the digest of the log up to the snapshot, in hex. It is durable with the snapshot, and travels with it. */
+  /** In the snapshots of Byzantine protocols, the hex digest of the log up to the snapshot. */
   readonly historyDigest?: string
 }
 
@@ -55,7 +57,7 @@ export interface LogPosition {
   readonly term: number
 }
 
-/** The state that a snapshot stands for: everything up to and with `index`. */
+/** Describes a snapshot, which covers the log up to and including `index`. */
 export interface SnapshotMeta {
   readonly index: number
   readonly term: number
@@ -74,7 +76,10 @@ interface MessageHead {
 export type Message = MessageHead &
   (
     | {
-        /** `preVote`: a question only; `term` is then the term the candidate would enter (thesis section 9.6). */
+        /**
+         * Asks for a vote. In a pre-vote, `term` is the term that the candidate would enter (thesis section
+         * 9.6).
+         */
         readonly type: 'requestVote'
         readonly preVote: boolean
         readonly lastLogIndex: number
@@ -89,13 +94,16 @@ export type Message = MessageHead &
         readonly granted: boolean
       }
     | {
-        /** Also the heartbeat, with no entries. */
+        /** Replicates log entries. Without entries, it serves as a heartbeat. */
         readonly type: 'appendEntries'
         readonly prevLogIndex: number
         readonly prevLogTerm: number
         readonly entries: readonly Entry[]
         readonly leaderCommit: number
-        /** Grows with every broadcast round of this leader's term; echoed, so that a quorum of echoes proves leadership since (ReadIndex). */
+        /**
+         * Counts the leader's broadcasts in this term. Followers echo it to confirm leadership for reads
+         * (ReadIndex).
+         */
         readonly round: number
       }
     | {
@@ -103,7 +111,7 @@ export type Message = MessageHead &
         readonly success: boolean
         /** On success: the index up to which the follower's durable log is known to equal the leader's. */
         readonly matchIndex: number
-        /** On failure: the prevLogIndex refused, and where to go on (back-off by term, paper section 5.3 end). */
+        /** On failure, the `prevLogIndex` that the follower rejected (paper section 5.3). */
         readonly rejectedIndex: number
         /** On failure: the term of the follower's entry at the conflict (0: its log is too short) and an index to try. */
         readonly conflictTerm: number
@@ -111,7 +119,7 @@ export type Message = MessageHead &
         readonly round: number
       }
     | {
-        /** One chunk (paper section 7). The shell fills and stores chunks; the machine checks terms and decides. */
+        /** Carries one chunk of a snapshot (paper section 7). */
         readonly type: 'installSnapshot'
         readonly snapshot: SnapshotMeta
         /** Names one transfer: the chunks of two transfers are never mixed. */
@@ -140,7 +148,7 @@ export type Message = MessageHead &
     | { readonly type: 'protocol'; readonly data: Uint8Array }
   )
 
-/** What happens to the machine. Every step also takes `nowMs`, the monotonic time of this node: the machine has no clock. */
+/** An input to the state machine. It has no clock, so each step also takes the monotonic time `nowMs`. */
 export type RaftEvent =
   /** Time may have come for something. Call it at `RaftStatus.nextDeadlineMs` or a little after; more often does no harm. */
   | { readonly type: 'tick' }
@@ -158,7 +166,7 @@ export type RaftEvent =
       readonly type: 'compacted'
       readonly snapshot: SnapshotMeta
       readonly keepEntries: number
-      /** Where members may lie: SHA-256 of its content. */
+      /** In Byzantine protocols, the SHA-256 of the snapshot's contents. */
       readonly digest?: Uint8Array
     }
   /**
@@ -178,8 +186,8 @@ export type RaftEvent =
       readonly type: 'peerUnreachable'
       readonly peer: NodeId
       /**
-       * Its machine says that its process is no more (the connection ended and a new one was refused). A follower of it then need not wait for the election
-       * timeout: it asks the others within a heartbeat or two, and they refuse if they still hear from that leader (pre-vote, thesis section 9.6).
+       * Set if the peer's process has exited: its connection closed and a new one was refused. Its followers
+       * then start a pre-vote within two heartbeats, without waiting for the election timeout.
        */
       readonly isGone?: boolean
     }
@@ -214,12 +222,14 @@ export type RaftEvent =
 export type RaftEffect =
   | {
       readonly type: 'persist'
-      /** Grows by one with each. */
+      /** Numbers the `persist` effects consecutively. */
       readonly sequence: number
       readonly hardState?: HardState
-      /** The first one overwrites whatever the log has at its index and after. */
+      /** The entries to write. They replace the log from the first entry's index onwards. */
       readonly entries: readonly Entry[]
-      /** The log starts anew after this snapshot, which is already durable: all entries it had are dropped. `entries` come after. */
+      /**
+       * Discards the log and restarts it after this snapshot, which is already durable. `entries` follow it.
+       */
       readonly snapshot?: SnapshotMeta
     }
   | { readonly type: 'send'; readonly message: Message; readonly after: number }
@@ -283,31 +293,37 @@ export type RaftEffect =
   | { readonly type: 'compactLog'; readonly index: number }
 
 export interface RaftOptions {
+  /** This node's ID. */
   readonly id: NodeId
-  /** Follower waits between this and one and a half times this without a leader before it campaigns (default 1000). Pre-vote and check-quorum use it too. */
+  /**
+   * A follower campaigns after 1 to 1.5 times this many milliseconds without a leader. Pre-vote and
+   * check-quorum use it too. Default: 1,000.
+   */
   readonly electionTimeoutMs: number
-  /** Leader's silence is at most this (default 100); well under the election timeout. */
+  /** The heartbeat interval in milliseconds. Keep it well below the election timeout. Default: 100. */
   readonly heartbeatMs: number
-  /** Bytes of entries in one message (default 1 MiB; at least one entry is sent). */
+  /** The maximum bytes of entries per message, though one entry is always sent. Default: 1 MiB. */
   readonly messageBytesMax: number
-  /** Messages with entries in flight to a follower (default 64). */
+  /** The maximum number of unacknowledged append messages per follower. Default: 64. */
   readonly inflightMessagesMax: number
-  /** Bytes of entries in flight to a follower (default 8 MiB). */
+  /** The maximum bytes of unacknowledged entries per follower. Default: 8 MiB. */
   readonly inflightBytesMax: number
-  /** Bytes of uncommitted entries past which proposals are dropped (default 64 MiB). */
+  /** The maximum bytes of uncommitted entries. Further proposals are rejected. Default: 64 MiB. */
   readonly uncommittedBytesMax: number
-  /** Reads waiting for a read index past which more are dropped (default 100 000). */
+  /** The maximum number of reads waiting for a read index. Further reads are rejected. Default: 100,000. */
   readonly pendingReadsMax: number
   /**
-   * Lease reads (thesis section 6.4.1): with a value > 0, below 1 and the same on all members, a leader serves reads without asking, for `electionTimeoutMs * (1 - leaseDriftMax)` after the
-   * sending of the last round that a quorum has answered. It is safe because who has heard a leader votes for nobody for an election timeout, in no term and
-   * not after a restart; a transfer of leadership, which overrides that, ends the leases of the term. The assumption: no two members' monotonic clocks differ in rate by more than this share over an
-   * election timeout, and no virtual machine is paused without its clock going on. Default 0: every read is confirmed by a quorum (ReadIndex).
+   * Enables lease reads (thesis section 6.4.1) if above 0. It is the largest fraction, below 1, by which
+   * members' clock rates may differ. Use the same value on all members.
+   *
+   * A leader then serves reads locally for `electionTimeoutMs * (1 - leaseDriftMax)` after sending a round
+   * that a quorum acknowledged. A leadership transfer ends the lease. Reads can be stale if clocks drift
+   * further, or stop while a virtual machine is paused. Default: 0, so a quorum confirms every read.
    */
   readonly leaseDriftMax: number
   /**
-   * When all is committed, the followers are told so after this long (default 0: at once), unless entries have told them meanwhile. Where a client waits for each of its writes,
-   * one millisecond saves two messages to and from each follower; watches and reads on followers see a commit that much later.
+   * How many milliseconds an idle leader waits before announcing a commit. A delay of 1 saves messages under
+   * sequential writes, but delays watches and reads on followers. Default: 0.
    */
   readonly announceDelayMs: number
 }
@@ -327,28 +343,28 @@ export const raftDefaults: Omit<RaftOptions, 'id'> = {
 /** What a node finds on its disk when it starts. */
 export interface RestoredState {
   readonly hardState: HardState
-  /** Absent in a log that was never compacted; the configuration is then `initialConfiguration`. */
+  /** The latest snapshot. If there is none, `initialConfiguration` applies. */
   readonly snapshot?: SnapshotMeta
-  /** Where members may lie: SHA-256 of the snapshot's content. */
+  /** In Byzantine protocols, the SHA-256 of the snapshot's contents. */
   readonly snapshotDigest?: Uint8Array
   /** The entries after the snapshot, or, where more were kept, from any earlier index on. */
   readonly entries: readonly Entry[]
   readonly initialConfiguration: Configuration
   /**
-   * Where the log of this member ended when it gave up its place in the group, if it had one before: that log is gone, `hardState` is kept. Until the new log is as
-   * up-to-date the member stands in elections for the old one: it votes for no candidate that is behind, and is none.
+   * Where this member's log ended before it was discarded. Until the new log catches up to here, the member
+   * neither campaigns nor votes for a candidate that is behind this position.
    */
   readonly votingFloor?: LogPosition
 }
 
-/** How far a follower is, as the leader sees it. */
+/** A follower's replication progress, as the leader sees it. */
 export interface ProgressStatus {
   readonly state: 'probe' | 'replicate' | 'snapshot'
   readonly matchIndex: number
   readonly nextIndex: number
   readonly inflightMessages: number
   readonly lastReplyMs: number
-  /** It no longer has what it had acknowledged as durable: see the effect `peerLostData`. */
+  /** Whether the follower has lost entries that it had acknowledged as durable. */
   readonly hasLostData: boolean
 }
 
@@ -357,27 +373,24 @@ export interface RaftStatus {
   readonly role: Role
   readonly term: number
   readonly vote: NodeId
-  /** 0: unknown. */
+  /** The leader's ID, or 0 if it is unknown. */
   readonly leader: NodeId
   readonly commitIndex: number
   readonly appliedIndex: number
   readonly firstIndex: number
   readonly lastIndex: number
   readonly lastTerm: number
-  /** Up to here this node's own disk has the log. */
+  /** The last log index that is durable on this node. */
   readonly persistedIndex: number
-  /** The newest in the log: the one in use. */
+  /** The configuration in use, which is the latest in the log. */
   readonly configuration: Configuration
-  /**
-   * Of the entry that holds it; 0 for the first of all; the snapshot's index where it came with a snapshot. It is committed when the commit index has
-   * reached it.
-   */
+  /** The index of the entry or snapshot that holds the configuration, or 0 for the initial one. */
   readonly configurationIndex: number
-  /** May lead: see `setEligible`. */
+  /** Whether this node may become leader. */
   readonly isEligible: boolean
-  /** Leader only: of every other voter and learner, and for an election timeout of those who have just left. */
+  /** On the leader, the progress of every other member. Removed members stay for one election timeout. */
   readonly progress: ReadonlyMap<NodeId, ProgressStatus>
-  /** When `tick` has something to do next. */
+  /** When the next `tick` event is due, in monotonic milliseconds. */
   readonly nextDeadlineMs: number
   /** Leader only: it has committed an entry of its own term, so it knows the commit index (thesis section 6.4). */
   readonly committedInTerm: boolean

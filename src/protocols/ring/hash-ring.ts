@@ -2,14 +2,16 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { KeyHash } from './key-hash.ts'
 
+/** Options for constructing a {@link HashRing}. */
 export interface HashRingOptions {
   /**
-   * Points on the ring for a member of weight 1. Default 2000: of 100 members the largest share is then at most a tenth over the mean; with 150 it is about a fifth, for a
-   * thirteenth of the memory (some 12 bytes a point). With more than 1,000 members, fewer do. 1..10,000.
+   * The number of ring points per unit of weight, from 1 to 10,000, at about 12 bytes each. Default: 2,000,
+   * which keeps the busiest of 100 members within 10% of the mean; 150 gives about 20%.
    */
   readonly virtualNodes?: number
 }
 
+/** The default virtual node count and load factor of hash rings. */
 export const hashRingDefaults = { virtualNodes: 2_000, loadFactor: 1.25 } as const
 
 /** 2^20: a point packs its hash (32 bits) and its member's index (20 bits) into one double's 52 exact bits. */
@@ -34,13 +36,21 @@ interface Ring {
 }
 
 /**
- * Consistent hashing (Karger et al., 1997) with virtual nodes and weights. A key belongs to the member of the first point at
- * or after the key's place, going round; its place is the start of the 2^18th part of the ring that its hash falls into. Two rings with the same members and weights agree on every key, in any process.
+ * Consistent hashing (Karger et al., 1997) with virtual nodes and weights. Rings with the same members and
+ * weights agree on every key, in any process.
  *
- * - Adding a member takes keys only from others to it, removing one moves only its own keys: about 1/n of all.
- * - A lookup is one look into a table of 512 KiB, whatever the number of points. A change is done at the next lookup, O(points log points), and several changes at once.
+ * - Adding or removing a member moves only that member's keys, about 1/n of the total.
+ * - Lookups take constant time, using a 512 KiB table that is rebuilt at the first lookup after a change.
+ * - The hash is not keyed, so an attacker who chooses keys can overload one member.
  *
- * Not for keys that an adversary may choose in order to burden one member: the hash has no secret.
+ * @example
+ * ```ts
+ * import { createKeyHash, HashRing } from 'althing/traffic'
+ *
+ * const ring = new HashRing(await createKeyHash())
+ * for (const server of ['a', 'b', 'c']) ring.add(server)
+ * console.log(ring.owner('user:17'))
+ * ```
  */
 export class HashRing {
   readonly #hash: KeyHash
@@ -56,16 +66,20 @@ export class HashRing {
     this.#virtualNodes = virtualNodes
   }
 
+  /** The number of members. */
   get size(): number {
     return this.#weights.size
   }
 
-  /** Members by name, with their weights. */
+  /** Returns each member's weight, by name. */
   members(): ReadonlyMap<string, number> {
     return new Map([...this.#weights].sort(([a], [b]) => (a < b ? -1 : 1)))
   }
 
-  /** Adds the member, or gives it another weight. A weight of 2 owns twice the share of 1. Weights: 0.01..100. */
+  /**
+   * Adds a member or changes its weight (default 1). Its share of keys is proportional to its weight. Throws
+   * `invalid-argument` unless the weight is from 0.01 to 100.
+   */
   add(member: string, weight = 1): void {
     if (!(weight >= 0.01 && weight <= 100)) throw invalidArgument('weight', weight, 'a number in 0.01..100')
     if (this.#weights.get(member) === weight) return
@@ -76,7 +90,7 @@ export class HashRing {
     this.#ring = undefined
   }
 
-  /** False when there was no such member. */
+  /** Removes a member. Returns `false` if it was not present. */
   remove(member: string): boolean {
     if (!this.#weights.delete(member)) return false
     this.#points.delete(member)
@@ -84,13 +98,13 @@ export class HashRing {
     return true
   }
 
-  /** `undefined` only when the ring is empty. */
+  /** Returns the member that owns a key, or `undefined` if there are no members. */
   owner(key: string): string | undefined {
     const { members, placeOwners } = this.#current()
     return members[placeOwners[this.#hash(key) >>> placeShift] as number]
   }
 
-  /** The first `count` distinct members from the key's place on, in ring order: all members when there are fewer. */
+  /** Returns up to `count` distinct members for a key: its owner, then those that would take over in turn. */
   owners(key: string, count: number): string[] {
     const found: string[] = []
     for (const member of this.walk(key)) {
@@ -100,7 +114,7 @@ export class HashRing {
     return found
   }
 
-  /** Every member once, in the order in which they would inherit the key. */
+  /** Yields every member once, in the order in which they would take over the key. */
   *walk(key: string): Generator<string, void> {
     const ring = this.#current()
     const total = ring.hashes.length
@@ -117,9 +131,9 @@ export class HashRing {
   }
 
   /**
-   * Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2016): the first member in ring order whose load,
-   * with this key, stays within `factor` times its fair share of the total. `loadOf` tells the load each member has now.
-   * With `factor` > 1 some member always has room. `undefined` only when the ring is empty.
+   * Returns the first member for a key whose load would stay within `factor` (default 1.25) times its fair
+   * share, or `undefined` if the ring is empty. `loadOf` reports a member's current load. This is consistent
+   * hashing with bounded loads (Mirrokni et al., 2016).
    */
   ownerWithinLoad(
     key: string,

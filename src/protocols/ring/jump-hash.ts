@@ -1,6 +1,7 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
+/** The largest bucket count that {@link jumpHash} accepts. */
 export const jumpBucketsMax = 2 ** 31 - 1
 
 /** The multiplier of the paper's generator, 2862933555777941757, in two halves. */
@@ -8,10 +9,11 @@ const multiplierHigh = 0x27bb2ee6
 const multiplierLow = 0x87b0b0fd
 
 /**
- * Jump consistent hash (Lamping and Veach, 2014): the bucket, 0..`buckets`-1, of a key of 64 bits. No memory, O(log buckets), shares as even as chance allows. From n to n+1
- * buckets 1/(n+1) of the keys move, all to the new one. Buckets come and go only at the end: for numbered shards, not for members that may fail. Weights: give a member several buckets.
+ * Maps a key to a bucket from 0 to `buckets - 1` with jump consistent hash (Lamping and Veach, 2014). Adding
+ * a bucket moves only the keys that it receives. Only the last bucket can be removed, so use it for numbered
+ * shards rather than servers that may fail.
  *
- * `key`: a hash. A number is a whole one of 0..2^53-1; of a bigint the lowest 64 bits count.
+ * `key` is a hash: a non-negative safe integer, or a bigint whose low 64 bits are used.
  */
 export function jumpHash(key: number | bigint, buckets: number): number {
   wholeNumber('buckets', buckets, 1, jumpBucketsMax)

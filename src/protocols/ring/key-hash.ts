@@ -1,7 +1,7 @@
 import { keyText } from '../../core/base/key-text.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 
-/** A text to an integer in 0..2^32-1, the same in every process and version. */
+/** Hashes a string to an unsigned 32-bit integer, identically in every process and version. */
 export type KeyHash = (text: string) => number
 
 // As signed 32-bit integers, which are what the multiplications work on.
@@ -15,8 +15,7 @@ const prime5 = 0x165667b1 | 0
 const shortCharsMax = 96
 
 /**
- * XXH32 with seed 0 of the text's UTF-8 (xxHash specification, 0.1.1). Asynchronous only because the WebAssembly module is
- * compiled first; the function itself is synchronous.
+ * Loads the WebAssembly hash function for rings: XXH32 with seed 0, over UTF-8. The function is synchronous.
  */
 export async function createKeyHash(): Promise<KeyHash> {
   const { h32 } = await lateModule(async () => (await import('xxhash-wasm')).default())

@@ -9,11 +9,10 @@ interface Member {
 }
 
 /**
- * Rendezvous hashing, "highest random weight" (Thaler and Ravishankar, 1998), with weights by the logarithmic method (Schindelhauer and Schomaker, 2005). A key
- * belongs to the member with the highest score for it. Two with the same members and weights agree on every key, in any process.
- *
- * - Shares are as even as the hash: no points, nothing to tune. A change of the members moves only keys of, or to, the member that changed.
- * - A lookup looks at every member, O(n): for tens of members. Many keys and hundreds of members are for {@link HashRing}.
+ * Weighted rendezvous hashing (Thaler and Ravishankar, 1998; Schindelhauer and Schomaker, 2005). A key
+ * belongs to the member that scores highest for it, in any process. It needs no tuning, and a membership
+ * change moves only that member's keys. Lookups take O(n), so prefer {@link HashRing} for hundreds of
+ * members.
  */
 export class Rendezvous {
   readonly #hash: KeyHash
@@ -25,23 +24,27 @@ export class Rendezvous {
     this.#hash = hash
   }
 
+  /** The number of members. */
   get size(): number {
     return this.#members.length
   }
 
-  /** Members by name, with their weights. */
+  /** Returns each member's weight, by name. */
   members(): ReadonlyMap<string, number> {
     return new Map(this.#members.map(({ name, weight }) => [name, weight]))
   }
 
-  /** Adds the member, or gives it another weight. A weight of 2 owns twice the share of 1. Weights: 0.01..100. */
+  /**
+   * Adds a member or changes its weight (default 1). Its share of keys is proportional to its weight. Throws
+   * `invalid-argument` unless the weight is from 0.01 to 100.
+   */
   add(member: string, weight = 1): void {
     if (!(weight >= 0.01 && weight <= 100)) throw invalidArgument('weight', weight, 'a number in 0.01..100')
     const others = this.#members.filter(({ name }) => name !== member)
     this.#keep([...others, { name: member, weight, hash: this.#hash(member) }])
   }
 
-  /** False when there was no such member. */
+  /** Removes a member. Returns `false` if it was not present. */
   remove(member: string): boolean {
     const others = this.#members.filter(({ name }) => name !== member)
     const wasThere = others.length < this.size
@@ -49,7 +52,7 @@ export class Rendezvous {
     return wasThere
   }
 
-  /** `undefined` only when there is no member. */
+  /** Returns the member that owns a key, or `undefined` if there are no members. */
   owner(key: string): string | undefined {
     const keyHash = this.#hash(key)
     let best: Member | undefined
@@ -63,7 +66,7 @@ export class Rendezvous {
     return best?.name
   }
 
-  /** The first `count` members by score: all when there are fewer. The next of them inherits the key when one leaves. */
+  /** Returns up to `count` distinct members for a key: its owner, then those that would take over in turn. */
   owners(key: string, count: number): string[] {
     const keyHash = this.#hash(key)
     const scored = this.#members.map((member) => ({ name: member.name, score: this.#score(keyHash, member) }))

@@ -2,19 +2,23 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
 /**
- * How the 63 bits of an id are used, from the highest: milliseconds since `epochMs`, datacentre, worker, sequence within the
- * millisecond. The sign bit stays 0, so an id is a positive number in every language (Twitter Snowflake, 2010).
+ * The fields of a Snowflake ID, from the highest bits: time, data center, worker and sequence. They total at
+ * most 63 bits, so an ID fits a signed 64-bit integer.
  */
 export interface SnowflakeLayout {
-  /** Milliseconds since 1970 of the id time 0. */
+  /** The time from which timestamps count, in Unix milliseconds. Default: 2024-01-01 UTC. */
   readonly epochMs: number
+  /** The number of bits for the millisecond timestamp. Default: 41. */
   readonly timeBits: number
+  /** The number of bits for the data center. Default: 5. */
   readonly datacentreBits: number
+  /** The number of bits for the worker ID. Default: 5. */
   readonly workerBits: number
+  /** The number of bits for the sequence within a millisecond. Default: 12. */
   readonly sequenceBits: number
 }
 
-/** 41 bits of milliseconds last until September 2093. */
+/** The default Snowflake layout. Its timestamps last from 2024 until September 2093. */
 export const defaultLayout: SnowflakeLayout = {
   // 2024-01-01T00:00:00Z
   epochMs: 1_704_067_200_000,
@@ -24,16 +28,19 @@ export const defaultLayout: SnowflakeLayout = {
   sequenceBits: 12,
 }
 
-/** What an id says of itself. */
+/** The decoded fields of a Snowflake ID. */
 export interface SnowflakeParts {
   /** Milliseconds since the layout's epoch. */
   readonly time: number
+  /** The data center number. */
   readonly datacentre: number
+  /** The worker ID within the data center. */
   readonly worker: number
+  /** The ID's sequence number within its millisecond. */
   readonly sequence: number
 }
 
-/** 2^63 - 1: the greatest id, of 19 digits. */
+/** The largest Snowflake ID, 2^63 - 1. */
 export const snowflakeMax = 2n ** 63n - 1n
 const textChars = 19
 
@@ -63,7 +70,7 @@ export function composeSnowflake(layout: SnowflakeLayout, parts: SnowflakeParts)
   return time | (BigInt(node) << BigInt(layout.sequenceBits)) | BigInt(parts.sequence)
 }
 
-/** The inverse of {@link composeSnowflake}. Throws `invalid-argument` for what is no id of this layout. */
+/** Splits a Snowflake ID into its fields. Throws `invalid-argument` if it does not fit the layout. */
 export function parseSnowflake(id: bigint | string, layout: SnowflakeLayout = defaultLayout): SnowflakeParts {
   const value = snowflakeOf(id)
   const node = Number(
@@ -89,12 +96,12 @@ export function snowflakeOf(id: bigint | string): bigint {
   return value
 }
 
-/** 19 digits with zeros in front: texts sort as the ids do. */
+/** Formats a Snowflake ID as 19 zero-padded digits, which sort in ID order. */
 export function snowflakeText(id: bigint): string {
   return snowflakeOf(id).toString().padStart(textChars, '0')
 }
 
-/** The id as a number. Throws `invalid-argument` past 2^53 - 1, where a number would be another id. */
+/** Converts a Snowflake ID to a number. Throws `invalid-argument` above 2^53 - 1, where precision is lost. */
 export function snowflakeNumber(id: bigint): number {
   if (id < 0n || id > BigInt(Number.MAX_SAFE_INTEGER))
     throw invalidArgument(

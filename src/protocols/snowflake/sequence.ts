@@ -1,6 +1,6 @@
 import { composeSnowflake, type SnowflakeLayout } from './layout.ts'
 
-/** What to do when the wall clock shows less than it has shown before. */
+/** What an ID generator does when the system clock moves backwards. */
 export type OnClockBack = 'wait' | 'borrow' | 'throw'
 
 /** Why there is no id now. Times are in milliseconds. */

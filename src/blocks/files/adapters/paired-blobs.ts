@@ -16,15 +16,19 @@ import {
 import { blobAdapters } from './blob-adapters.ts'
 import { shardAdapters } from '../../shards/adapters/shard-adapters.ts'
 
-/** Where blobs are kept, with the login for that server. S3 takes the id of an access key as `user`, its secret as `password`, and a session's `token`. */
+/**
+ * The location of blob storage and its credentials. For S3, pass the access key ID as `user`, the secret as
+ * `password`, and any session token as `token`.
+ */
 export interface BlobPlace extends ClientSecurity {
+  /** `memory:`, `file:FOLDER`, `althing://HOST:PORT` or `s3://BUCKET/PREFIX`. */
   readonly url: string
 }
 
-/** A place that keeps the blobs for a store elsewhere. */
+/** Blob storage that is separate from the store's own engine. */
 export interface PairedBlobs {
   openBlobs(): Promise<Blobs>
-  /** After its clients. */
+  /** Closes the connection. Close everything that was opened from it first. */
   close(): Promise<void>
 }
 

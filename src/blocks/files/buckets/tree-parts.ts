@@ -15,6 +15,6 @@ export interface TreeParts {
   readonly reader: FileReader
   readonly writes: FileWrites
   readonly directories: DirectoryChanges
-  /** Runs work that changes files. It ends with the service, and with `signal`. */
+  /** Runs work that changes files. It is aborted when the service closes or `signal` fires. */
   changing<T>(signal: AbortSignal, work: (either: AbortSignal) => Promise<T>): Promise<T>
 }

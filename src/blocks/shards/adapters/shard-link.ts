@@ -17,7 +17,7 @@ export interface ShardCall extends CallOptions {
   readonly to: 'leader' | 'nearest'
   /** Under overload, `new` work fails at once and `finishing` work goes first. Other requests are sent again. */
   readonly work?: 'new' | 'finishing' | undefined
-  /** Throws for an answer that is a refusal without a look at earlier attempts. */
+  /** Inspects a reply, and throws if the shard rejected the call without checking for earlier attempts. */
   readonly check?: (answer: unknown) => void
 }
 
@@ -29,7 +29,7 @@ interface Copies {
 
 const newestWithinMs = 1_500
 
-/** The way to the shards of a cluster, over one connection to each node. */
+/** Routes requests to a cluster's shards, over one connection per node. */
 export class ShardLink {
   readonly timeoutMs: number
   readonly #world: World
@@ -60,7 +60,7 @@ export class ShardLink {
     return placed
   }
 
-  /** Where group 1 has no leader, one node's map is better than none. */
+  /** Fetches the latest shard map. If the cluster has no leader, it falls back to one node's copy. */
   newestMap(name: string, options: CallOptions = {}): Promise<PlacedMap> {
     const timeoutMs = Math.min(newestWithinMs, options.timeoutMs ?? this.timeoutMs)
     return this.map(name, Number.MAX_SAFE_INTEGER, { ...options, timeoutMs }).catch((error: AlthingError) =>
@@ -76,12 +76,12 @@ export class ShardLink {
     return JSON.parse(String(await this.#read([shardVerbs.list], options))) as ShardSettings[]
   }
 
-  /** `undefined`: that node has no copy. */
+  /** Fetches the status of a shard's replica on one node, or `undefined` if that node has none. */
   async report(shard: number, address: string, options: CallOptions): Promise<CopyReport | undefined> {
     return ((await this.#read([shardVerbs.report, shard], options, () => address)) ?? undefined) as CopyReport
   }
 
-  /** An operator's call, which is sent again only where it surely did nothing or `mayRepeat`. */
+  /** Sends an admin request. It is retried only if it certainly had no effect, or if `mayRepeat` is set. */
   operate(name: string, argument: Plain, options: CallOptions = {}, mayRepeat = false): Promise<unknown> {
     return this.#call(
       { method: methods.operate, body: [name, argument], isMutation: true, isOnce: !mayRepeat },
@@ -97,7 +97,7 @@ export class ShardLink {
     }
   }
 
-  /** Tries the copies of the shard until one answers. Rejects with `not-found` when the shard is no more. */
+  /** Tries the shard's replicas until one replies. Throws `not-found` if the shard no longer exists. */
   async ask(shard: number, request: unknown, call: ShardCall): Promise<unknown> {
     const isMutation = call.kind !== 'read'
     const isLocal = call.to === 'nearest'
@@ -131,7 +131,7 @@ export class ShardLink {
     this.#pool.close()
   }
 
-  /** Each shard has its own, so one that is hot or down holds up no other. */
+  /** Returns the shard's own limiter of calls in flight, so that a slow shard does not delay others. */
   windowOf(shard: number): CallWindow {
     if (!this.#windows.has(shard)) this.#windows.set(shard, new CallWindow(this.#world, this.#reserveShare))
     return this.#windows.get(shard) as CallWindow

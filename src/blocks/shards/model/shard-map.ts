@@ -6,19 +6,19 @@ import { intervalsOf, type Position, type Spans, union, without } from './spans.
 import type { TxnMutation } from '../../../core/model/txn.ts'
 
 export interface MappedShard {
-  /** Of its group. */
+  /** The ID of the shard's replication group. */
   readonly id: number
   readonly replication: Replication
-  /** Empty while it waits for its first keys, and after a merge. */
+  /** The key ranges that the shard owns. Empty before its first transfer, and after it is merged away. */
   readonly spans: Spans
-  /** The id of the last transfer that changed `spans`; 0: none. The shard knows it too, and refuses a range that was divided by another map. */
+  /** The ID of the last transfer that changed `spans`, or 0. Shards use it to reject stale routing. */
   readonly epoch: number
   /** No key has come to it from another shard after this revision. */
   readonly since: number
 }
 
 export interface Transfer extends ShardTransfer {
-  /** Counted from 1. */
+  /** The transfer's sequence number, from 1. */
   readonly id: number
   readonly spans: Spans
 }
@@ -26,15 +26,15 @@ export interface Transfer extends ShardTransfer {
 /** A sharded store. Kept as JSON under `\0shards/NAME` of group 1. Every position is in the spans of exactly one shard. */
 export interface ShardMap {
   readonly settings: ShardSettings
-  /** The id of its first shard: a later store of the same name has another. */
+  /** The ID of the store's first shard. It tells the store from a later one with the same name. */
   readonly id: number
   readonly version: number
   readonly shards: readonly MappedShard[]
-  /** In their order. One stays until its source has let go of the keys. */
+  /** Unfinished key transfers, in order. Each is listed until its source shard has dropped the keys. */
   readonly transfers: readonly Transfer[]
   /** How many transfers have changed the spans. */
   readonly handovers: number
-  /** Changes up to here may have been made in a shard that is no more. */
+  /** Changes up to this revision may belong to a shard that no longer exists. */
   readonly forgottenRevision: number
 }
 

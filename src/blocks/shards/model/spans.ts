@@ -1,7 +1,7 @@
 import type { ByteString } from '../../../core/base/bytes.ts'
 import { firstWhere } from '../../../core/base/first-where.ts'
 
-/** Where a key lies among the shards: see `division.ts`. */
+/** A key's position in the space that is divided among the shards. */
 export type Position = ByteString
 
 /** A set of positions, as the rising list of where it begins and ends: `['a', 'c', 'x']` is from `a` up to `c`, and from `x` on. */

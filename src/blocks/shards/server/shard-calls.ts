@@ -19,7 +19,7 @@ export const shardVerbs = {
 /** The number of these calls in the client protocol. */
 export const shardMethod = 15
 
-/** Where the copies of a shard belong; the first is the one that should lead. */
+/** The nodes assigned to a shard's replicas. The first is the preferred leader. */
 export interface ShardPlace {
   readonly id: number
   readonly copies: readonly Omit<CopyStatus, 'report'>[]

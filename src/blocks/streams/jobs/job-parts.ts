@@ -8,16 +8,16 @@ import type { Shelf } from '../state/shelf.ts'
 import { StoreShelf } from '../state/store-shelf.ts'
 import { type InstanceId, instancesOf, type JobRecord } from './job-records.ts'
 
-/** What the service gives to all that works on jobs. */
+/** The dependencies that the stream service passes to its jobs. */
 export interface JobParts {
   readonly store: Store
   readonly world: World
   readonly keeper: LeaseKeeper
   readonly topics: TopicInternals
   readonly program: string
-  /** By `JOB/STAGE`: users' own aggregates with panes, of the jobs that this process has run. */
+  /** The custom sliding-window aggregates of jobs that this process has run, keyed by `JOB/STAGE`. */
   readonly paneAggregates: Map<string, AnyAggregate>
-  /** Default: the folder is one of the world's disk. */
+  /** Opens the folder of `checkpoints: 'file:FOLDER'`. By default, it is on the world's disk. */
   readonly openDisk: ((folder: string) => Disk) | undefined
 }
 

@@ -16,15 +16,19 @@ import {
 import { shardAdapters } from '../../shards/adapters/shard-adapters.ts'
 import { topicAdapters } from './topic-adapters.ts'
 
-/** Where topics are kept, with the login for that server. Only a cluster is shown the login in the environment. */
+/**
+ * The server that stores topics, and its credentials. Credentials from environment variables are sent only to
+ * an Althing cluster.
+ */
 export interface LogPlace extends ClientSecurity {
+  /** The server's `kafka://`, `redis://`, `nats://` or `althing://` URL. */
   readonly url: string
 }
 
-/** A server that keeps the topics for a store on another. */
+/** Topic storage that is separate from the store's own engine. */
 export interface PairedLog {
   openLog(): Promise<Log>
-  /** After its logs. */
+  /** Closes the connection. Close everything that was opened from it first. */
   close(): Promise<void>
 }
 

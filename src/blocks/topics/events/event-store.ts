@@ -24,35 +24,42 @@ import { ReadModel } from './read-model.ts'
 import { type Loaded, Snapshot, type SnapshotOptions } from './snapshots.ts'
 import { appendCodec, type Head, Streams } from './streams.ts'
 
+/** Options for `topics.events`. */
 export interface EventStoreOptions<Types extends EventTypes>
   extends Pick<TopicOptions<never>, 'partitions' | 'compression'> {
+  /** The event types by name, each with its schema, version, and upgrades from older versions. */
   readonly types: Types
 }
 
-/** Makes a state of a stream's events. */
+/** A reducer that computes state from a stream's events. */
 export interface Fold<Types extends EventTypes, State> {
+  /** Returns the state of an empty stream. */
   initial(): State
+  /** Returns the state after one more event. */
   apply(state: State, event: StreamEvent<Types>): State
-  /** The state must then be plain JSON. Default: every load reads the whole stream. */
+  /** Enables snapshots, which need a plain JSON state. By default, every load replays the whole stream. */
   readonly snapshot?: SnapshotOptions
 }
 
+/** Options for `EventStore.execute`. */
 export interface ExecuteOptions extends WriteOptions {
-  /** Names the change. A call that is repeated with the same id gets the first one's result. Default: random. */
+  /** An idempotency key. Repeating a call with the same ID returns the first result. Default: a random ID. */
   readonly id?: string
 }
 
+/** Options for `EventStore.append`. */
 export interface AppendOptions extends ExecuteOptions {
   /** The version that the stream must have; 0 for a new stream. */
   readonly expectedVersion: number
 }
 
+/** Options for `EventStore.read`. */
 export interface ReadStreamOptions extends CallOptions {
-  /** Only the events above this version. Default 0. */
+  /** Reads only the events after this version. Default: 0. */
   readonly after?: number
 }
 
-/** The events that a command causes; none if there is nothing to do. It throws to refuse the command. */
+/** A command handler. It returns the events to append, possibly none, or throws to reject the command. */
 export type Decide<Types extends EventTypes, State> = (
   state: State,
   version: number,
@@ -62,9 +69,9 @@ export type Decide<Types extends EventTypes, State> = (
 const idsRemembered = 100
 const conflictPauses = { minMs: 2, maxMs: 200 }
 
-/** Streams of events in one topic, each stream with a version of its own. */
+/** An event store: many independently versioned event streams in one topic. */
 export class EventStore<Types extends EventTypes = EventTypes> {
-  /** Of the topic. */
+  /** The name of the topic. */
   readonly name: string
   readonly #access: TopicAccess
   readonly #partitions: number | undefined
@@ -87,7 +94,10 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     this.#projectionParts = { access, topic, prefix, codec: this.#codec, streams: this.#streams }
   }
 
-  /** Stores all events or none, and resolves with the stream's new version. Rejects with `conflict` (`details.actual`) when the stream has another version than expected. */
+  /**
+   * Appends events atomically, and returns the stream's new version.
+   * @throws `conflict` if the stream is not at `expectedVersion`. `details.actual` has its version.
+   */
   async append(stream: string, events: readonly NewEvent<Types>[], options: AppendOptions): Promise<number> {
     assertKnownOptions(options, ['expectedVersion', 'id', 'fence', ...callOptionNames])
     const { expectedVersion, id, fence, ...call } = options
@@ -97,7 +107,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     return await this.#whileOpen(call, (open) => this.#append(change, events, { ...open, fence }))
   }
 
-  /** The events that the stream has when the loop begins, oldest first. */
+  /** Yields the events that the stream has when iteration starts, oldest first. */
   read(stream: string, options: ReadStreamOptions = {}): AsyncIterable<StreamEvent<Types>> {
     assertKnownOptions(options, ['after', ...callOptionNames])
     const { after = 0, ...call } = options
@@ -106,7 +116,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     return eachWithAnySignal([call.signal], (signal) => this.#read(stream, after, { ...call, signal }))
   }
 
-  /** The state after every append that was acknowledged before this call. */
+  /** Computes a stream's state and version, including every append acknowledged before this call. */
   async load<State>(
     stream: string,
     fold: Fold<Types, State>,
@@ -120,8 +130,9 @@ export class EventStore<Types extends EventTypes = EventTypes> {
   }
 
   /**
-   * Loads the stream, asks `decide`, and appends its events. If another writer was faster it does all again, for at most `timeoutMs` (default 5000); then it
-   * rejects with `conflict`. Resolves with the stream's new version.
+   * Loads a stream's state, calls `decide`, appends its events, and returns the new version. It starts over
+   * if another writer appends first.
+   * @throws `conflict` if it has not succeeded within `timeoutMs` (default: 5,000).
    */
   async execute<State>(
     stream: string,
@@ -150,12 +161,12 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     })
   }
 
-  /** Declares one version of a read model. It does nothing before its `start`. */
+  /** Defines a projection, which builds a read model from the events. Call its `start` to run it. */
   projection(name: string, options: ProjectionOptions<Types>): Projection<Types> {
     return new Projection(this.#projectionParts, name, options)
   }
 
-  /** Reads what the live version of a projection has written. */
+  /** Returns a reader for the state of a projection's live version. */
   readModel<Value = unknown>(name: string): ReadModel<Value> {
     return new ReadModel(this.#access, this.#prefix, name)
   }

@@ -9,24 +9,28 @@ import {
   type TypedData,
 } from '../../../core/messages/types/message-type.ts'
 
-/** The kinds of events by name, each with its schema, its version and the upgrades of older versions. */
+/** The event types by name, each with its schema, version, and upgrades from older versions. */
 export type EventTypes = Readonly<Record<string, MessageTypeOptions<unknown>>>
 
+/** An event to append. */
 export type NewEvent<Types extends EventTypes> = {
   [Type in keyof Types & string]: {
+    /** The name of one of the event store's `types`. */
     readonly type: Type
+    /** The payload. */
     readonly data: Types[Type] extends MessageTypeOptions<infer Data> ? Data : never
   }
 }[keyof Types & string]
 
-/** An event as it is read: in today's form. */
+/** A stored event, with its data upgraded to the current version of its type. */
 export type StreamEvent<Types extends EventTypes> = NewEvent<Types> & {
+  /** The name of the stream that the event belongs to. */
   readonly stream: string
-  /** Its number in the stream, from 1. */
+  /** The event's position in its stream, from 1. */
   readonly version: number
-  /** The `id` of its append. */
+  /** The idempotency key of the append that stored the event. */
   readonly id: string
-  /** Of its append, by the writer's clock. */
+  /** When the event was appended, in Unix milliseconds by the writer's clock. */
   readonly timeMs: number
 }
 

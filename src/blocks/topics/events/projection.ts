@@ -20,24 +20,29 @@ import type { Append, EventCodec, EventTypes, StreamEvent } from './event-types.
 import { ProjectionKeys } from './read-model.ts'
 import type { Streams } from './streams.ts'
 
-/** The keys of one version of a projection. */
+/** The key-value state that a projection updates. Each version has its own. */
 export interface ProjectionState extends Pick<TopicTransaction, 'get' | 'delete'> {
+  /** Sets a key, atomically with the projection's progress. */
   put(key: string, value: unknown): void
-  /** For work outside the store: fires when the projection stops, or another process takes over. */
+  /** Fires when the projection stops or another process takes over. Pass it to external calls. */
   readonly signal: AbortSignal
 }
 
+/** Options for `EventStore.projection`. */
 export interface ProjectionOptions<Types extends EventTypes> {
-  /** A new version starts empty, at the first event, beside the others. Default 1. */
+  /** Increase this to rebuild the projection from the first event, alongside older versions. Default: 1. */
   readonly version?: number
-  /** Gets each stream's events in order. Its changes of `state` happen exactly once; anything else that it does, at least once. */
+  /**
+   * Handles each event, in stream order. Changes to `state` apply exactly once, other effects at least once.
+   */
   apply(event: StreamEvent<Types>, state: ProjectionState): unknown
 }
 
+/** Options for `Projection.start`. */
 export interface StartOptions {
-  /** After the death of this process, others take over within this time. Default '10s'. */
+  /** How long it can take for another process to take over if this one crashes. Default: 10 s. */
   readonly ttl?: Duration
-  /** Stops it. */
+  /** Stops the projection in this process. */
   readonly signal?: AbortSignal
 }
 
@@ -55,13 +60,13 @@ const sweepEveryMs = 1_000
 const lookEveryMs = 20
 
 /**
- * One version of a read model. Its processes share the partitions as a consumer group. The topic may hold an append twice, so offsets only say where
- * to read on: what counts is each stream's position, which is committed with the state.
+ * Builds one version of a read model. Processes that run it share the partitions as a consumer group. It
+ * commits each stream's position with its state, so duplicates in the topic are ignored.
  */
 export class Projection<Types extends EventTypes = EventTypes> {
   readonly name: string
   readonly version: number
-  /** Its consumer group, for `topic.lag`. */
+  /** The name of the projection's consumer group. Pass it to `topic.lag`. */
   readonly group: string
   readonly #parts: ProjectionParts<Types>
   readonly #options: ProjectionOptions<Types>
@@ -78,7 +83,9 @@ export class Projection<Types extends EventTypes = EventTypes> {
     this.#options = options
   }
 
-  /** Runs it in this process, from where it was. The first version that ever starts becomes the live one. */
+  /**
+   * Runs the projection in this process, from its saved position. The first version to start becomes live.
+   */
   start(options: StartOptions = {}): Runner {
     assertKnownOptions(options, ['ttl', 'signal'])
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? '10s')
@@ -88,7 +95,9 @@ export class Projection<Types extends EventTypes = EventTypes> {
     )
   }
 
-  /** Resolves when some process has applied all events that were acknowledged before this call. Default `timeoutMs`: no limit. */
+  /**
+   * Waits until all events acknowledged before this call have been applied. There is no timeout by default.
+   */
   async caughtUp(options: CallOptions = {}): Promise<void> {
     assertKnownOptions(options, callOptionNames)
     const { access, topic, streams } = this.#parts

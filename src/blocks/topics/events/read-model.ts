@@ -7,14 +7,19 @@ import { TypedStore } from '../../../core/store/typed-store.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import { callOptionNames } from '../topic-options.ts'
 
+/** Options for `ReadModel.list`. */
 export interface ReadModelListOptions extends CallOptions {
+  /** The maximum number of keys to return. */
   readonly limit?: number
-  /** The first key wanted, to go on where a page ended. */
+  /** The key to start at, inclusive. Use it for pagination. */
   readonly from?: string
 }
 
+/** One page of a read model. */
 export interface ReadModelPage<Value> {
+  /** The entries, sorted by key. */
   readonly items: readonly { readonly key: string; readonly value: Value }[]
+  /** Whether more keys follow this page. */
   readonly more: boolean
 }
 
@@ -48,7 +53,7 @@ export class ProjectionKeys {
   }
 }
 
-/** The keys of a projection's live version. Each call sees one version, also during a switch. */
+/** Reads the state of a projection's live version. A call never mixes versions, even during a promotion. */
 export class ReadModel<Value = unknown> {
   readonly #store: TypedStore<Value>
   readonly #keys: ProjectionKeys
@@ -58,19 +63,20 @@ export class ReadModel<Value = unknown> {
     this.#keys = new ProjectionKeys(prefix, name)
   }
 
-  /** `undefined` before the projection has first started. */
+  /** Returns the live version, or `undefined` if the projection has never started. */
   async version(options: CallOptions = {}): Promise<number | undefined> {
     assertKnownOptions(options, callOptionNames)
     return (await this.#live(options)).version
   }
 
+  /** Returns a key's value, or `undefined` if it is not set. */
   async get(key: string, options: CallOptions = {}): Promise<Value | undefined> {
     assertKnownOptions(options, callOptionNames)
     const { version = 0, revision } = await this.#live(options)
     return (await this.#store.get(this.#keys.state(version, key), { ...options, revision }))?.value
   }
 
-  /** The keys that start with `prefix`, in order. */
+  /** Lists the entries whose keys start with `prefix`, sorted by key. */
   async list(prefix = '', options: ReadModelListOptions = {}): Promise<ReadModelPage<Value>> {
     assertKnownOptions(options, ['limit', 'from', ...callOptionNames])
     const { limit, from = prefix, ...call } = options

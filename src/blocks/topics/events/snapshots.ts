@@ -11,19 +11,20 @@ import { keySegment } from '../../../core/block/names.ts'
 import { jsonCodec } from '../../../core/store/codecs.ts'
 import type { TopicAccess } from '../topic-access.ts'
 
+/** Controls the snapshots that speed up loading an event stream. */
 export interface SnapshotOptions {
-  /** Of the fold: a stream has one snapshot for each name. */
+  /** Identifies the reducer. A stream keeps one snapshot per name. */
   readonly name: string
   /** Raise it whenever the fold changes: snapshots of other versions are ignored. Default 1. */
   readonly version?: number
-  /** A load that has folded so many events saves a snapshot. Default 100. */
+  /** Saves a snapshot when a load has replayed at least this many events. Default: 100. */
   readonly every?: number
 }
 
-/** A stream's state after its event of this version. */
+/** The state of an event stream at a given version. */
 export interface Loaded<State> {
   readonly state: State
-  /** 0: the stream has no events. */
+  /** The version of the last event, or 0 for an empty stream. */
   readonly version: number
 }
 

@@ -15,17 +15,22 @@ import type { TopicOptions } from '../topic-types.ts'
 import { FeedTerm } from './feed-term.ts'
 import { checkUserPrefix } from './user-prefix.ts'
 
-/** `partitions`, `retention` and `compact` count when the topic is made. */
+/**
+ * Options for `topics.feed`. `partitions`, `retention` and `compact` apply only when the topic is created.
+ */
 export interface FeedOptions extends Pick<TopicOptions<never>, 'partitions' | 'retention' | 'compact'> {
-  /** The keys that start with it are published, except those under `/althing/`. */
+  /** The prefix of the keys to publish. Keys under `/althing/` are never published. */
   readonly prefix: string
-  /** A new feed begins with the changes from this revision, and not with the content. If that revision is compacted, the content counts. */
+  /**
+   * Starts a new feed at this revision, without publishing the existing keys first. If the revision has been
+   * compacted, the existing keys are published after all.
+   */
   readonly fromRevision?: number
-  /** After the death of the process that publishes, another takes over within this time. Default '10s'. */
+  /** How long it can take for another process to take over if this one crashes. Default: 10 s. */
   readonly ttl?: Duration
-  /** The pause after each batch. Under steady writes, a longer one costs less and delays changes by as much. Default none. */
+  /** A pause after each batch, which trades latency for fewer writes. Default: none. */
   readonly linger?: Duration
-  /** Stops it. */
+  /** Stops the feed in this process. */
   readonly signal?: AbortSignal
 }
 

@@ -10,14 +10,15 @@ import type { TopicMessage } from '../topic-types.ts'
 import type { TopicTransaction } from '../transaction-draft.ts'
 import { checkUserPrefix, ownPrefix } from './user-prefix.ts'
 
+/** Options for `topics.sink`. */
 export interface SinkOptions {
   /** A message is stored under this prefix followed by its key. */
   readonly prefix: string
-  /** Its consumer group. Default: `sink.` followed by the prefix. */
+  /** The name of the sink's consumer group. Default: `sink.` followed by the prefix. */
   readonly group?: string
-  /** After the death of this process, others take over within this time. Default '10s'. */
+  /** How long it can take for another process to take over if this one crashes. Default: 10 s. */
   readonly ttl?: Duration
-  /** Stops it. */
+  /** Stops the sink in this process. */
   readonly signal?: AbortSignal
 }
 

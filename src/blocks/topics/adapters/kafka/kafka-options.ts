@@ -3,14 +3,18 @@ import { parseHostPort } from '../../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../../core/contracts/errors.ts'
 import { checkTimeout } from '../../../../cluster/store/deadline.ts'
 
+/** Options for connecting to Kafka. */
 export interface KafkaLogOptions {
   /** `kafka://USER:PASSWORD@HOST:PORT,HOST:PORT` (`kafkas://` with TLS), with `?sasl=plain`, `scram-sha-256` or `scram-sha-512`, and `?replicas=3`. */
   readonly url: string
-  /** In place of those in the URL, which ends up in logs. Like `tls`, it is read for each new connection, so a getter can rotate it. */
+  /**
+   * Overrides the URL's credentials, to keep them out of logs. Like `tls`, it is read for each new
+   * connection, so a getter can rotate it.
+   */
   readonly credentials?: { readonly user: string; readonly password: string }
-  /** Options of `tls.connect`, such as `ca`, `cert` and `key`. With them connections use TLS. */
+  /** Enables TLS with these `tls.connect` options, such as `ca`, `cert` and `key`. */
   readonly tls?: Readonly<Record<string, unknown>>
-  /** How long a call waits, when it does not say itself (default 5000). */
+  /** The timeout in milliseconds for calls that do not set their own. Default: 5,000. */
   readonly timeoutMs?: number
 }
 
