@@ -27,10 +27,10 @@ describe('the keys of members', () => {
   })
 
   test.for([
-    [{ 1: publicKeys[2] }, /public key of member 1.*that of its secret/],
+    [{ 1: publicKeys[2] }, /public key of member 1.*derived from its secret/],
     [{ 2: 'abc' }, /public key of member 2.*86 characters/],
     [{ 2: 'A'.repeat(86) }, /public key of member 2/],
-    [{ 3: publicKeys[2] }, /public key of member 3.*another than that of member 2/],
+    [{ 3: publicKeys[2] }, /public key of member 3.*different from that of member 2/],
   ] as const)('refuses the public keys %j', ([changed, message]) => {
     const keys = { ...publicKeys, ...changed } as Record<number, string>
     expect(() => createKeyring(1, secretOf(1), keys)).toThrow(message)

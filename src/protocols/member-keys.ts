@@ -42,7 +42,11 @@ export function createKeyring(
 ): Keyring {
   const own = publicKeyOf(secret)
   if (publicKeys[self] !== own)
-    throw invalidArgument(`public key of member ${self}`, publicKeys[self], `that of its secret, ${own}`)
+    throw invalidArgument(
+      `public key of member ${self}`,
+      publicKeys[self],
+      `the key derived from its secret, ${own}`,
+    )
   const signing = privateKeyOf(secret, 'ed25519')
   const agreeing = privateKeyOf(secret, 'x25519')
   const peers = new Map<NodeId, Peer>()
@@ -51,7 +55,7 @@ export function createKeyring(
     // One secret in two hands would be two votes.
     const twin = [...peers].find(([, other]) => other.verifying.equals(peer.verifying))
     if (twin !== undefined)
-      throw invalidArgument(`public key of member ${id}`, text, `another than that of member ${twin[0]}`)
+      throw invalidArgument(`public key of member ${id}`, text, `different from that of member ${twin[0]}`)
     peers.set(Number(id), peer)
   }
   return {

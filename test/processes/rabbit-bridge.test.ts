@@ -220,7 +220,7 @@ describe.skipIf(unavailable !== undefined)('a bridge to RabbitMQ', () => {
   test.each([
     ['large', 'x'.repeat(600_000), {}, /RabbitMQ allows 500000/],
     ['long', 1, { type: 'é'.repeat(200) }, /at most 255 bytes/],
-    ['odd', 1, { headers: { 'amqp-timestamp': 'noon' } }, /what AMQP can carry/],
+    ['odd', 1, { headers: { 'amqp-timestamp': 'noon' } }, /serializable as AMQP headers/],
   ])('gives up a job that is too %s for RabbitMQ, and goes on', async (name, data, options, reason) => {
     await declare(name)
     const from = althing.queues.open(name)
@@ -271,7 +271,7 @@ describe.skipIf(unavailable !== undefined)('a bridge to RabbitMQ', () => {
     // RabbitMQ blocks only a connection that publishes after the alarm has begun.
     await eventually('it warns', async () => {
       await from.add('x')
-      return logged.some((message) => message.includes('blocks publishers'))
+      return logged.some((message) => message.includes('has blocked publishing'))
     })
   })
 

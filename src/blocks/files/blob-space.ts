@@ -178,7 +178,7 @@ export class Upload {
   assertLive(draft: Draft): void {
     if (draft.get(this.liveKey) !== undefined) return
     this.#session.isRetired = true
-    const message = 'the lease of this program ended during the write, so nothing was changed; write again'
+    const message = "this process's lease expired during the write, so nothing was changed; retry the write"
     throw new AlthingError('lost', message, { outcome: 'none', retryable: true })
   }
 

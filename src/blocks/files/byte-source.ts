@@ -6,7 +6,7 @@ import type { FileData } from './file-types.ts'
 export function checkData(data: FileData): void {
   const isStream = typeof data === 'object' && data !== null && Symbol.asyncIterator in data
   if (!isStream && typeof data !== 'string' && !(data instanceof Uint8Array))
-    throw invalidArgument('data', data, 'a text, a Uint8Array, or a stream of them')
+    throw invalidArgument('data', data, 'a string, a Uint8Array, or a stream of them')
 }
 
 /** Cuts the data of a write into blocks. It asks a stream for a chunk only when the last has been passed on. */
@@ -75,7 +75,7 @@ export class ByteSource {
     const half = this.#half
     this.#half = ''
     if (chunk instanceof Uint8Array) return half === '' ? chunk : Buffer.concat([Buffer.from(half), chunk])
-    if (typeof chunk !== 'string') throw invalidArgument('a chunk of data', chunk, 'a text or a Uint8Array')
+    if (typeof chunk !== 'string') throw invalidArgument('a chunk of data', chunk, 'a string or a Uint8Array')
     const text = half + chunk
     if (/[\ud800-\udbff]/.test(text.slice(-1))) this.#half = text.slice(-1)
     return Buffer.from(text.slice(0, text.length - this.#half.length))

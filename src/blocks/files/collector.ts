@@ -232,7 +232,10 @@ export class Collector {
         fileKeys.identity,
       ])
       if (textFromBytes(records.get(fileKeys.identity)?.value ?? new Uint8Array()) !== identity)
-        throw refusal('conflict', `the store is no longer the one that owns the blobs below ${prefix}`)
+        throw refusal(
+          'conflict',
+          `garbage collection stopped: this store no longer owns the blobs under ${prefix}`,
+        )
       const stray = ended.filter(({ name, upload }) => !refersTo(records.get(fileKeys.upload(upload)), name))
       await this.#deleteBlobs(stray.map(({ name }) => name))
     }

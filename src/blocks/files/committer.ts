@@ -100,7 +100,7 @@ export class Committer {
     if (this.#queue.length >= waitingMax || this.#queue.bytes + length > waitingBytesMax)
       throw refusal(
         'overloaded',
-        'too many changes of files wait in this program; await some before you start more',
+        'too many file changes are queued in this process; await some before starting more',
       )
     const waiting: Waiting = { ...submission, done: createDeferred(), signal, isTaken: false }
     if (signal.aborted) throw this.#ended(waiting)
@@ -212,7 +212,8 @@ function slotsUsed({ waiting }: Flight, { verdicts }: Batch): number[] {
 }
 
 export function contended(): AlthingError {
-  const message = 'others changed the same files or directories again and again; nothing was changed'
+  const message =
+    'concurrent changes to the same files or directories kept conflicting; nothing was changed, so try again'
   return new AlthingError('conflict', message, {
     outcome: 'none',
     retryable: true,

@@ -28,7 +28,7 @@ interface KnownDamage {
   readonly areNodesAway: boolean
 }
 
-const notNow = 'it cannot be read now: too few intact copies are on nodes that answer'
+const notNow = 'it cannot be read now: too few intact replicas are reachable'
 
 /** One check of a tree, which may be in use: each file has its bytes, and each counter is right. It changes nothing. */
 export class FileChecker {
@@ -132,7 +132,7 @@ export class FileChecker {
     if (bytes !== counter.bytes || names !== counter.names)
       this.#note(
         path,
-        `it holds ${bytes} bytes and ${names} names, but counts ${counter.bytes} and ${counter.names}`,
+        `it holds ${bytes} bytes and ${names} names, but its quota counters say ${counter.bytes} and ${counter.names}`,
       )
   }
 

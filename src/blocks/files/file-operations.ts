@@ -17,10 +17,10 @@ import {
 import { existingEntry, withBlobs, withBlockAdmin, withFiles } from './operating/file-desk.ts'
 import { formatEntry, formatScrub, formatSettings, formatUsage } from './operating/format-files.ts'
 
-export const about = 'copy, list, move and check files; see the space and the health of their blocks'
+export const about = 'copy, list, move and check files; show storage usage and health'
 
-const path = text(8_192).describe('such as /reports/may.csv')
-const directory = path.default('/').describe('of a directory')
+const path = text(8_192).describe('absolute path, such as /reports/may.csv')
+const directory = path.default('/').describe('path of the directory')
 const flag = (about: string) => z.boolean().default(false).describe(about)
 const optionalText = (about: string) => text(32).optional().describe(about)
 /** Two paths of the greatest length. */
@@ -36,10 +36,10 @@ const { read, change } = operationsOn((desk) => desk)
 /** Files need the right `read` or `write` on `/althing/files/`, and their bytes that on `/althing/blobs/`. The block storage is for operators. */
 export const operations = {
   list: read({
-    summary: 'show one page of a directory',
+    summary: 'list one page of a directory',
     input: {
       path: directory,
-      after: text(255).optional().describe('only greater names'),
+      after: text(255).optional().describe('list only names that sort after this one'),
       limit: wholeFrom(1, 1_000).default(1_000),
     },
     answer: fileList,
@@ -54,8 +54,8 @@ export const operations = {
     show: formatEntry,
   }),
   mkdir: change({
-    summary: 'make a directory',
-    input: { path, parents: flag('make those above it too; one that exists is no error') },
+    summary: 'create a directory',
+    input: { path, parents: flag('create missing parent directories, and accept an existing directory') },
     bytesMax,
     answer: z.object({ path: z.string() }),
     run: async (desk, { path, parents }) => {
@@ -65,8 +65,8 @@ export const operations = {
     show: ({ path }) => textLines([`made ${path}`]),
   }),
   rename: change({
-    summary: 'give a file or a whole directory another path, in one step',
-    input: { from: path, to: path, replace: flag('a file takes the place of a file of that name') },
+    summary: 'move or rename a file or directory atomically',
+    input: { from: path, to: path, replace: flag('overwrite an existing file at the target path') },
     bytesMax,
     answer: z.object({ from: z.string(), to: z.string() }),
     run: async (desk, { from, to, replace }) => {
@@ -76,31 +76,31 @@ export const operations = {
   }),
   remove: change({
     http: 'DELETE /files',
-    summary: 'remove a file or directory, in one step',
+    summary: 'remove a file or directory atomically',
     input: {
       path,
-      recursive: flag('a directory goes with all that is in it'),
-      ifMatch: text(256).optional().describe('only if it is a file with this etag'),
+      recursive: flag('remove directories together with their contents'),
+      ifMatch: text(256).optional().describe('remove the file only if it has this etag'),
     },
-    answer: z.object({ removed: z.boolean().describe('false: there was nothing of that name') }),
+    answer: z.object({ removed: z.boolean().describe('false if the path did not exist') }),
     run: async (desk, { path, ...options }) => ({
       removed: await withFiles(desk, (files) => files.remove(path, options)),
     }),
   }),
   usage: read({
-    summary: 'show the bytes and names below a directory, and its quota',
-    description: 'With a quota this is one read. Otherwise it walks the tree.',
+    summary: 'show the total size, entry count and quota of a directory',
+    description: 'A directory with a quota needs only one read. Otherwise the whole tree is scanned.',
     input: { path: directory },
     answer: fileUsage,
     run: (desk, { path }, { signal }) => withFiles(desk, (files) => files.usage(path, { signal })),
     show: (usage, { path }) => formatUsage(path, usage),
   }),
   quota: change({
-    summary: 'replace the quota of a directory; without a bound, remove it',
+    summary: "set a directory's quota, or remove it by giving no limits",
     input: {
-      path: path.describe('of a directory'),
-      bytes: optionalText("a bound on the sum of the files' sizes, such as 10GiB"),
-      names: wholeFrom(0).optional().describe('a bound on files and directories together'),
+      path: path.describe('path of the directory'),
+      bytes: optionalText('maximum total size of the files, such as 10GiB'),
+      names: wholeFrom(0).optional().describe('maximum number of files and directories'),
     },
     bytesMax,
     answer: fileUsage,
@@ -112,18 +112,20 @@ export const operations = {
     show: (usage, { path }) => formatUsage(path, usage),
   }),
   check: read({
-    summary: 'look for files whose bytes are lost or damaged, and for quotas that count wrongly',
+    summary: 'find files with lost or damaged data, and incorrect quota counters',
     input: { path: directory, deep: flag('read every byte, not only the last of each block') },
     answer: fileCheck,
     run: (desk, { path, deep }, { signal }) =>
       withFiles(desk, (files) => files.check(path, { deep, signal })),
   }),
   collect: change({
-    summary: 'give back the space of files that were removed or replaced',
+    summary: 'reclaim the space of removed or replaced files',
     input: {
       olderThan: text(32)
         .default('10m')
-        .describe('only of those gone for so long; less may break reads that have begun'),
+        .describe(
+          'reclaim only files deleted at least this long ago; a short time may break reads in flight',
+        ),
     },
     answer: z.object({ collected: z.literal(true) }),
     run: async ({ store, world, openBlobs }, { olderThan }) => {
@@ -139,14 +141,16 @@ export const operations = {
     show: () => textLines(['all space that was due is given back']),
   }),
   storage: read({
-    summary: 'show where the bytes are kept: the nodes, their free space, damaged blocks and repairs',
+    summary: 'show blob storage: its nodes, free space, damaged blocks and repairs',
     access: 'operator',
     answer: z.object({
       durability: z
         .enum(['memory', 'disk', 'replicated'])
         .optional()
-        .describe('absent: there is no place for bytes'),
-      cluster: blocksStatus.optional().describe('absent: the bytes are in a folder or in S3'),
+        .describe('the blob storage engine; absent if none is configured'),
+      cluster: blocksStatus
+        .optional()
+        .describe('block storage status; absent if file contents are in a folder or on S3'),
     }),
     run: (desk, _, call) =>
       withBlobs(desk, async (blobs) => ({
@@ -155,24 +159,26 @@ export const operations = {
       })),
   }),
   scrub: change({
-    summary: 'have every node check all its blocks now; damaged replicas are replaced afterwards',
+    summary: 'verify all blocks on every node now; damaged replicas are then replaced',
     access: 'operator',
     answer: z.array(scrubReport),
     run: (desk) => withBlockAdmin(desk, (admin) => admin.scrub()),
     show: formatScrub,
   }),
   configure: change({
-    summary: 'change the given settings of the block storage, and show all',
+    summary: 'change block storage settings, and show the result',
     access: 'operator',
     input: {
-      replicas: wholeFrom(1, 9).optional().describe('replicas of each block'),
-      blockSize: optionalText('of new blocks: a multiple of 64KiB, at most 64MiB'),
-      deadAfter: optionalText('replace the replicas of a node that is silent for so long, such as 10m'),
-      repairRate: optionalText('bytes a second for repair, balancing and erasure coding, such as 64MiB'),
-      coldAfter: optionalText('erasure-code blocks of this age, such as 7d; 0: never'),
-      scrubEvery: optionalText('each node checks all its blocks so often'),
-      scrubRate: optionalText('bytes a second that a node reads for that'),
-      tidyEvery: optionalText('each node deletes unused blocks so often'),
+      replicas: wholeFrom(1, 9).optional().describe('number of replicas of each block'),
+      blockSize: optionalText('size of new blocks: a multiple of 64KiB, at most 64MiB'),
+      deadAfter: optionalText(
+        "rebuild a node's replicas elsewhere once it is unreachable for this long, such as 10m",
+      ),
+      repairRate: optionalText('bytes per second for repair, rebalancing and erasure coding, such as 64MiB'),
+      coldAfter: optionalText('erasure-code blocks older than this, such as 7d; 0 disables it'),
+      scrubEvery: optionalText('how often each node verifies all its blocks'),
+      scrubRate: optionalText('bytes per second that a node reads to verify blocks'),
+      tidyEvery: optionalText('how often each node deletes unused blocks'),
     },
     answer: blockSettings,
     run: async (desk, given, call) => {

@@ -13,7 +13,7 @@ export function parsePath(field: string, path: string): Path {
     throw invalidArgument(field, path, "a path that begins with '/', such as '/reports/may.csv'")
   const names = path === '/' ? [] : path.slice(1).split('/')
   const allowed =
-    names.length > depthMax ? `a path of at most ${depthMax} names` : names.map(flawOf).find(Boolean)
+    names.length > depthMax ? `a path of at most ${depthMax} segments` : names.map(flawOf).find(Boolean)
   if (allowed !== undefined) throw invalidArgument(field, path, allowed)
   return names
 }

@@ -48,7 +48,7 @@ export class FileReader {
         if (extents.every((extent, i) => isSameExtent(extent, now.extents[i])))
           throw new AlthingError(
             'corrupt',
-            `bytes of ${pathText(path)} are lost, or lie in other blobs: ${error.message}`,
+            `the contents of ${pathText(path)} are lost, or are in different blob storage: ${error.message}`,
           )
         extents = now.extents
       }
@@ -85,11 +85,7 @@ export class FileReader {
       return (await this.#committer.read((draft) => fileAt(draft, path, etag), signal)).seen
     } catch (error) {
       if (!isAlthingError(error, 'not-found') && !isAlthingError(error, 'conflict')) throw error
-      throw conflict(
-        'changed',
-        path,
-        'was changed or removed while it was read, and the former bytes are gone',
-      )
+      throw conflict('changed', path, 'was changed or removed during the read, and its old contents are gone')
     }
   }
 

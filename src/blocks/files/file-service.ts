@@ -497,7 +497,9 @@ export class FileService extends Service {
         }
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'closed')) return
-        world.logger.log('warn', 'space of deleted files is left for the next pass', { error: String(error) })
+        world.logger.log('warn', 'could not reclaim the space of deleted files; retrying in the next pass', {
+          error: String(error),
+        })
       }
       await pause(world, backoffMs(world.random, every, 0), signal)
     }
@@ -535,7 +537,6 @@ function limitsIn(quota: Quota): FileUsage['quota'] {
 }
 
 function noBlobs(): Error {
-  const message =
-    "this store keeps no blobs, so files need a place for their bytes: open it with { blobs: 's3://BUCKET' }"
+  const message = "this engine has no blob storage for file contents: open it with { blobs: 's3://BUCKET' }"
   return refusal('missing-guarantee', message, { recipe: 'files' })
 }

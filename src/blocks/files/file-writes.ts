@@ -104,7 +104,7 @@ export class FileWrites {
       const bytes = reader.extents(parts, { start: 0, end: sizeOf(parts) }, signal)
       await this.store(bytes, (draft, joined) => joinExtents(draft, path, parts, joined as Extent), signal)
     } catch (error) {
-      world.logger.log('debug', 'appended pieces are left for the next append to join', {
+      world.logger.log('debug', "could not merge a file's appended pieces; retrying at the next append", {
         path: name,
         error: String(error),
       })

@@ -490,7 +490,7 @@ test('check finds lost blobs and wrong counters', () =>
     const value = Buffer.from('{"bytes":1,"names":3}')
     await store.txn({ then: [{ op: 'put', key: fileKeys.counter('root'), value }] })
     expect((await files.check()).problems).toEqual([
-      { path: '/', problem: 'it holds 604 bytes and 3 names, but counts 1 and 3' },
+      { path: '/', problem: 'it holds 604 bytes and 3 names, but its quota counters say 1 and 3' },
       { path: '/a/large', problem: expect.stringContaining('there is no blob') },
     ])
     expect(await failureOf(files.read('/a/large'))).toMatchObject({ code: 'corrupt' })

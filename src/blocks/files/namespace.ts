@@ -127,7 +127,7 @@ export function writeFile(
   const former = before?.extents ?? []
   const extents = [...(isAppend ? former : []), ...[added ?? []].flat()]
   if (extents.length > extentsMax) {
-    const message = `${pathText(path)} consists of ${extentsMax} appended pieces, the most that a file can have`
+    const message = `${pathText(path)} has reached the limit of ${extentsMax} appended pieces; continue in a new file`
     throw refusal('too-large', message, { limit: extentsMax })
   }
   if (!isAppend) draft.garbage.extents.push(...former)
@@ -276,7 +276,7 @@ function isHeld(draft: Draft, { key, token }: Fence): boolean {
 
 function assertNoWriter(draft: Draft, { path, entry }: Place): void {
   if (entry?.kind === 'file' && entry.writer !== undefined && isHeld(draft, entry.writer))
-    throw conflict('being-written', path, `is open in the writer with token ${entry.writer.token}`)
+    throw conflict('being-written', path, `is locked by an open writer with token ${entry.writer.token}`)
 }
 
 function assertEtag(place: Place, ifMatch: string | undefined): void {
@@ -298,5 +298,5 @@ function notFound(path: Path): AlthingError {
 }
 
 function exists(path: Path): AlthingError {
-  return conflict('exists', path, 'exists already')
+  return conflict('exists', path, 'already exists')
 }

@@ -27,7 +27,7 @@ export interface Step {
 export function decodeCounter(value: Uint8Array): Counter {
   const counter = objectFromBytes<Counter>(value)
   if (Number.isSafeInteger(counter?.bytes) && Number.isSafeInteger(counter?.names)) return counter as Counter
-  throw new AlthingError('corrupt', 'the counter of a directory has no totals')
+  throw new AlthingError('corrupt', "a directory's quota counter is malformed: its totals are missing")
 }
 
 export function counterOf(draft: Draft, { id, isCounted }: DirectoryEntry): Counter | undefined {

@@ -40,7 +40,7 @@ export async function assertRightBlobs(
   if (path.some(({ modRevision }, i) => now[i]?.modRevision !== modRevision)) return
   throw refusal(
     'conflict',
-    "the store has files, but these blobs hold none of their bytes: give the place that the store's other programs use (the option blobs, or --blobs). If the bytes are lost for good, remove the files first",
+    "the store has files, but this blob storage has none of their contents. Use the same blobs option or --blobs as the store's other clients. If the contents are permanently lost, remove the files first",
     { reason: 'wrong-blobs' },
   )
 }

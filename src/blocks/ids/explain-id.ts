@@ -114,7 +114,7 @@ export function layoutConflict(
 ): AlthingError {
   return refusal(
     'conflict',
-    `the ids of '${namespace}' have the layout ${JSON.stringify(kept)}, not ${JSON.stringify(wanted)}: ids of two layouts could be the same`,
+    `namespace '${namespace}' has the layout ${JSON.stringify(kept)}, not ${JSON.stringify(wanted)}; mixing layouts could produce duplicate IDs`,
     { namespace, kept, wanted },
   )
 }

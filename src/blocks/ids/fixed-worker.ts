@@ -41,7 +41,7 @@ export class FixedWorker implements TenureSource {
     if (mark - now > lateMs) {
       throw refusal(
         'unavailable',
-        `worker id ${this.#worker} was used for times later than this clock shows, by ${mark - now} ms: the clock is behind, or was ahead`,
+        `the clock is ${mark - now} ms behind the last use of worker id ${this.#worker}; correct the clock, or wait for it to catch up`,
         { cause: 'clock-back', backMs: mark - now },
       )
     }
@@ -67,7 +67,7 @@ export class FixedWorker implements TenureSource {
     }
     const mark = /^\d{1,15}\n$/.test(text) ? Number(text) : Number.NaN
     if (Number.isSafeInteger(mark)) return mark
-    throw refusal('corrupt', `${directory}/${markFile} is not what this version writes there`)
+    throw refusal('corrupt', `${directory}/${markFile} is damaged, or was written by an incompatible version`)
   }
 
   async #write(directory: string, until: number): Promise<void> {

@@ -7,18 +7,24 @@ type Refusal = SnowflakeSequence['refusal']
 export function refusedIds(refusal: Refusal, clockBackMaxMs: number): AlthingError {
   switch (refusal.kind) {
     case 'ahead':
-      return refused('overloaded', 'ahead', 'ids are ahead of the clock as far as they may be', {
-        retryAfterMs: refusal.waitMs,
-      })
+      return refused(
+        'overloaded',
+        'ahead',
+        'IDs are requested faster than the layout allows; use nextAsync(), or add a generator',
+        {
+          retryAfterMs: refusal.waitMs,
+        },
+      )
     case 'clock-back': {
       const { backMs } = refusal
       const isSmall = backMs <= clockBackMaxMs
-      const message = `the clock stepped back by ${backMs} ms${isSmall ? '' : `, more than the ${clockBackMaxMs} ms that are waited for`}`
+      const message = `the clock stepped back by ${backMs} ms${isSmall ? '' : `, more than maxClockBack (${clockBackMaxMs} ms)`}`
       const details = { backMs, ...(isSmall ? { retryAfterMs: backMs } : {}) }
       return refused('unavailable', 'clock-back', message, details, isSmall)
     }
     case 'window': {
-      const message = 'the reserved time is used up, and the store has not given more yet'
+      const message =
+        'the generator has used up its reserved timestamps; use nextAsync() to wait for the store'
       return refused('unavailable', 'reserve', message, {})
     }
     case 'out-of-range':
@@ -27,14 +33,14 @@ export function refusedIds(refusal: Refusal, clockBackMaxMs: number): AlthingErr
 }
 
 export function clockOutOfRange(): AlthingError {
-  const message = 'the clock shows a time that ids of this layout cannot have'
+  const message = 'the system clock is outside the time range of this ID layout'
   return refused('unavailable', 'clock-out-of-range', message, {}, false)
 }
 
 /** `last`: why there was none so far. */
 export function idTimedOut(timeoutMs: number, last: AlthingError | undefined): AlthingError {
   const why = last === undefined ? '' : `: ${last.message}`
-  return new AlthingError('timeout', `no id within ${timeoutMs} ms${why}`, {
+  return new AlthingError('timeout', `could not generate an ID within ${timeoutMs} ms${why}`, {
     outcome: 'none',
     ...(last === undefined ? {} : { cause: last, details: { ...last.details } }),
   })

@@ -140,7 +140,10 @@ export class IdService extends Service {
   #admit(): void {
     this.assertOpen()
     if (this.held.size + this.#opening >= this.#openMax) {
-      throw refusal('overloaded', `${this.#openMax} generators are open (openMax)`)
+      throw refusal(
+        'overloaded',
+        `the limit of ${this.#openMax} open ID generators (openMax) is reached; close some first`,
+      )
     }
   }
 
@@ -183,7 +186,10 @@ export class IdService extends Service {
       if (JSON.stringify(kept) !== JSON.stringify(layout)) throw layoutConflict(namespace, kept, layout)
       return
     }
-    throw refusal('unavailable', 'the layout of the namespace keeps vanishing from the store')
+    throw refusal(
+      'unavailable',
+      "the namespace's ID layout was repeatedly deleted from the store while it was being read",
+    )
   }
 }
 

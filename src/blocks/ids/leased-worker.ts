@@ -77,7 +77,7 @@ export class LeasedWorker implements Tenure {
     try {
       if (wasHeld) await this.#write(usedUntil, { timeoutMs: releaseTimeoutMs })
     } catch (error) {
-      this.#log('the mark of a worker id that was given up stays where it was', error)
+      this.#log('could not release the unused timestamps of a worker id', error)
     }
     if (!wasHeld) {
       // A copy of this process may go on with the lease; and one that has lapsed ends by itself.
@@ -87,7 +87,7 @@ export class LeasedWorker implements Tenure {
     try {
       await this.#options.lease.release({ timeoutMs: releaseTimeoutMs })
     } catch (error) {
-      this.#log('the lease of a worker id that was given up ends by itself', error)
+      this.#log('could not revoke the lease of a released worker id; it will expire', error)
     }
   }
 

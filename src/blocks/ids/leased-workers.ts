@@ -92,8 +92,8 @@ export class LeasedWorkers implements TenureSource {
     if (first.until - now <= lateMs) return first
     throw refusal(
       'unavailable',
-      `every free worker id was used for times later than this clock shows, by ${first.until - now} ms and more: this clock is behind, or ` +
-        'theirs was ahead',
+      `the clock is at least ${first.until - now} ms behind the last use of every free worker id; correct the clock, or ` +
+        'wait for it to catch up',
       { cause: 'clock-back', backMs: first.until - now },
     )
   }
@@ -102,7 +102,7 @@ export class LeasedWorkers implements TenureSource {
     const { workers, datacentre, ttlMs } = this.#options
     return refusal(
       'overloaded',
-      `all ${workers} worker ids of datacentre ${datacentre} are held; one that is freed can be had at once, that of a dead process after ${ttlMs} ms`,
+      `all ${workers} worker ids of datacentre ${datacentre} are in use; close a generator, or wait ${ttlMs} ms for a crashed one to expire`,
       { workers, datacentre, ttlMs },
     )
   }

@@ -33,7 +33,7 @@ export class MonotonicTime {
     const backMs = this.#last - now
     throw refusal(
       'unavailable',
-      `the clock stepped back by ${backMs} ms: no id is given before it has caught up`,
+      `the clock stepped back by ${backMs} ms; no IDs are generated until it catches up`,
       { cause: 'clock-back', backMs },
     )
   }
@@ -47,7 +47,7 @@ export class MonotonicTime {
     if (time < 0 || time > uuidTimeMax)
       throw new AlthingError(
         'unavailable',
-        `the clock shows ${time} ms since 1970, but ids end at 2^48 - 1`,
+        `the clock reads ${time} ms since 1970, beyond the largest ID timestamp, 2^48 - 1`,
         {
           outcome: 'none',
           retryable: false,

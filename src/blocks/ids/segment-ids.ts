@@ -146,7 +146,7 @@ export class SegmentIds {
   /** Closes the sequence and discards its unused IDs. Safe to call more than once. */
   async close(): Promise<void> {
     if (this.#closing.signal.aborted) return
-    this.#closing.abort(refusal('closed', `the ids of '${this.tag}' are closed`))
+    this.#closing.abort(refusal('closed', `the ID sequence '${this.tag}' is closed`))
     await this.#fetching
     this.#parts.onClose?.()
   }
@@ -193,7 +193,7 @@ export class SegmentIds {
       const { revision, next: first } = this.#known
       const end = first + count
       if (end > snowflakeMax) {
-        throw refusal('no-space', `the ids of '${this.tag}' have come to their end, 2^63`)
+        throw refusal('no-space', `the ID sequence '${this.tag}' is exhausted: it has reached 2^63`)
       }
       const reply = await this.#parts.store.txn(
         {
@@ -212,7 +212,10 @@ export class SegmentIds {
       this.#known =
         kv === undefined ? { revision: 0, next: this.#start } : { revision: kv.modRevision, next: nextIn(kv) }
     }
-    throw refusal('overloaded', `${triesMax} claims of a block of '${this.tag}' came after another's`)
+    throw refusal(
+      'overloaded',
+      `could not reserve IDs of '${this.tag}' in ${triesMax} attempts because of contention; increase step`,
+    )
   }
 }
 
@@ -225,9 +228,14 @@ function startOf(given: bigint | number): bigint {
 function nextIn(kv: KeyValue): bigint {
   const text = textFromBytes(kv.value)
   if (/^\d{1,19}$/.test(text)) return BigInt(text)
-  throw refusal('corrupt', `the value of ${kv.key} is not what this version writes there`, { key: kv.key })
+  throw refusal('corrupt', `the value of ${kv.key} is damaged, or was written by an incompatible version`, {
+    key: kv.key,
+  })
 }
 
 function timedOut(timeoutMs: number, cause: unknown): AlthingError {
-  return new AlthingError('timeout', `no id within ${timeoutMs} ms`, { outcome: 'none', cause })
+  return new AlthingError('timeout', `could not generate an ID within ${timeoutMs} ms`, {
+    outcome: 'none',
+    cause,
+  })
 }

@@ -184,7 +184,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
   }
 
   async #close(): Promise<void> {
-    this.#closing.abort(refusal('closed', 'the generator of ids is closed'))
+    this.#closing.abort(refusal('closed', 'the ID generator is closed'))
     this.#timer?.cancel()
     const tenure = this.#tenure
     const usedUntil = this.#usedUntil()
@@ -252,7 +252,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     void this.#recover()
     const cause = this.#absence
     const why = cause === undefined ? '' : `: ${errorText(cause)}`
-    return new AlthingError('unavailable', `there is no worker id now${why}`, {
+    return new AlthingError('unavailable', `the ID generator currently holds no worker id${why}`, {
       outcome: 'none',
       cause,
       details: { cause: 'no-worker' },
@@ -290,7 +290,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     this.#absence = tenure.lost.reason
     this.#sequence.leave()
     this.#tenure = undefined
-    this.#parts.world.logger.log('warn', 'a worker id was lost; another is asked for', {
+    this.#parts.world.logger.log('warn', 'an ID generator lost its worker id; leasing another', {
       worker: tenure.worker,
       error: String(tenure.lost.reason),
     })
@@ -352,7 +352,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
       } catch (error) {
         retryMs = Math.min(retryMs, 200)
         if (!this.#closing.signal.aborted && tenure.isHeld)
-          retryMs += reportFailure(this.#parts.world, 'could not reserve time for ids', error)
+          retryMs += reportFailure(this.#parts.world, 'could not reserve timestamps for Snowflake IDs', error)
       }
     }
     if (this.#tenure === tenure) this.#schedule(retryMs)

@@ -98,5 +98,7 @@ function parsed(kv: KeyValue): unknown {
 
 /** Nothing may be given on the strength of a mark that cannot be read. */
 function corrupt(kv: KeyValue): AlthingError {
-  return refusal('corrupt', `the value of ${kv.key} is not what this version writes there`, { key: kv.key })
+  return refusal('corrupt', `the value of ${kv.key} is damaged, or was written by an incompatible version`, {
+    key: kv.key,
+  })
 }

@@ -64,7 +64,11 @@ export async function openDatagramTransport(
 export function createSeal(random: Random, options: DatagramTransportOptions): DatagramSeal {
   const { listen, group = 'default', secret, isInsecure = false } = options
   if (secret === undefined && !isInsecure && !isLoopback(listen))
-    throw invalidArgument('secret', undefined, `a secret, where it listens on ${listen}; or isInsecure: true`)
+    throw invalidArgument(
+      'secret',
+      undefined,
+      `set when listening on ${listen}, unless you pass isInsecure: true`,
+    )
   return secret === undefined ? new OpenDatagrams(group) : new SealedDatagrams(secret, group, random)
 }
 

@@ -55,6 +55,11 @@ describe('members over datagrams', () => {
     await bed.until(() => bed.allSee('m5', 'recovered') && bed.members.get(5)?.live().length === 12)
   })
 
+  test.each(['maxMembers', 'membersMax'])('refuse members beyond %s', async (option) => {
+    const bed = new Bed(1, 4, { [option]: 2 })
+    await bed.until(() => bed.running.some((each) => each.stats.refusedMembers > 0))
+  })
+
   test('pass on tags, and what a program says of its health', async () => {
     const bed = new Bed(2, 6)
     await bed.until(() => bed.running.length === 6 && bed.running.every((each) => each.live().length === 6))
@@ -149,7 +154,7 @@ describe('a membership', () => {
       details: { id: 'a', address: first.self.address },
     })
     expect(second.lost.reason).toMatchObject({ code: 'conflict' })
-    expect(() => second.setTags({})).toThrow(/goes by the name "a"/)
+    expect(() => second.setTags({})).toThrow(/uses the same id "a"/)
     expect(await ends.next()).toMatchObject({ value: { kind: 'conflict', hasEnded: true } })
     expect(await ends.next()).toMatchObject({ done: true })
     const kinds: MembershipChange[] = [(await told.next()).value, (await told.next()).value]

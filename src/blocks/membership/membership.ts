@@ -275,7 +275,7 @@ export class Membership {
     try {
       message = decodeSwimMessage(bytes)
     } catch (error) {
-      this.#world.logger.log('debug', 'a message that is none of a member', {
+      this.#world.logger.log('debug', 'ignored a malformed membership message', {
         from,
         reason: asAlthingError(error).message,
       })
@@ -305,14 +305,14 @@ export class Membership {
 
   #onConflict({ address, yields }: Extract<SwimEffect, { readonly type: 'conflict' }>): void {
     const { id } = this.self
-    this.#world.logger.log('error', 'another process goes by the name of this member', {
+    this.#world.logger.log('error', "another process uses this member's id; the newer one stops", {
       member: id,
       address,
       whatEnds: yields ? 'this one' : 'the other',
     })
     this.#feed.push({ kind: 'conflict', address, hasEnded: yields })
     if (!yields) return
-    const message = `another process, at ${address}, goes by the name "${id}" and began earlier: this one has ended`
+    const message = `this member has stopped, because an older process at ${address} uses the same id "${id}"`
     this.#lost.abort(refusal('conflict', message, { id, address }))
     void this.close()
   }
@@ -332,5 +332,7 @@ function closed(): AlthingError {
 
 function unfinished(code: 'timeout' | 'aborted', addresses: readonly string[]): AlthingError {
   const shown = addresses.slice(0, 3).join(', ')
-  return new AlthingError(code, `no member has answered at ${shown}`, { outcome: 'unknown' })
+  return new AlthingError(code, `could not join the group: no member has answered at ${shown}`, {
+    outcome: 'unknown',
+  })
 }

@@ -121,11 +121,15 @@ export class AtomicValue<T> {
       const next = await change(state?.value)
       if (await this.setIfRevision(state?.revision ?? 0, next, options)) return next
     }
-    throw new AlthingError('conflict', `"${this.name}" was changed by others each of ${updatesMax} times`, {
-      outcome: 'none',
-      retryable: true,
-      details: { name: this.name },
-    })
+    throw new AlthingError(
+      'conflict',
+      `could not update atomic value "${this.name}" in ${updatesMax} attempts because of concurrent writes`,
+      {
+        outcome: 'none',
+        retryable: true,
+        details: { name: this.name },
+      },
+    )
   }
 
   /** Deletes the value. Returns `false` if it was not set. */
@@ -182,7 +186,7 @@ export class AtomicValue<T> {
 
   async #read(kv: KeyValue): Promise<T> {
     const corrupt = (why: string, cause?: unknown): AlthingError =>
-      new AlthingError('corrupt', `what stands for "${this.name}" is not what it must be: ${why}`, {
+      new AlthingError('corrupt', `the stored atomic value "${this.name}" is invalid: ${why}`, {
         outcome: 'none',
         cause,
         details: { key: kv.key },

@@ -128,7 +128,10 @@ export class Counters extends Service {
       this.#lines.set(key, line)
     }
     if (line.waiting.length >= waitingMax)
-      throw refusal('overloaded', `${waitingMax} additions to ${key} wait already`)
+      throw refusal(
+        'overloaded',
+        `${waitingMax} additions to ${key} are already queued; await some before adding more`,
+      )
     const done = createDeferred<bigint>()
     line.waiting.push({ delta, done })
     if (!line.isUnderWay) void detached(() => this.#makeAll(key, line))
@@ -202,7 +205,7 @@ function valueOf(kv: KeyValue | undefined): bigint {
   if (kv === undefined) return 0n
   const text = textFromBytes(kv.value)
   if (/^-?\d{1,19}$/.test(text)) return BigInt(text)
-  throw refusal('corrupt', `${kv.key} holds no whole number`, { key: kv.key })
+  throw refusal('corrupt', `the counter at ${kv.key} does not hold an integer`, { key: kv.key })
 }
 
 function integer(field: string, value: bigint | number): bigint {

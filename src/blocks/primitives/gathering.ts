@@ -110,7 +110,7 @@ export class Gathering {
     if (other === undefined) return
     throw refusal(
       'conflict',
-      `${what} is waited at for ${decode(other)?.parties ?? 'an unknown number of'} parties, not for ${parties}`,
+      `${what} is already waiting for ${decode(other)?.parties ?? 'an unknown number of'} parties, not ${parties}`,
       { parties },
     )
   }
@@ -248,7 +248,7 @@ export function passageOf(kv: KeyValue): Passage | undefined {
 
 function placeLost(what: string, cause: unknown): AlthingError {
   const why = isAlthingError(cause) ? cause.message : 'its key is gone from the store'
-  return lostError('removed', `the place at ${what} was lost: ${why}`, {
+  return lostError('removed', `this party lost its place at ${what}: ${why}`, {
     ...(isAlthingError(cause) ? cause.details : {}),
   })
 }

@@ -89,7 +89,7 @@ export class Latches extends Service {
     const [read] = reply.replies
     const found = read?.op === 'range' ? read.kvs[0] : undefined
     if (found !== undefined && decode(found).initial === count) return false
-    throw refusal('conflict', `latch "${name}" exists with another count`, { name })
+    throw refusal('conflict', `latch "${name}" already exists with a different count`, { name })
   }
 
   /**
@@ -187,10 +187,14 @@ export class Latches extends Service {
       const reply = await writeTxn(this.store, request, options)
       if (reply.succeeded) return next.count
     }
-    throw new AlthingError('conflict', `latch "${name}" was changed by others ${attemptsMax} times`, {
-      outcome: 'none',
-      retryable: true,
-    })
+    throw new AlthingError(
+      'conflict',
+      `could not update latch "${name}" in ${attemptsMax} attempts because of concurrent writes`,
+      {
+        outcome: 'none',
+        retryable: true,
+      },
+    )
   }
 }
 
@@ -215,7 +219,7 @@ function latchOf(name: string, kv: KeyValue | undefined): LatchState {
 function decode(kv: KeyValue): LatchState {
   const state = objectFromBytes<LatchState>(kv.value)
   if (typeof state?.count === 'number' && typeof state.initial === 'number') return state as LatchState
-  throw refusal('corrupt', `${kv.key} is no latch`, { key: kv.key })
+  throw refusal('corrupt', `the latch record at ${kv.key} is malformed`, { key: kv.key })
 }
 
 function noLatch(name: string): AlthingError {

@@ -30,7 +30,7 @@ export const shards = {
     shards: (group) => {
       const store = storeOfGroup(group)
       if (store === undefined) return undefined
-      const hint = `\`althing shards show ${store}\` says what the other copies still serve.`
+      const hint = `\`althing shards show ${store}\` shows what the other replicas still serve.`
       return { name: `shards of store ${store}`, hint }
     },
   },

@@ -16,5 +16,5 @@ export function checkReadOptions(
   )
     throw invalidArgument('maxStalenessMs', maxStalenessMs, 'milliseconds, 0 or more')
   if (session !== undefined && typeof session?.raise !== 'function')
-    throw invalidArgument('session', session, 'what althing.shards.session(token) returns')
+    throw invalidArgument('session', session, 'a session from althing.shards.session(token)')
 }

@@ -64,7 +64,7 @@ describe('the operations on shards', () => {
       await shards.move('s', id, [left, spare])
       await expect(shards.wait('s', { timeoutMs: 5_000 })).rejects.toMatchObject({
         code: 'timeout',
-        message: `after 5s, the copies of shard ${id} are still moving`,
+        message: `after 5s, the replicas of shard ${id} are still moving`,
       })
       expect(await terminalOf(scene)('show', { name: 's' })).toMatch(
         new RegExp(` ${left} .* reads \\(cut off\\)`),

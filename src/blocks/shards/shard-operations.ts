@@ -17,7 +17,7 @@ import { formatSettings, formatStore, formatStores } from './operating/format-sh
 import { shardSettings, shardsStatus } from './operating/shard-answers.ts'
 import { ShardService } from './shard-service.ts'
 
-export const about = 'create sharded stores; see where their shards are; split, merge and move them'
+export const about = 'create and inspect sharded stores; split, merge and move their shards'
 
 const oneOf = <const Values extends readonly string[]>(values: Values, about: string) =>
   z
@@ -25,21 +25,25 @@ const oneOf = <const Values extends readonly string[]>(values: Values, about: st
     .optional()
     .describe(`${about}: ${values.join(', ')}`)
 
-const name = text(40).describe('of the sharded store')
+const name = text(40).describe('name of the sharded store')
 const shard = wholeFrom(1).describe('the id of a shard')
 const copies = (about: string) => wholeFrom(1).optional().describe(about)
 const tuning = {
-  onPartition: oneOf(partitionPolicies, 'what a replica does while it is cut off'),
-  splitCallsPerSecond: wholeFrom(0).optional().describe('split a shard that serves more; 0: never'),
-  splitSize: text(32).optional().describe('split a shard that holds more, such as 256MiB; 0: never'),
+  onPartition: oneOf(partitionPolicies, 'what an isolated replica serves during a network partition'),
+  splitCallsPerSecond: wholeFrom(0)
+    .optional()
+    .describe('split a shard above this many calls per second; 0 disables it'),
+  splitSize: text(32).optional().describe('split a shard above this size, such as 256MiB; 0 disables it'),
   leaderRegion: z
     .string()
     .max(64)
     .optional()
-    .describe("lead shards from this region; writers: from where most writes come; '': spread the leaders"),
+    .describe("region for shard leaders; writers follows the most writes, and '' spreads them out"),
 }
 const newShard = z.object({ shard: whole.describe('the id of the new shard') })
-const begun = z.object({ begun: z.literal(true).describe('the cluster carries it out while it serves') })
+const begun = z.object({
+  begun: z.literal(true).describe('the change was accepted, and continues in the background'),
+})
 
 function tuningOf<Given extends { readonly splitSize: string | undefined }>({ splitSize, ...given }: Given) {
   if (splitSize === undefined) return given
@@ -75,7 +79,7 @@ export const operations = {
   }),
   show: read({
     http: 'GET /shards/{name}',
-    summary: 'show the shards of a store: what each holds, where its replicas are, and what they serve',
+    summary: "show a store's shards, with their key ranges and the location and status of their replicas",
     input: { name },
     answer: shardsStatus,
     run: (desk, { name }, call) => serve(desk, (shards) => shards.describe(name, call)),
@@ -83,22 +87,27 @@ export const operations = {
   }),
   create: change({
     http: 'PUT /shards/{name}',
-    summary: 'create a sharded store; programs open it as althing://HOST:PORT?shards=NAME',
+    summary: 'create a sharded store; clients open it as althing://HOST:PORT?shards=NAME',
     input: {
       name,
-      by: oneOf(divisions, 'how keys are divided'),
-      count: wholeFrom(1).optional().describe('shards to begin with (default: 4)'),
-      boundary: z.array(text(4_096)).optional().describe('by range: the keys at which later shards begin'),
-      replication: oneOf(replications, 'how replicas are kept equal'),
-      replicas: copies('replicas of each shard'),
-      minInSync: copies('primary-backup and chain: refuse writes with fewer replicas in sync'),
-      r: copies('quorum: the replicas that a read waits for'),
-      w: copies('quorum: the replicas that a write waits for'),
-      conflicts: oneOf(conflictPolicies, 'quorum and multi-primary'),
+      by: oneOf(divisions, 'partitioning scheme'),
+      count: wholeFrom(1).optional().describe('initial number of shards (default: 4)'),
+      boundary: z
+        .array(text(4_096))
+        .optional()
+        .describe('for range partitioning, the first key of each shard after the first'),
+      replication: oneOf(replications, 'replication mode'),
+      replicas: copies('number of replicas of each shard'),
+      minInSync: copies('for primary-backup and chain, the minimum in-sync replicas for a write'),
+      r: copies('for quorum replication, the number of replicas that a read waits for'),
+      w: copies('for quorum replication, the number of replicas that a write waits for'),
+      conflicts: oneOf(conflictPolicies, 'for quorum and multi-primary, how to resolve concurrent writes'),
       ...tuning,
     },
     bytesMax: 256 * 1_024,
-    answer: z.object({ isNew: z.boolean().describe('false: it exists with these settings') }),
+    answer: z.object({
+      isNew: z.boolean().describe('false if the store already existed with these settings'),
+    }),
     run: (desk, { boundary, ...given }, call) =>
       serve(desk, async (shards) => ({
         isNew: await shards.create({ ...tuningOf(given), boundaries: boundary }, call),
@@ -107,7 +116,7 @@ export const operations = {
       textLines([isNew ? `created sharded store ${name}` : `sharded store ${name} exists already`]),
   }),
   configure: change({
-    summary: 'change the partition policy, the limits for splits or the region of leaders; the rest stays',
+    summary: "change a store's network partition policy, split thresholds or leader region",
     input: { name, ...tuning },
     answer: shardSettings,
     run: (desk, { name, ...given }, call) =>
@@ -118,12 +127,12 @@ export const operations = {
     show: formatSettings,
   }),
   split: change({
-    summary: 'give half of a shard to a new one',
+    summary: 'split a shard in two',
     input: {
       name,
       shard,
-      at: text(4_096).optional().describe('by range: the first key of the new shard'),
-      replication: oneOf(orderedReplications, 'of the new shard'),
+      at: text(4_096).optional().describe('for range partitioning, the first key of the new shard'),
+      replication: oneOf(orderedReplications, 'replication mode of the new shard'),
     },
     answer: newShard,
     run: (desk, { name, shard, ...choice }, call) =>
@@ -132,23 +141,27 @@ export const operations = {
       underWay(`the new shard ${made.shard} takes keys of shard ${shard}`, name),
   }),
   merge: change({
-    summary: 'give all keys of a shard to another, and remove it',
-    input: { name, shard, into: shard.describe('the shard that takes its keys') },
+    summary: 'merge a shard into another',
+    input: { name, shard, into: shard.describe('the shard that receives the keys') },
     answer: begun,
     run: (desk, { name, shard, into }, call) =>
       begin(desk, (shards) => shards.merge(name, shard, into, call)),
     show: (_, { name, shard, into }) => underWay(`shard ${into} takes all keys of shard ${shard}`, name),
   }),
   grow: change({
-    summary: 'add a shard that takes keys from all others (by consistent-hash)',
+    summary: 'add a shard to a consistent-hash store, taking some keys from each existing shard',
     input: { name },
     answer: newShard,
     run: (desk, { name }, call) => serve(desk, async (shards) => ({ shard: await shards.grow(name, call) })),
     show: ({ shard }, { name }) => underWay(`the new shard ${shard} takes keys of all others`, name),
   }),
   assign: change({
-    summary: 'give a directory to a shard (by directory)',
-    input: { name, directory: text(4_096).describe('the first segment of its keys'), shard },
+    summary: 'assign a directory to a shard, in a store partitioned by directory',
+    input: {
+      name,
+      directory: text(4_096).describe('the directory: the first segment of its keys, such as acme'),
+      shard,
+    },
     answer: begun,
     run: (desk, { name, directory, shard }, call) =>
       begin(desk, (shards) => shards.assign(name, directory, shard, call)),
@@ -161,7 +174,7 @@ export const operations = {
       shard,
       nodes: text(256)
         .regex(/^\d+(,\d+)*$/, 'ids of nodes, such as 4,5,6')
-        .describe('their ids, such as 4,5,6; the first is to lead'),
+        .describe('target node ids, such as 4,5,6; the first is the preferred leader'),
     },
     answer: begun,
     run: (desk, { name, shard, nodes }, call) =>
@@ -169,8 +182,11 @@ export const operations = {
     show: (_, { name, shard, nodes }) => underWay(`shard ${shard} moves to nodes ${nodes}`, name),
   }),
   wait: read({
-    summary: 'wait until no keys and no replicas of a store are on their way',
-    input: { name, timeout: text(32).default('5m').describe('give up after this time; the cluster goes on') },
+    summary: "wait for a store's key transfers and replica moves to finish",
+    input: {
+      name,
+      timeout: text(32).default('5m').describe('stop waiting after this time; the work continues'),
+    },
     answer: shardsStatus,
     run: (desk, { name, timeout }, { signal }) =>
       serve(desk, (shards) =>
@@ -192,18 +208,18 @@ export const operations = {
   explain: read({
     // Not below /shards, where it would hide a store of that name.
     http: 'GET /quorum',
-    summary: 'say what a read may return with N replicas, if reads wait for R of them and writes for W',
+    summary: 'explain the guarantees of N replicas with read quorum R and write quorum W',
     input: {
       n: wholeFrom(1).describe('replicas'),
-      r: wholeFrom(1).describe('the replicas that a read waits for'),
-      w: wholeFrom(1).describe('the replicas that a write waits for'),
+      r: wholeFrom(1).describe('number of replicas that a read waits for'),
+      w: wholeFrom(1).describe('number of replicas that a write waits for'),
       onPartition: tuning.onPartition,
     },
     answer: z.object({
       readsSeeWrites: z.boolean().describe('every read returns the last acknowledged write, or a later one'),
-      readsSurvive: whole.describe('reads go on with so many replicas down'),
+      readsSurvive: whole.describe('how many replicas can be down while reads still succeed'),
       writesSurvive: whole,
-      lostDisksSurvived: whole.describe('so many disks can be lost without losing an acknowledged write'),
+      lostDisksSurvived: whole.describe('how many disks can be lost without losing an acknowledged write'),
       text: z.string(),
     }) satisfies Describes<QuorumExplanation>,
     run: async (_, quorum) => explainQuorum(quorum),

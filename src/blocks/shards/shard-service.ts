@@ -169,9 +169,9 @@ export class ShardService extends Service implements ShardAdmin {
 
 function unfinishedIn({ transfers: [transfer], shards }: ShardsStatus): string | undefined {
   if (transfer !== undefined)
-    return `keys are still on their way from shard ${transfer.from} to shard ${transfer.to}`
+    return `keys are still moving from shard ${transfer.from} to shard ${transfer.to}`
   const moving = shards.find(({ isMoving }) => isMoving)
-  return moving && `the copies of shard ${moving.id} are still moving`
+  return moving && `the replicas of shard ${moving.id} are still moving`
 }
 
 /** A wait outlasts an election. */

@@ -90,7 +90,7 @@ function folding<Data>(of: Measure<Data>, first: number, fold: typeof merges.sum
 
 /** One NaN would spoil a total for good. */
 function checked<Data>(of: Measure<Data>): Measure<Data> {
-  if (typeof of !== 'function') throw invalidArgument('of', of, 'a function that gives a number')
+  if (typeof of !== 'function') throw invalidArgument('of', of, 'a function that returns a number')
   return (data) => {
     const value = of(data)
     if (Number.isFinite(value)) return value

@@ -79,6 +79,6 @@ export function atOnce<T>(step: string, result: T): T {
   result.catch(() => {})
   throw refusal(
     'invalid-argument',
-    `the function of ${step} must not be async; mapAsync() and process() can wait`,
+    `the function of ${step} must not be async; use mapAsync() or process() for async work`,
   )
 }

@@ -65,7 +65,13 @@ export class StreamJob implements AsyncDisposable {
       ended.abort()
     })
     this.done.catch((error: unknown) =>
-      logUserError(parts.world, 'error', 'a stream job has ended in this process', error, { job: this.name }),
+      logUserError(
+        parts.world,
+        'error',
+        'a stream job has stopped in this process because of an error',
+        error,
+        { job: this.name },
+      ),
     )
     if (signal?.aborted === true) leave()
     signal?.addEventListener('abort', leave)
@@ -95,7 +101,7 @@ export class StreamJob implements AsyncDisposable {
         if (leaving.aborted) return
         if (!isOutage(error) && !isAlthingError(error, 'lost') && !isAlthingError(error, 'lease-not-found'))
           throw error
-        world.logger.log('warn', 'this process is out of a stream job, and joins again', {
+        world.logger.log('warn', 'this process lost its membership in a stream job; rejoining', {
           job: this.name,
           error: errorText(error),
         })

@@ -91,7 +91,7 @@ test('a node refuses all that needs the files of a job, before it changes anythi
     ]
     const before = await stored()
     for (const called of ['state', 'savepoint', 'removeSavepoint', 'remove'] as const)
-      await expect(node.ask(called), called).rejects.toThrow('a node opens no files for its callers')
+      await expect(node.ask(called), called).rejects.toThrow('a node does not open for API callers')
     expect(await stored()).toEqual(before)
   })
 })

@@ -9,11 +9,14 @@ import { serveStreams } from './operating/serve-streams.ts'
 import { stateJson } from './operating/state-json.ts'
 import type { JobDescription, SavepointDescription } from './stream-types.ts'
 
-export const about = 'look into stream jobs and their state; skip bad events; take savepoints'
+export const about = 'inspect stream jobs and their state; skip bad events; take savepoints'
 
 const badEvent = z.object({
   id: z.string(),
-  topic: z.string().optional().describe('absent for the result of a window or timer'),
+  topic: z
+    .string()
+    .optional()
+    .describe("the event's source topic; absent for the output of a window or timer"),
   partition: whole.optional(),
   offset: whole.optional(),
   key: z.string().optional(),
@@ -24,32 +27,40 @@ const jobSummary = z.object({
   name: z.string(),
   status: z
     .enum(['running', 'waiting', 'failed', 'paused', 'stopped', 'finished'])
-    .describe('waiting: no process runs it; paused: for a savepoint; stopped: by a savepoint, for good'),
-  members: z.array(z.string()).describe('the processes that run it'),
+    .describe(
+      'job status: waiting if no process runs it, paused during a savepoint, stopped if a savepoint ended it',
+    ),
+  members: z.array(z.string()).describe('the processes that run the job'),
   failure: z
     .object({
       instance: z.string(),
       message: z.string(),
       atMs: z.number(),
-      event: badEvent.optional().describe('the event that caused it, if one did'),
-      isSkipped: z.boolean().optional().describe('the job will skip that event when it runs again'),
+      event: badEvent.optional().describe('the event that caused the failure, if any'),
+      isSkipped: z
+        .boolean()
+        .optional()
+        .describe('whether the job will skip the failing event on its next run'),
     })
     .optional(),
 })
 
 const instance = z.object({
   partition: whole,
-  owner: z.string().optional().describe('the process that runs it'),
+  owner: z.string().optional().describe('the process that runs the instance'),
   eventsIn: whole,
   eventsOut: whole,
-  eventsLate: whole.describe('came after their window had closed'),
-  eventsBad: whole.describe('skipped, or sent to the dead-letter topic'),
-  eventsDropped: whole.describe('late and bad events that went nowhere'),
+  eventsLate: whole.describe('events that arrived after their window had closed'),
+  eventsBad: whole.describe('bad events that were skipped or sent to the dead-letter topic'),
+  eventsDropped: whole.describe('late and bad events that were discarded'),
   eventsPerSecond: z.number(),
-  busy: z.number().describe('the share of the last seconds that it worked, from 0 to 1'),
-  watermarkMs: z.number().optional().describe('absent before the first event, and once it has finished'),
-  lag: whole.describe('unread messages of its topics'),
-  backlogBytes: whole.describe('sent by earlier stages, and not taken yet'),
+  busy: z.number().describe('fraction of the last few seconds spent working, from 0 to 1'),
+  watermarkMs: z
+    .number()
+    .optional()
+    .describe('the watermark; absent before the first event, and after the job finishes'),
+  lag: whole.describe('unread messages in the input topics'),
+  backlogBytes: whole.describe('bytes sent by earlier stages and not yet read'),
   stateBytes: whole,
   committedAtMs: z.number().optional(),
 })
@@ -58,18 +69,21 @@ const stage = z.object({
   name: z.string(),
   kind: z.string(),
   inputs: z.array(z.union([z.object({ topic: z.string() }), z.object({ stage: z.string() })])),
-  sinks: z.array(z.string()).describe('the topics that it publishes to'),
+  sinks: z.array(z.string()).describe('the topics that the stage publishes to'),
   pressure: z
     .enum(['none', 'origin', 'held'])
-    .describe('origin: it cannot keep up; held: it waits for a later stage'),
+    .describe('backpressure: origin if this stage is the bottleneck, held if it waits for a later one'),
   slowest: z
     .object({
       topic: z.string(),
       partition: whole,
-      behindMs: z.number().optional().describe('the fastest partition; absent: it has had no event'),
+      behindMs: z
+        .number()
+        .optional()
+        .describe('event time by which the partition trails the fastest; absent before its first event'),
     })
     .optional()
-    .describe('the partition that holds its watermark back'),
+    .describe("the partition that holds back the stage's watermark"),
   totals: instance.omit({ partition: true, owner: true, committedAtMs: true }),
   instances: z.array(instance),
 })
@@ -87,9 +101,10 @@ const savepointDescription = z.object({
 
 const removed = z.object({ removed: z.boolean() })
 
-const name = text(60).describe('of the job')
+const name = text(60).describe('name of the job')
 const savepoint = text(60).describe('the name of the savepoint')
-const description = 'A node refuses this where the checkpoints are files. The command can do it.'
+const description =
+  'If the job stores its checkpoints in files, use the command line instead of the HTTP API.'
 
 const { read, change } = operationsOn((desk) => desk)
 
@@ -111,19 +126,19 @@ export const operations = {
   }),
   state: read({
     http: 'GET /streams/jobs/{name}/state',
-    summary: 'show the state that an operator has for a key, as of its last commit',
+    summary: "show an operator's committed state for a key",
     description,
     input: {
       name,
       operator: text(60).describe('the name of the operator'),
-      key: z.string().max(4_096).describe('as keyBy gives it'),
+      key: z.string().max(4_096).describe('the key, as returned by keyBy'),
     },
     answer: z.object({
       state: z
         .unknown()
         .optional()
         .describe(
-          'absent: none. Values that JSON lacks stand as $map, $set, $date, $bigint, $bytes (base64), $number or $text',
+          "the key's state, if any. Non-JSON values are tagged as $map, $set, $date, $bigint, $bytes (base64), $number or $text",
         ),
     }),
     run: async (desk, { name, operator, key }, call) => {
@@ -137,7 +152,7 @@ export const operations = {
   }),
   skip: change({
     http: 'POST /streams/jobs/{name}/skips',
-    summary: 'let a job go on without the bad event that it has failed at',
+    summary: 'skip the event that made a job fail when it next runs',
     input: {
       name,
       event: text(1_100)
@@ -153,13 +168,13 @@ export const operations = {
   }),
   savepoint: change({
     http: 'POST /streams/jobs/{name}/savepoints',
-    summary: 'keep a copy of the state and positions of a job, which a new job can begin from',
+    summary: "save a job's state and offsets, so that a new job can start from them",
     description,
     input: {
       name,
       savepoint,
-      stop: z.boolean().optional().describe('end the job for good at the savepoint'),
-      timeoutMs: wholeFrom(1, 600_000).default(60_000).describe('for the job to come to rest'),
+      stop: z.boolean().optional().describe('stop the job permanently at the savepoint'),
+      timeoutMs: wholeFrom(1, 600_000).default(60_000).describe('how long to wait for the job to pause'),
     },
     answer: savepointDescription,
     run: (desk, { name, savepoint, stop = false, timeoutMs }, call) =>

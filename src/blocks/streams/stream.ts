@@ -297,7 +297,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     if (!others.every((other) => other instanceof KeyedStream && other.graph === graph))
       throw refusal(
         'invalid-argument',
-        `the other stream of '${name}' must be of this job, and end with keyBy()`,
+        `the other stream of '${name}' must belong to this job, and end with keyBy()`,
       )
     const sides = [this.paths, ...others.map(({ paths }) => paths)]
     const inputs = sides.flatMap((paths, side) => paths.map((path) => ({ ...path, side })))

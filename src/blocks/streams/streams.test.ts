@@ -431,9 +431,9 @@ describe('a job', () => {
     ['join must not be async', (clicks) => clicks.join('j', clicks, { within: 1 }, async () => 1)],
     ['lookup must not be async', (clicks) => clicks.lookup('l', clicks, async () => 1)],
     ['result must not be async', (clicks) => clicks.aggregate('a', { ...count, result: async () => 1 })],
-    ['but may have 8388608', (clicks) => clicks.aggregate('a', keeping(8 * 1024 * 1024))],
+    ['but the limit is 8388608', (clicks) => clicks.aggregate('a', keeping(8 * 1024 * 1024))],
     [
-      'but may have 900000 at a keyBy',
+      'but keyBy allows at most 900000',
       (clicks) =>
         clicks
           .map(() => 'x'.repeat(900_000))
@@ -480,7 +480,11 @@ describe('a job', () => {
     ['end with keyBy()', (clicks) => clicks.keyBy().lookup('l', clicks as never, String)],
     ['topics.topic()', (clicks) => clicks.to('results' as never)],
     ['called twice', (clicks, flow, topic) => [clicks.to(topic), flow.from(topic).to(topic)]],
-    ['a job at most 100', (clicks) => clicks.keyBy(String).aggregate('c', count), { partitions: 100 }],
+    [
+      'in total, but the limit is 100',
+      (clicks) => clicks.keyBy(String).aggregate('c', count),
+      { partitions: 100 },
+    ],
     ['checkpoints is "./state"', () => {}, { checkpoints: './state' }],
   ])('is refused before it is made: %s', async (text, build, options) => {
     await using althing = await open('memory:')
@@ -498,7 +502,7 @@ describe('a job', () => {
       const failure = await failureOf(counting(althing, { partitions: 2 }))
       expect(failure).toMatchObject({
         code: 'conflict',
-        message: expect.stringContaining("another stage 'counts'"),
+        message: expect.stringContaining("a different stage 'counts'"),
       })
     })
   })

@@ -165,7 +165,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
       const moves = ('time' in to ? this.partitions : [to.partition]).map(async (partition) => {
         const owner = owned.get(partition)
         if (owner === undefined)
-          throw refusal('conflict', `partition ${partition} does not belong to this consumer`, { partition })
+          throw refusal('conflict', `partition ${partition} is not assigned to this consumer`, { partition })
         const offset = await offsetOf(log, { topic: keys.topic, partition }, position, {
           signal: limit.signal,
         })
@@ -228,7 +228,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
           return error
         }
         const fields = { topic: keys.topic, group: keys.group, error: String(error) }
-        world.logger.log('warn', 'the consumer is out of its group, and joins again', fields)
+        world.logger.log('warn', 'the consumer lost its group membership; rejoining', fields)
         await pause(world, backoff.nextMs(), signal, true)
       }
     }
@@ -259,7 +259,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
 
   #beginLoop(): void {
     if (this.#hasLoop)
-      throw refusal('conflict', 'a consumer serves one loop; call consume() again for another')
+      throw refusal('conflict', 'a consumer can be iterated only once; call consume() again for another loop')
     this.#hasLoop = true
   }
 

@@ -175,6 +175,6 @@ export class GroupOffset {
 }
 
 export function notOwned({ topic, group }: GroupKeys, partition: number): AlthingError {
-  const message = `partition ${partition} of '${topic}' has left this consumer; its uncommitted messages come again`
+  const message = `partition ${partition} of '${topic}' is no longer assigned to this consumer; its uncommitted messages will be redelivered`
   return refusal('stale-token', message, { topic, group, partition })
 }

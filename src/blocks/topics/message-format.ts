@@ -122,6 +122,6 @@ function headersOf({ headers }: NewTopicMessage<unknown>): NewRecord['headers'] 
   if (headers === undefined) return traceparent === undefined ? undefined : { traceparent }
   const isObject = Object.prototype.toString.call(headers) === '[object Object]'
   if (!isObject || !Object.values(headers).every((text) => typeof text === 'string'))
-    throw invalidArgument('headers', headers, 'an object whose values are texts')
+    throw invalidArgument('headers', headers, 'an object with string values')
   return traceparent === undefined ? { ...headers } : { traceparent, ...headers }
 }

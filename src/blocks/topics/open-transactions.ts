@@ -54,7 +54,10 @@ export async function resolveOpenTransactions(
     }
   } catch (error) {
     const level = isAlthingError(error, 'permission-denied') ? 'warn' : 'debug'
-    world.logger.log(level, 'an open transaction cannot be ended for now', { ...of, error: String(error) })
+    world.logger.log(level, 'could not resolve an open topic transaction; retrying later', {
+      ...of,
+      error: String(error),
+    })
   }
 }
 

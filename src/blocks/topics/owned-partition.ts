@@ -204,7 +204,11 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
       return this.#commitSoon()
     }
     const fields = { ...of, group: keys.group, offset: offset.committed }
-    world.logger.log('warn', 'the group is past the end of the partition; going on at the start', fields)
+    world.logger.log(
+      'warn',
+      "the consumer group's offset is past the end of the partition; restarting from the beginning",
+      fields,
+    )
     void this.moveTo(0)
   }
 
@@ -272,7 +276,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     const [position, movedTo] = [this.#position(), this.#movedTo]
     if (position < this.#handed || this.#isAtWork) {
       const message =
-        `partition ${of.partition} of '${of.topic}' leaves this consumer with work unfinished ` +
+        `partition ${of.partition} of '${of.topic}' was revoked before this consumer finished its work ` +
         `(handOverTimeout is ${formatDurationMs(settings.handOverMs)})`
       this.#lost.abort(refusal('lost', message, { cause: 'removed', ...of }))
     }

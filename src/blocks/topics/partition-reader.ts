@@ -168,7 +168,11 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
       const start = isAlthingError(error, 'compacted') ? error.details?.start : undefined
       if (typeof start !== 'number') throw error
       const fields = { ...of, offset, start }
-      world.logger.log('warn', 'messages were deleted before they were read; going on at the start', fields)
+      world.logger.log(
+        'warn',
+        'messages were deleted before they were read; resuming at the oldest remaining message',
+        fields,
+      )
       return { records: [], next: start, highWatermark: start }
     }
   }
@@ -210,12 +214,18 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     const { world, of, unreadable } = this.#parts
     const details = { ...of, offset }
     if (unreadable === 'skip') {
-      logUserError(world, 'warn', 'an unreadable message is skipped', cause, details)
+      logUserError(
+        world,
+        'warn',
+        'skipped a topic message that could not be decoded or validated',
+        cause,
+        details,
+      )
       return undefined
     }
     const message =
       `the message at offset ${offset} of partition ${of.partition} of '${of.topic}' cannot be read ` +
-      `(${errorText(cause)}); mend the schema or codec, or leave such messages out with unreadable: 'skip'`
+      `(${errorText(cause)}); fix the schema or codec, or skip such messages with unreadable: 'skip'`
     return new AlthingError('corrupt', message, { cause, details })
   }
 }

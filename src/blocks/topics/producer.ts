@@ -92,7 +92,7 @@ export class Producer {
     if (this.#bytes >= bufferBytesMax) {
       // Otherwise the backlog would seem level, and stand for longer than its callers wait.
       this.#sheds(call, [...this.#backlogs.keys()])
-      const text = `${bufferBytesMax} bytes wait to be published to '${this.#parts.topic}'; await earlier calls`
+      const text = `the publish buffer of '${this.#parts.topic}' is full (${bufferBytesMax} bytes); await earlier calls`
       return call.fail(refusal('overloaded', text, { limit: bufferBytesMax }))
     }
     const topic = this.#parts.catalog.known(this.#parts.topic, sender.wanted)

@@ -37,7 +37,7 @@ export class PublishCall {
     limit.endAfter(
       world,
       timeoutMs,
-      () => new AlthingError('timeout', `not published within ${timeoutMs} ms`),
+      () => new AlthingError('timeout', `the message was not acknowledged within ${timeoutMs} ms`),
     )
   }
 

@@ -65,7 +65,7 @@ export class Runner {
         if (signal.aborted) return
         const text = failureText(error)
         const isRepeated = this.#failure !== undefined && failureText(this.#failure) === text
-        if (!isRepeated) logUserError(world, 'warn', `${what} failed, and tries again`, error, subject)
+        if (!isRepeated) logUserError(world, 'warn', `${what} failed; retrying`, error, subject)
         this.#failure = error
       }
       await pause(world, backoff.nextMs(), signal)

@@ -33,7 +33,7 @@ export class TopicCatalog {
   async log(): Promise<Log> {
     if (this.#closed.signal.aborted) throw refusal('closed', 'the topic service was closed')
     if (this.#openLog === undefined) {
-      const message = "this engine keeps no topics; name one that does: open(url, { log: 'kafka://…' })"
+      const message = "this engine cannot store topics; add one that can: open(url, { log: 'kafka://…' })"
       throw refusal('missing-guarantee', message, { recipe: 'topic', missing: ['log'] })
     }
     this.#log ??= this.#openLog().catch((error: unknown) => {
@@ -134,7 +134,7 @@ export class TopicCatalog {
     const fields = { topic: found.name, settings: differing.map(([name]) => name).join(', ') }
     this.#world.logger.log(
       'warn',
-      'the topic keeps the settings that it has; configure() changes them',
+      'the topic already exists with different settings, which it keeps; use configure() to change them',
       fields,
     )
   }

@@ -13,14 +13,14 @@ import {
 import { TopicDesk } from './operating/topic-desk.ts'
 import { positionForm } from './operating/typed-position.ts'
 
-export const about = 'look into topics and their consumer groups; publish, trim, reset offsets'
+export const about = 'inspect topics and consumer groups; publish, trim and reset offsets'
 
 const unreadSinceMs = z.number().optional().describe('when the oldest unread message was published')
 const retention = { retentionMs: whole.optional(), retentionBytes: whole.optional() }
 
 export const partitionReport = z.object({
   partition: whole,
-  problem: z.string().optional().describe('why it does not answer'),
+  problem: z.string().optional().describe('why the partition is unavailable'),
   leader: z.string().optional(),
   bytes: whole.optional(),
   start: whole.optional().describe('the lowest offset that can be read'),
@@ -28,7 +28,7 @@ export const partitionReport = z.object({
   heldUp: z
     .object({ producer: z.string(), program: z.string().optional(), offset: whole, sinceMs: z.number() })
     .optional()
-    .describe('readers wait at a transaction that has been open for five seconds or more'),
+    .describe('a transaction that has blocked readers for five seconds or more'),
 })
 
 export const groupReport = z.object({
@@ -39,9 +39,9 @@ export const groupReport = z.object({
   partitions: z.array(
     z.object({
       partition: whole,
-      owner: z.string().optional().describe('the id of the member that reads it'),
-      offset: whole.optional().describe('where the group goes on'),
-      lag: whole.optional().describe('absent while the partition does not answer'),
+      owner: z.string().optional().describe('the id of the member that the partition is assigned to'),
+      offset: whole.optional().describe('the offset at which the group resumes'),
+      lag: whole.optional().describe('lag in offsets; absent while the partition is unavailable'),
       unreadSinceMs,
       missed: whole.optional().describe('offsets that were deleted before the group read them'),
     }),
@@ -53,13 +53,13 @@ export const topicReport = z
     name: z.string(),
     ...retention,
     compact: z.boolean(),
-    messages: whole.describe('in offsets: gaps from compaction and aborted transactions count too'),
+    messages: whole.describe('counted in offsets, including gaps from compaction and aborted transactions'),
     bytes: whole.optional(),
-    lag: whole.optional().describe('of the group that is furthest behind'),
+    lag: whole.optional().describe('lag of the consumer group that is furthest behind'),
     unreadSinceMs,
     partitions: z.array(partitionReport),
     groups: z.array(groupReport),
-    problem: z.string().optional().describe('why its groups are not shown'),
+    problem: z.string().optional().describe("why the topic's consumer groups could not be listed"),
   })
   .meta({ id: 'Topic' })
 
@@ -77,15 +77,15 @@ export const messagePage = z.object({
       offset: whole,
       timeMs: z.number(),
       key: z.string().optional(),
-      keyBase64: z.string().optional().describe('where the key is not UTF-8'),
+      keyBase64: z.string().optional().describe('the key in base64, if it is not UTF-8'),
       value: z.string().optional(),
-      valueBase64: z.string().optional().describe('where the value is not UTF-8'),
-      valueBytes: whole.optional().describe('of the whole value; absent: the message has none'),
+      valueBase64: z.string().optional().describe('the value in base64, if it is not UTF-8'),
+      valueBytes: whole.optional().describe('full size of the value in bytes; absent for a tombstone'),
       headers: z.record(z.string(), z.string()).optional(),
-      isCut: z.boolean().optional().describe('its key, value or headers are longer than `bytes`'),
+      isCut: z.boolean().optional().describe('whether the key, value or headers were truncated to `bytes`'),
     }),
   ),
-  next: whole.optional().describe('where the next page of one partition begins'),
+  next: whole.optional().describe('offset of the next page, when reading one partition'),
 })
 
 const moves = z.object({
@@ -93,14 +93,18 @@ const moves = z.object({
 })
 const removed = z.object({ removed: z.boolean() })
 
-const name = text(200).describe('of the topic')
+const name = text(200).describe('name of the topic')
 const group = text(256).describe('the consumer group')
-const partition = wholeFrom(0).optional().describe('only this partition')
+const partition = wholeFrom(0).optional().describe('restrict the operation to this partition')
 const position = text(64).describe(positionForm)
 const dryRun = z.boolean().optional().describe('change nothing, and show what would change')
 const limits = {
-  retentionTime: text(32).optional().describe('delete older messages, such as 7d; none: no limit'),
-  retentionSize: text(32).optional().describe('keep so much in each partition, such as 1GiB; none: no limit'),
+  retentionTime: text(32)
+    .optional()
+    .describe('delete messages older than this, such as 7d, or none for no limit'),
+  retentionSize: text(32)
+    .optional()
+    .describe('maximum size of each partition, such as 1GiB, or none for no limit'),
 }
 
 const { read, change } = operationsOn((desk) => desk)
@@ -127,8 +131,10 @@ export const operations = {
       name,
       from: position.default('end').describe(`${positionForm}; end shows the newest`),
       partition,
-      limit: wholeFrom(1, 1_000).default(20).describe('show at most this many'),
-      bytes: wholeFrom(1, logLimits.batchBytesMax).default(4_096).describe('show so much of each value'),
+      limit: wholeFrom(1, 1_000).default(20).describe('maximum number of messages to show'),
+      bytes: wholeFrom(1, logLimits.batchBytesMax)
+        .default(4_096)
+        .describe('maximum bytes to show of each value'),
     },
     answer: messagePage,
     run: (desk, search, call) => serve(desk, call, (topics) => topics.messages(search)),
@@ -139,22 +145,29 @@ export const operations = {
     summary: 'create a topic',
     input: {
       name,
-      partitions: wholeFrom(1, logLimits.partitionsMax).default(1).describe('cannot change later'),
+      partitions: wholeFrom(1, logLimits.partitionsMax)
+        .default(1)
+        .describe('number of partitions; it cannot be changed later'),
       ...limits,
       compact: z.boolean().optional().describe('keep only the newest message of each key'),
     },
-    answer: z.object({ isNew: z.boolean().describe('false: it exists with these settings') }),
+    answer: z.object({
+      isNew: z.boolean().describe('false if the topic already existed with these settings'),
+    }),
     run: (desk, settings, call) =>
       serve(desk, call, async (topics) => ({ isNew: await topics.create(settings) })),
     show: ({ isNew }, { name }) =>
       textLines([isNew ? `created topic ${name}` : `topic ${name} exists already`]),
   }),
   configure: change({
-    summary: 'change the retention or compaction of a topic; settings that you leave out stay',
+    summary: "change a topic's retention or compaction; omitted settings are unchanged",
     input: {
       name,
       ...limits,
-      compaction: z.enum(['on', 'off']).optional().describe('on: keep only the newest message of each key'),
+      compaction: z
+        .enum(['on', 'off'])
+        .optional()
+        .describe('whether to keep only the newest message of each key'),
     },
     answer: topicSettings,
     run: (desk, { compaction, ...settings }, call) =>
@@ -168,14 +181,16 @@ export const operations = {
     summary: 'publish a message to a topic that exists',
     input: {
       name,
-      data: z.string().describe('as JSON, unless the encoding is another'),
+      data: z.string().describe('the message, as JSON unless you set another encoding'),
       encoding: z
         .enum(['json', 'text', 'base64'])
         .default('json')
-        .describe('of the data: json, text or base64'),
-      key: text(4_096).optional().describe('messages of one key go to one partition'),
+        .describe('encoding of the data: json, text or base64'),
+      key: text(4_096)
+        .optional()
+        .describe('message key; messages with the same key go to the same partition'),
       header: z.array(text(4_096)).max(100).optional().describe('NAME=VALUE'),
-      partition: partition.describe('default: by the key'),
+      partition: partition.describe('partition to publish to (default: chosen by the key)'),
     },
     bytesMax: 2 * logLimits.batchBytesMax,
     // A message is users' data, as the value of a key is.
@@ -186,7 +201,7 @@ export const operations = {
   }),
   resetOffsets: change({
     http: 'POST /topics/{name}/groups/{group}/reset',
-    summary: 'set where a consumer group goes on; stop its members first',
+    summary: "reset a consumer group's offsets; stop its members first",
     input: { name, group, to: position, partition, dryRun },
     answer: moves,
     run: (desk, { group, to, dryRun = false, ...choice }, call) =>
@@ -208,7 +223,7 @@ export const operations = {
     show: (_, { group }) => textLines([`group ${group} is removed`]),
   }),
   trim: change({
-    summary: 'delete the messages before a position, read or not',
+    summary: 'delete the messages before a position, even if they are unread',
     input: { name, before: position, partition, dryRun },
     answer: moves,
     run: (desk, { before, dryRun = false, ...choice }, call) =>

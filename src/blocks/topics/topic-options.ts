@@ -29,7 +29,7 @@ export function checkTopicOptions<Data>(options: TopicOptions<Data>): void {
   if (partitions !== undefined) wholeNumber('partitions', partitions, 1, logLimits.partitionsMax)
   checkBoolean('create', create)
   if (schema !== undefined && !isStandardSchema(schema))
-    throw invalidArgument('schema', schema, 'a Standard Schema, such as one of zod')
+    throw invalidArgument('schema', schema, 'a Standard Schema, such as a Zod schema')
   if (codec !== undefined && (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function'))
     throw invalidArgument('codec', codec, 'an object with the functions encode and decode')
   if (typeof partitioner !== 'function' && partitioner !== 'key' && partitioner !== 'round-robin')

@@ -239,7 +239,7 @@ export class TopicService extends Service {
   #targetOf(topic: object): Target {
     const target = this.#targets.get(topic)
     if (target === undefined)
-      throw invalidArgument('topic', topic, 'one that topics.topic() gave this program')
+      throw invalidArgument('topic', topic, "a topic returned by this client's topics.topic()")
     return target
   }
 

@@ -134,7 +134,7 @@ export class TransactionDraft implements TopicTransaction {
     const limit = limitsOf(this.#parts.store.capabilities).txnOperationsMax - ownOperations
     const count = Math.max(this.#reads.size, this.#writes.size)
     if (count > limit) {
-      const message = `the transaction reads or writes ${count} keys, but may read ${limit} and write as many`
+      const message = `the transaction reads or writes ${count} keys, but the limit is ${limit} reads and ${limit} writes`
       throw refusal('too-large', message, { limit })
     }
     const compare = await Promise.all(
@@ -166,6 +166,9 @@ export class TransactionDraft implements TopicTransaction {
 
   #assertOpen(): void {
     if (this.#isEnded)
-      throw refusal('closed', "the transaction's function has returned; await its work in it")
+      throw refusal(
+        'closed',
+        'the transaction was used after its function returned; await all calls inside the function',
+      )
   }
 }

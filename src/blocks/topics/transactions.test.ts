@@ -92,7 +92,7 @@ describe('a transaction', () => {
       const foreign = topics.transaction((tx) => tx.publish(new TopicService(app).topic('a'), 1))
       await expect(foreign).rejects.toMatchObject({ code: 'invalid-argument' })
       const kept = await topics.transaction((tx) => tx)
-      expect(() => kept.put('late', 1)).toThrow('has returned')
+      expect(() => kept.put('late', 1)).toThrow('after its function returned')
     }))
 
   test.each([true, false])('whose commit is not answered learns whether it arrived (%s)', (hasArrived) =>

@@ -46,7 +46,11 @@ export class WriterPool<Writer extends PooledWriter> {
 
   async #waitForPlace(signal: AbortSignal | undefined): Promise<void> {
     if (this.#waiters.size >= waitersMax)
-      throw refusal('overloaded', `${waitersMax} transactions wait to commit`, { limit: waitersMax })
+      throw refusal(
+        'overloaded',
+        `${waitersMax} transactions are already waiting to commit; await some before starting more`,
+        { limit: waitersMax },
+      )
     const turn = createDeferred<void>()
     this.#waiters.add(turn)
     try {

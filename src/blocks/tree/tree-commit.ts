@@ -51,7 +51,7 @@ export async function readPaths(
     for (const [index, path] of some.entries()) {
       const [node, beside, children] = ranges.slice(index * readsOfPath, (index + 1) * readsOfPath)
       if (node?.more === true || beside?.more === true)
-        throw refusal('too-large', 'these nodes hold more data than one read can carry: name fewer at once')
+        throw refusal('too-large', 'these nodes hold too much data for one read; use fewer nodes per call')
       reads.set(path, pathRead(node?.kvs[0], beside?.kvs ?? [], children?.count ?? 0))
     }
   }
@@ -88,11 +88,15 @@ export async function commitSteps(
     // The name of a sequential node may have been taken by hand: the next round reads it too.
     paths = [...new Set([...named, ...made])]
   }
-  throw new AlthingError('conflict', `others changed these nodes each of ${attemptsMax} times`, {
-    outcome: 'none',
-    retryable: true,
-    details: { paths },
-  })
+  throw new AlthingError(
+    'conflict',
+    `could not change the tree nodes in ${attemptsMax} attempts because of concurrent writes`,
+    {
+      outcome: 'none',
+      retryable: true,
+      details: { paths },
+    },
+  )
 }
 
 function pathsOf(step: TreeStep): readonly string[] {

@@ -160,7 +160,7 @@ export class TreePlan {
     const path = step.sequential === true ? step.path + String(above.births).padStart(10, '0') : step.path
     if (step.sequential === true) this.#draft(parent).isNumbered = true
     const draft = this.#draft(path)
-    if (draft.node !== undefined) throw conflict('node-exists', path, 'it exists already')
+    if (draft.node !== undefined) throw conflict('node-exists', path, 'it already exists')
     expectFertile(parent, above)
     draft.node = newNode(step, this.#options.nowMs)
     draft.isNew = true
@@ -217,7 +217,7 @@ export class TreePlan {
 
   #delete(step: AtVersion): void {
     const { path } = step
-    if (path === '/') throw invalidArgument('path', path, 'one below the root, which stays')
+    if (path === '/') throw invalidArgument('path', path, 'a path below the root, which cannot be deleted')
     this.existing(parentOf(path), 'delete')
     const { numChildren, acl } = this.existing(path)
     this.#expectVersion(step)
@@ -304,7 +304,7 @@ function newNode(
 
 function expectFertile(path: string, node: TreeNode): void {
   if (node.kind === 'ephemeral' || (node.kind === 'ttl' && node.ttlMs === undefined))
-    throw conflict('no-children-allowed', path, `${node.kind} nodes have no children`)
+    throw conflict('no-children-allowed', path, `${node.kind} nodes cannot have children`)
 }
 
 export function noNode(path: string): AlthingError {

@@ -86,7 +86,11 @@ function treeEvent(event: WatchEvent): TreeEvent {
 }
 
 function forgotten(revision: number): AlthingError {
-  return refusal('compacted', 'changes that the watch waited for have been compacted away: read again', {
-    revision,
-  })
+  return refusal(
+    'compacted',
+    "the watch's start revision has been compacted; read the node again and watch from there",
+    {
+      revision,
+    },
+  )
 }

@@ -174,7 +174,7 @@ export class Tree extends Service {
     options: WriteOptions = {},
   ): Promise<readonly TreeResult[]> {
     if (operations.length === 0 || operations.length > operationsMax)
-      throw invalidArgument('operations', operations.length, `1 to ${operationsMax}`)
+      throw invalidArgument('operations', operations.length, `a list of 1 to ${operationsMax} operations`)
     const steps = operations.map(stepOf)
     this.assertOpen()
     return await commitSteps({ store: this.store, world: this.world }, steps, options)
@@ -314,12 +314,12 @@ function creationOf(operation: Extract<TreeOperation, { op: 'create' }>): Commit
   // The number may be the whole name, as in `/queue/`.
   checkPath(sequential && typeof path === 'string' && path.endsWith('/') ? `${path}0` : path)
   if (data !== undefined) checkedData(data)
-  if (path === '/' && !sequential) throw invalidArgument('path', path, 'one below the root')
+  if (path === '/' && !sequential) throw invalidArgument('path', path, 'a path below the root')
   if (!nodeKinds.includes(kind)) throw invalidArgument('kind', kind, nodeKinds.join(', '))
   if ((kind === 'ephemeral') !== (session !== undefined))
-    throw invalidArgument('session', session?.id, 'given for an ephemeral node, and only there')
+    throw invalidArgument('session', session?.id, 'set for an ephemeral node, and omitted for other kinds')
   if ((kind === 'ttl') !== (ttl !== undefined))
-    throw invalidArgument('ttl', ttl, 'given for a ttl node, and only there')
+    throw invalidArgument('ttl', ttl, 'set for a ttl node, and omitted for other kinds')
   const leaseMs = ttl === undefined ? undefined : leaseTtlMs('ttl', ttl)
   if (session !== undefined && !session.isAlive) throw session.lost.reason ?? sessionClosed()
   return { op: 'create', path, data, kind, sequential, lease: session?.id, leaseMs }

@@ -33,7 +33,7 @@ export interface DoorListenerOptions {
 
 /** After so long without a byte the system asks whether the other machine is still there. */
 const keepAliveMs = 30_000
-const handshakeHint = 'does it speak TLS, and trust the certificate of this node?'
+const handshakeHint = "does the client use TLS, and trust this node's certificate?"
 
 /** The socket of a front door: it secures and bounds connections, and closes those that may not be there. */
 export class DoorListener {
@@ -104,7 +104,7 @@ export class DoorListener {
       // Judged after the handshake, where a client may be allowed to have none.
       rejectUnauthorized: false,
     }
-    const server = new ServerCertificate('the front doors', tls, logger).serve((pems) =>
+    const server = new ServerCertificate('the etcd and ZooKeeper endpoints', tls, logger).serve((pems) =>
       createTlsServer({ ...pems, ...settings }, (socket) => this.#secured(socket, tls)),
     )
     server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
@@ -133,8 +133,10 @@ export class DoorListener {
   #shortage(): string | undefined {
     const { connectionsMax = 10_000, takesClients } = this.#options
     if (!takesClients()) return 'this node is being drained'
-    if (this.#sockets.size >= connectionsMax) return `${connectionsMax} connections are open`
-    return this.#handshakes.size >= handshakesMax ? `${handshakesMax} handshakes are under way` : undefined
+    if (this.#sockets.size >= connectionsMax) return `the limit of ${connectionsMax} connections is reached`
+    return this.#handshakes.size >= handshakesMax
+      ? `the limit of ${handshakesMax} concurrent handshakes is reached`
+      : undefined
   }
 
   #secured(socket: TLSSocket, { caFile, clientCertificates }: DoorTls): void {

@@ -159,7 +159,7 @@ export class Doorway {
     if (this.node.access.isEnabled) return undefined
     if (needsAccessControl)
       return 'access control is off, and other machines can reach this address: switch it on (`althing access enable`), or start the node with --door-insecure'
-    if (identity?.kind === 'anonymous') return 'access control is off, so a caller must show a certificate'
+    if (identity?.kind === 'anonymous') return 'access control is off, so clients must present a certificate'
     return undefined
   }
 
@@ -170,6 +170,10 @@ export class Doorway {
     const nowMs = this.world.clock.monotonicMs()
     if (nowMs - this.#warnedMs < warningEveryMs) return
     this.#warnedMs = nowMs
-    this.world.logger.log('warn', 'a front door refused a connection', { door, remoteAddress: from, reason })
+    this.world.logger.log('warn', 'an etcd or ZooKeeper endpoint refused a connection', {
+      door,
+      remoteAddress: from,
+      reason,
+    })
   }
 }

@@ -47,7 +47,10 @@ export class WaitingLine {
       if (
         !kvs.some(({ key, createRevision }) => key === place.key && createRevision === place.createRevision)
       )
-        throw refusal('lease-not-found', 'the lease has ended, or the key was deleted, before its turn came')
+        throw refusal(
+          'lease-not-found',
+          "the waiter's lease expired, or its key was deleted, before it acquired the lock or leadership",
+        )
       const ahead = justAhead(kvs, place)
       if (ahead === undefined) return revision
       await this.#awaitDelete([ahead.key, place.key], revision + 1, signal)

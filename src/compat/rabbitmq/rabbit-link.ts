@@ -46,7 +46,9 @@ export async function openRabbitLink(
   try {
     connection = await library.connect(url, socketOptions)
     connection.on('error', () => {})
-    connection.on('blocked', (reason) => warn('RabbitMQ blocks publishers until its alarm ends', reason))
+    connection.on('blocked', (reason) =>
+      warn('RabbitMQ has blocked publishing until its resource alarm clears', reason),
+    )
     connection.on('close', () => closed.abort())
     const channel = await connection.createConfirmChannel()
     // No call hears of some reasons, such as `consumer_timeout`.

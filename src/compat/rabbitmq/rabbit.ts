@@ -50,7 +50,7 @@ export function rabbit(url: string, options: RabbitOptions): BridgePlace {
       "'amqp://USER:PASSWORD@HOST:PORT/VHOST' or 'amqps://...'",
     )
   if ((queue === undefined) === (exchange === undefined))
-    throw invalidArgument('queue', queue, 'given, or an exchange in its place')
+    throw invalidArgument('queue', queue, 'set if and only if exchange is omitted')
   if (queue !== undefined && options.routingKey !== undefined)
     throw invalidArgument('routingKey', options.routingKey, 'left out, or given with an exchange')
   return {
@@ -133,7 +133,9 @@ class RabbitEnd implements BridgeEnd {
         await untilFired(anySignal([link.closed, signal]))
         if (signal.aborted) await link.channel.cancel(consumerTag)
       } catch (error) {
-        this.#world.logger.log('warn', 'a bridge waits for RabbitMQ', { error: errorText(error) })
+        this.#world.logger.log('warn', 'a bridge cannot consume from RabbitMQ; retrying', {
+          error: errorText(error),
+        })
       }
       await pause(this.#world, pauses.nextMs(), signal)
     }
@@ -158,7 +160,9 @@ class RabbitEnd implements BridgeEnd {
       link.channel.ack(message)
     } catch (error) {
       // It is not acknowledged: RabbitMQ delivers it again after the end of this connection.
-      this.#world.logger.log('info', 'a message stays in RabbitMQ', { error: errorText(error) })
+      this.#world.logger.log('info', 'a bridge could not store a message, so it stays in RabbitMQ', {
+        error: errorText(error),
+      })
     }
   }
 
@@ -171,7 +175,7 @@ class RabbitEnd implements BridgeEnd {
         sharedJsonParser(this.#world),
       )
     } catch (cause) {
-      throw invalidArgument('headers', errorText(cause), 'what JSON can say')
+      throw invalidArgument('headers', errorText(cause), 'serializable as JSON')
     }
   }
 
@@ -193,7 +197,11 @@ class RabbitEnd implements BridgeEnd {
     let isLogged = false
     const mayRepeat = (cause: unknown): boolean => {
       if (!isLogged)
-        logger.log('warn', 'a message cannot be put aside, and waits', { queue, id, error: errorText(cause) })
+        logger.log('warn', 'could not move an invalid RabbitMQ message aside; it stays in its queue', {
+          queue,
+          id,
+          error: errorText(cause),
+        })
       isLogged = true
       return true
     }
@@ -205,7 +213,11 @@ class RabbitEnd implements BridgeEnd {
     await this.#asides.run(() =>
       retry(this.#world, attempt, { timeoutMs: Infinity, backoff, mayRepeat, signal }),
     )
-    logger.log('warn', 'a message that cannot be stored was put aside', { queue, id, error })
+    logger.log('warn', 'moved a RabbitMQ message that cannot be stored to a separate queue', {
+      queue,
+      id,
+      error,
+    })
   }
 
   /** Declares the queue only if it is missing: an operator may have made it with other arguments. */
@@ -246,7 +258,7 @@ class RabbitEnd implements BridgeEnd {
     } catch (error) {
       // Headers may be too large for the protocol, or of a wrong type.
       if (error instanceof RangeError || error instanceof TypeError)
-        throw invalidArgument('headers', errorText(error), 'what AMQP can carry')
+        throw invalidArgument('headers', errorText(error), 'serializable as AMQP headers')
       throw rabbitError(this.#name, error)
     }
     await confirmed.promise

@@ -23,7 +23,7 @@ export function parseAccessKeys(
       throw wrong(
         "must be 'ID SECRET' or 'ID SECRET TOKEN': an id of letters and digits, and a secret of 16 to 128 characters",
       )
-    if (keys.has(id)) throw wrong('repeats the id of another')
+    if (keys.has(id)) throw wrong('repeats an earlier access key ID')
     if (token !== undefined && parseToken(token) === undefined)
       throw wrong('must end with its secret, or with a token (alt_…)')
     if (token !== undefined && !takesTokens)

@@ -35,7 +35,7 @@ export async function listObjectsV2(call: S3Call): Promise<S3Reply> {
   if (type !== '2') throw wrongArgument('list-type', type, '2')
   const after = token ? Buffer.from(token, 'base64url').toString() : startAfter
   if (token && tokenOf(after) !== token)
-    throw wrongArgument('continuation-token', token, 'one that a listing gave')
+    throw wrongArgument('continuation-token', token, 'a token returned by an earlier listing')
   const asked = askedIn(call, 'max-keys', after)
   const list = await listed(call, asked)
   const Owner = query.get('fetch-owner') === 'true' ? owner : undefined

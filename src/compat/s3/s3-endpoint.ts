@@ -64,7 +64,7 @@ export class S3Endpoint {
   static async start(althing: Althing, options: S3EndpointOptions): Promise<S3Endpoint> {
     const endpoint = new S3Endpoint(options, althing)
     if (options.blobs === undefined && althing.raw.openBlobs === undefined)
-      throw refusal('missing-guarantee', 'this store keeps no blobs: name a place for them with --blobs')
+      throw refusal('missing-guarantee', 'this engine has no blob storage: pass one with --blobs')
     const settings = {
       server,
       connectionsMax,

@@ -173,7 +173,7 @@ function chosenParts(named: readonly Element[], parts: Parts): StoredObject[] {
   const numbers = named.map((each) => wholeIn('PartNumber', each.text('PartNumber')?.trim() ?? '', 0))
   // A part that came twice would have two owners for its bytes.
   if (numbers.some((number, i) => number <= (numbers[i - 1] ?? -1)))
-    throw new S3Error('InvalidPartOrder', 'the numbers of the parts must rise')
+    throw new S3Error('InvalidPartOrder', 'part numbers must be in ascending order')
   const chosen = named.map((each, i) => {
     const part = parts.get(numbers[i] as number)
     const hasItsChecksum = (name: ChecksumName): boolean =>

@@ -56,7 +56,8 @@ export class ChangeFeed {
 
   close(): void {
     this.#watcher.close()
-    for (const waiter of this.#waiters.splice(0)) waiter.reject(refusal('closed', 'the door is closed'))
+    for (const waiter of this.#waiters.splice(0))
+      waiter.reject(refusal('closed', 'the ZooKeeper endpoint is closed'))
   }
 
   #push(batch: WatchBatch): boolean {

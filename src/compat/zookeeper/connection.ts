@@ -128,7 +128,7 @@ export class Connection implements Line {
     }
     if (request.sessionId === 0n) {
       if (isStranger && strangers.take(doorway.world.clock.monotonicMs()) > 0)
-        throw refusal('overloaded', 'too many sessions begin without a sign-in')
+        throw refusal('overloaded', 'too many unauthenticated ZooKeeper sessions are being opened')
       return await sessions.begin(request.timeoutMs)
     }
     try {

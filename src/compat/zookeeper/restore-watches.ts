@@ -56,7 +56,7 @@ export async function restoreWatches(
   for (const path of watches.child) state.tellChanged(path, watchKinds.child, relativeZxid)
   for (const path of returning.pathsOf(owner))
     if (!parts.watches.add(owner, path, returning.kindsOf(owner, path)))
-      throw refusal('overloaded', 'this node holds as many watches as it can')
+      throw refusal('overloaded', 'this node has reached its limit of ZooKeeper watches')
 }
 
 /** Fires one-shot watches by what a node looks like now. */

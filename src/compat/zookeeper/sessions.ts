@@ -67,7 +67,7 @@ export class Sessions {
     const [kv] = kvs
     const record = recordOf(kv, request)
     if (kv === undefined || record === undefined || request.lastZxidSeen > newest) return undefined
-    if (!isWanted()) throw refusal('aborted', 'the client has gone')
+    if (!isWanted()) throw refusal('aborted', 'the ZooKeeper client disconnected')
     const renewedMs = world.clock.monotonicMs()
     await own.keepLeaseAlive(lease)
     const revision = await this.#claim(lease, kv.modRevision, { ...record, node: node.id })
@@ -82,7 +82,10 @@ export class Sessions {
     const isNew = sessionId === 0n
     const isKnown = sessionId >= readOnlyBit || recordOf(this.#kvOf(Number(sessionId)), request) !== undefined
     if (lastZxidSeen > this.#feed.revision || !(isNew || isKnown))
-      throw refusal('unavailable', 'the client has seen more than this node, which has no quorum')
+      throw refusal(
+        'unavailable',
+        "this node is behind the client's last zxid, and has no quorum to catch up",
+      )
     const claim = {
       id: isNew ? readOnlyBit | BigInt(random.integer(1, 2 ** 31 - 1)) : sessionId,
       password: isNew ? random.bytes(passwordBytes) : Uint8Array.from(request.password ?? []),

@@ -77,10 +77,14 @@ export class TreeWriter {
       await this.#copy.sync()
       isFresh = true
     }
-    throw new AlthingError('conflict', `others kept changing these nodes for ${retryForMs} ms`, {
-      outcome: 'none',
-      retryable: true,
-    })
+    throw new AlthingError(
+      'conflict',
+      `could not change the znodes within ${retryForMs} ms because of concurrent writes`,
+      {
+        outcome: 'none',
+        retryable: true,
+      },
+    )
   }
 
   /** Refusals at the head of the run need only a fresh copy, and are answered by themselves. Those behind a change need compares. */
@@ -117,10 +121,14 @@ export class TreeWriter {
     try {
       await (txn.then.length === 0 ? this.#copy.sync() : this.#copy.reach(reply.revision))
     } catch (cause) {
-      throw new AlthingError('unavailable', 'the change is made, but this node lags', {
-        outcome: 'unknown',
-        cause,
-      })
+      throw new AlthingError(
+        'unavailable',
+        'the change was committed, but this node has not applied it yet',
+        {
+          outcome: 'unknown',
+          cause,
+        },
+      )
     }
     return reply
   }

@@ -120,7 +120,8 @@ export class ZooKeeperClient {
   call<Name extends OperationName>(name: Name, body: RequestOf<Name>): Promise<Answer<ReplyOf<Name>>> {
     return new Promise((resolve, reject) => {
       this.lost.throwIfAborted()
-      if (this.#calls.length >= callsMax) throw refusal('overloaded', `${callsMax} calls wait for ZooKeeper`)
+      if (this.#calls.length >= callsMax)
+        throw refusal('overloaded', `${callsMax} calls are already waiting for ZooKeeper`)
       const { opcode, request, reply } = operations[name]
       this.#xid = (this.#xid % 0x7fff_ffff) + 1
       const xid = name === 'auth' || name === 'ping' ? specialXids[name as 'auth' | 'ping'] : this.#xid

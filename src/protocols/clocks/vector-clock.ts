@@ -121,7 +121,7 @@ export class VectorClock {
         throw invalidArgument(
           `the final count of "${node}"`,
           finalCount,
-          `${count} or more: a clock has seen as many`,
+          `at least ${count}, which a clock has already seen`,
         )
       counts.delete(node)
       if (count < finalCount) behind.set(node, count)
@@ -143,7 +143,7 @@ export class VectorClock {
       for (const node of [...counts.keys(), ...behind.keys()]) checkNodeName('node', node)
       return new VectorClock(counts, behind, epoch)
     } catch (cause) {
-      throw new AlthingError('corrupt', `the bytes are no vector clock: ${errorText(cause)}`, {
+      throw new AlthingError('corrupt', `the encoded vector clock is malformed: ${errorText(cause)}`, {
         cause,
       })
     }

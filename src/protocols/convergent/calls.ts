@@ -68,21 +68,21 @@ export class Calls {
   #overload(): AlthingError | undefined {
     const { heldAnswers, unwrittenBytes } = this.#core.journal
     if (this.#calls.size + heldAnswers < callsMax && unwrittenBytes < unwrittenBytesMax) return undefined
-    return refusal('overloaded', 'too many calls wait at this copy of the shard')
+    return refusal('overloaded', 'too many calls are waiting at this replica of the shard')
   }
 
   #refusal({ op, r, onPartition }: Request): AlthingError | undefined {
     const core = this.#core
     if (!core.isHolder) {
       const details = core.view.revision === 0 ? undefined : { holders: copiesOf(core.view) }
-      return refusal('unavailable', 'this copy of the shard is catching up', details)
+      return refusal('unavailable', 'this replica of the shard is catching up', details)
     }
-    if (core.isSealed) return refusal('unavailable', 'this copy of the shard is moving to another node')
+    if (core.isSealed) return refusal('unavailable', 'this replica of the shard is moving to another node')
     if (onPartition === 'continue' || core.hasQuorum) return undefined
     if (onPartition === 'read-only' && op === 'read' && r === 1) return undefined
     return refusal(
       'unavailable',
-      `this copy of the shard is cut off from most of the others, and onPartition is ${onPartition}`,
+      `this replica of the shard is cut off from the majority, and onPartition is ${onPartition}`,
     )
   }
 
@@ -110,7 +110,7 @@ export class Calls {
     if (request.op !== 'read' || request.maxStalenessMs === undefined) return undefined
     const sinceMs = startedMs - request.maxStalenessMs
     const silent = view.holders.find((id) => !this.#isFresh(id, sinceMs))
-    return silent === undefined ? undefined : `word from node ${silent} within maxStalenessMs`
+    return silent === undefined ? undefined : `an update from node ${silent} within maxStalenessMs`
   }
 
   /** Every holder has all that is left of the writes of one that has gone. A member may be a holder already, in a view that has not come yet. */
@@ -170,12 +170,13 @@ export class Calls {
 
   #late(call: Call): AlthingError {
     if (call.outcome !== undefined) {
-      const problem = `fewer than ${call.request.w} copies have confirmed the write in time; it may still reach them`
+      const problem = `fewer than ${call.request.w} replicas have confirmed the write in time; it may still reach them`
       return new AlthingError('unavailable', problem, { outcome: 'unknown' })
     }
     const lack = this.#style.hasGathered(call) ? this.#lack(call) : undefined
-    if (lack === undefined) return refusal('unavailable', 'too few copies of the shard have answered in time')
-    return refusal('unavailable', `this copy of the shard is behind: it lacks ${lack}`)
+    if (lack === undefined)
+      return refusal('unavailable', 'too few replicas of the shard have answered in time')
+    return refusal('unavailable', `this replica of the shard is behind: it lacks ${lack}`)
   }
 
   #end(call: Call, error: AlthingError | undefined): void {

@@ -35,7 +35,7 @@ describe.each([
     copies.isolate(1)
     copies.put(1, 'k', 'v')
     expect(copies.get(2, 'k', { maxStalenessMs: 10_000 })).toBeUndefined()
-    expect(() => copies.get(2, 'k', { maxStalenessMs: 100 })).toThrow(/word from node 1/)
+    expect(() => copies.get(2, 'k', { maxStalenessMs: 100 })).toThrow(/an update from node 1/)
     copies.heal(silenceMs)
     expect(copies.get(2, 'k', { maxStalenessMs: 0 })).toBe('v')
   })

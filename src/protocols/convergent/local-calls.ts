@@ -65,7 +65,7 @@ export function siblingsRefusal(state: CopyState, request: WriteRequest): Althin
   if (versions.length <= siblingsMax && bytes <= siblingBytesMax) return undefined
   return refusal(
     'conflict',
-    `the key has ${versions.length} siblings of ${bytes} bytes, and may keep ${siblingsMax} of ${siblingBytesMax}: read its siblings, and write a value that replaces them`,
+    `the key has ${versions.length} siblings of ${bytes} bytes, but the limits are ${siblingsMax} siblings and ${siblingBytesMax} bytes: read its siblings, and write a value that replaces them`,
   )
 }
 

@@ -70,7 +70,7 @@ export function encodeLetter({ view, known, body }: Letter): Uint8Array {
 
 /** Throws `corrupt`. */
 export function decodeLetter(bytes: Uint8Array): Letter {
-  const reader = new BinaryReader(bytes, 'a message between copies')
+  const reader = new BinaryReader(bytes, 'a message between replicas')
   const { type, view, known } = head.read(reader)
   const body = Object.assign(bodies[type].read(reader), { type })
   reader.end()

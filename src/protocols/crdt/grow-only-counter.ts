@@ -51,7 +51,7 @@ export class GrowOnlyCounter {
       throw invalidArgument(
         'amount',
         amount,
-        `so small that one replica's count stays below 2^${countBitsMax}`,
+        `small enough to keep this replica's count below 2^${countBitsMax}`,
       )
     this.#counts.set(this.replica, count)
     this.#delta.set(this.replica, count)
@@ -93,7 +93,7 @@ function decodeCounts(bytes: Uint8Array): Counts {
   try {
     return decode(countsFormat, bytes, 'it')
   } catch (cause) {
-    const message = `the bytes are no state of a grow-only counter: ${errorText(cause)}`
+    const message = `the encoded grow-only counter is malformed: ${errorText(cause)}`
     throw new AlthingError('corrupt', message, { outcome: 'none', cause })
   }
 }

@@ -97,7 +97,7 @@ function splitState(replica: string, bytes: Uint8Array): readonly [GrowOnlyCount
     const added = GrowOnlyCounter.decode(replica, reader.bytes())
     return [added, GrowOnlyCounter.decode(replica, reader.rest())]
   } catch (cause) {
-    const message = `the bytes are no state of a positive-negative counter: ${errorText(cause)}`
+    const message = `the encoded positive-negative counter is malformed: ${errorText(cause)}`
     throw new AlthingError('corrupt', message, { outcome: 'none', cause })
   }
 }

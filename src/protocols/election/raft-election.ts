@@ -172,6 +172,6 @@ function decodeDurable(state: Uint8Array): Durable {
       throw new TypeError('fields are missing')
     return durable
   } catch (cause) {
-    throw new AlthingError('corrupt', 'the saved state of an election is not that of raft', { cause })
+    throw new AlthingError('corrupt', 'the saved election state is not valid Raft state', { cause })
   }
 }

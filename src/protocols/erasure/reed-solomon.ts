@@ -43,7 +43,7 @@ export class ReedSolomon {
     if (present.length < this.#data) {
       throw invalidArgument('the number of pieces present', present.length, `at least ${this.#data}`)
     }
-    if (!Array.isArray(wanted)) throw invalidArgument('wanted', wanted, 'an array of places')
+    if (!Array.isArray(wanted)) throw invalidArgument('wanted', wanted, 'an array of piece indexes')
     for (const [i, place] of wanted.entries()) wholeNumber(`wanted[${i}]`, place, 0, places - 1)
 
     const sources = present.slice(0, this.#data)

@@ -21,7 +21,7 @@ export class FixedTimeoutDetector implements FailureDetector {
   /** Throws `invalid-argument`. */
   constructor({ intervalMs = 1_000, missedMax = 4 }: Partial<FixedTimeoutOptions> = {}) {
     if (!(intervalMs > 0 && intervalMs <= 3_600_000))
-      throw invalidArgument('intervalMs', intervalMs, 'over 0, to 3600000')
+      throw invalidArgument('intervalMs', intervalMs, 'greater than 0 and at most 3600000')
     if (!(missedMax >= 1 && missedMax <= 1_000)) throw invalidArgument('missedMax', missedMax, '1 to 1000')
     this.#intervalMs = intervalMs
     this.threshold = missedMax

@@ -65,7 +65,7 @@ export function decodeSwimMessage(bytes: Uint8Array): SwimMessage {
       message['life'] = { since: whole(since, membershipLimits.incarnationMax), draw: whole(draw, 2 ** 32) }
     return message as unknown as SwimMessage
   } catch (cause) {
-    throw new AlthingError('corrupt', 'malformed message of a member', { cause })
+    throw new AlthingError('corrupt', 'malformed membership message', { cause })
   }
 }
 
@@ -85,7 +85,7 @@ function encodeDetails({ address, tags, degraded }: MemberDetails): unknown {
 
 function claimsOf(value: unknown): Claim[] {
   const items = arrayOf(value)
-  if (items.length > claimsMax) throw new Error('too many claims')
+  if (items.length > claimsMax) throw new Error('too many member updates in one message')
   return items.map(claimOf)
 }
 
@@ -93,7 +93,7 @@ function claimOf(value: unknown): Claim {
   const [id, incarnation, stateCode, by, details] = arrayOf(value)
   const state = claimStates[whole(stateCode, claimStates.length)]
   if (state === undefined) throw new Error('unknown state')
-  if (state === 'alive' && details === null) throw new Error('alive without details')
+  if (state === 'alive' && details === null) throw new Error("an alive update lacks the member's details")
   return {
     id: idOf(id),
     incarnation: whole(incarnation, membershipLimits.incarnationMax),
@@ -114,11 +114,11 @@ function detailsOf(value: unknown): MemberDetails {
 
 function tagsOf(items: readonly unknown[]): Readonly<Record<string, string>> {
   const { tagsMax, tagBytesMax } = membershipLimits
-  if (items.length % 2 !== 0 || items.length > 2 * tagsMax) throw new Error('not the tags of a member')
+  if (items.length % 2 !== 0 || items.length > 2 * tagsMax) throw new Error('malformed member tags')
   const texts = items.map((item) => textOf(item, 0, tagBytesMax))
   const names = texts.filter((_, i) => i % 2 === 0)
   const tags = Object.fromEntries(names.map((name, i) => [name, texts[2 * i + 1] as string]))
-  if (tagBytes(tags) > tagBytesMax) throw new Error('tags that are too long')
+  if (tagBytes(tags) > tagBytesMax) throw new Error('member tags are too long')
   return tags
 }
 
@@ -132,20 +132,20 @@ function idOf(value: unknown): string {
 }
 
 function textOf(value: unknown, min: number, max: number): string {
-  if (typeof value !== 'string') throw new Error('not a text')
+  if (typeof value !== 'string') throw new Error('expected a string')
   const bytes = utf8Bytes(value)
-  if (bytes < min || bytes > max) throw new Error('a text of another length than allowed')
+  if (bytes < min || bytes > max) throw new Error('string length is out of range')
   return value
 }
 
 function whole(value: unknown, below: number): number {
   if (!Number.isSafeInteger(value) || (value as number) < 0 || (value as number) >= below)
-    throw new Error('not a whole number within its bounds')
+    throw new Error('expected an integer within range')
   return value as number
 }
 
 function length(value: unknown): number {
-  if (typeof value !== 'number' || !(value >= 0 && value < 2 ** 40)) throw new Error('not a length of time')
+  if (typeof value !== 'number' || !(value >= 0 && value < 2 ** 40)) throw new Error('expected a duration')
   return value
 }
 

@@ -50,7 +50,11 @@ export function checkTags(tags: Readonly<Record<string, string>>): void {
     Object.values(tags).every((value) => typeof value === 'string') &&
     tagBytes(tags) <= tagBytesMax
   if (!isFit)
-    throw invalidArgument('tags', tags, `at most ${tagsMax} texts by name, ${tagBytesMax} bytes together`)
+    throw invalidArgument(
+      'tags',
+      tags,
+      `an object of at most ${tagsMax} strings, totaling at most ${tagBytesMax} bytes`,
+    )
 }
 
 /** Throws `invalid-argument`. */
@@ -60,7 +64,7 @@ export function checkDegraded(degraded: string): void {
 
 function text(field: string, value: string, min: number, max: number): void {
   const bytes = typeof value === 'string' ? utf8Bytes(value) : -1
-  if (bytes < min || bytes > max) throw invalidArgument(field, value, `a text of ${min} to ${max} bytes`)
+  if (bytes < min || bytes > max) throw invalidArgument(field, value, `a string of ${min} to ${max} bytes`)
 }
 
 function within(field: string, value: number, min: number, max: number): void {

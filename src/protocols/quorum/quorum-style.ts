@@ -71,7 +71,10 @@ export class QuorumStyle implements Style {
   refusal(request: Request): AlthingError | undefined {
     const needed = Math.max(copiesToHear(request), request.op === 'read' ? 0 : request.w)
     if (this.#rule.isMet(request, needed, (id) => this.#core.isHeard(id))) return undefined
-    return refusal('unavailable', `the call needs ${needed} of ${request.n} copies, and fewer answer`)
+    return refusal(
+      'unavailable',
+      `the call needs ${needed} of ${request.n} replicas, but fewer are reachable`,
+    )
   }
 
   gather(call: Call, needsMore: boolean): void {

@@ -123,7 +123,7 @@ function addressesProblem(addresses: unknown): string | undefined {
   if (typeof addresses !== 'object' || addresses === null) return 'addresses is not an object'
   for (const [id, address] of Object.entries(addresses)) {
     if (!isNodeId(Number(id))) return `addresses names ${JSON.stringify(id)}, which is not an integer > 0`
-    if (typeof address !== 'string' || address === '') return `the address of member ${id} is not a text`
+    if (typeof address !== 'string' || address === '') return `the address of member ${id} is not a string`
   }
   return undefined
 }

@@ -72,7 +72,7 @@ function readEntries(reader: BinaryReader): readonly Entry[] {
     const kind = entryKind.read(reader)
     const term = reader.uint()
     const data = reader.bytes()
-    if (term < (entries[at - 1]?.term ?? 1)) throw reader.corrupt('has epochs that fall')
+    if (term < (entries[at - 1]?.term ?? 1)) throw reader.corrupt('has decreasing epochs')
     if (kind === 'configuration') decodeConfiguration(data)
     entries.push({ index: firstIndex + at, term, kind, data })
   }

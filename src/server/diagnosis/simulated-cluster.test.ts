@@ -82,7 +82,7 @@ describe('in a simulated cluster the doctor finds, and finds no more once it is 
       await blobs.put('three copies', new Uint8Array(10))
       await ward.finds('blocks', 'ok')
       victim.crash()
-      expect((await ward.finds('blocks', 'warning')).message).toBe('1 of 1 blocks lack a copy')
+      expect((await ward.finds('blocks', 'warning')).message).toBe('1 of 1 blocks lack a replica')
       victim.start()
       await ward.finds('blocks', 'ok')
       await blobs.admin?.configure({ replicas: 1 })

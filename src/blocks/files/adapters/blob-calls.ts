@@ -47,7 +47,9 @@ export class BlobCall {
     this.#timer?.cancel()
     if (this.#isWaitingForCaller || this.#isOver) return
     const timeOut = (): void =>
-      this.#linked.abort(new TimeUp(`no answer within ${Math.max(0, Math.round(this.#timeoutMs))} ms`))
+      this.#linked.abort(
+        new TimeUp(`blob storage did not respond within ${Math.max(0, Math.round(this.#timeoutMs))} ms`),
+      )
     this.#timer = this.#world.timers.after(this.#timeoutMs, timeOut, true)
   }
 
@@ -174,5 +176,5 @@ export class BlobCalls {
 }
 
 export function closedBlobs(): AlthingError {
-  return refusal('closed', 'the blobs have been closed')
+  return refusal('closed', 'the blob storage client is closed')
 }

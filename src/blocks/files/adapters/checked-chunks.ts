@@ -78,7 +78,7 @@ export class ChunkFramer {
 export function checkedChunks(name: string, first: number, framed: Uint8Array, bytes?: number): Uint8Array[] {
   const buffer = Buffer.from(framed.buffer, framed.byteOffset, framed.byteLength)
   if (bytes !== undefined && buffer.byteLength !== framedBytes(bytes))
-    throw damaged(name, first, 'is cut off')
+    throw damaged(name, first, 'is truncated')
   const seed = crc32(name)
   const chunks: Uint8Array[] = []
   for (let at = 0; at < buffer.byteLength; at += framedChunkBytes) {

@@ -81,7 +81,13 @@ async function blobsAt(field: string, url: unknown, options: EngineOptions): Pro
 
 function blobsOf(store: Store): PairedBlobs {
   const openBlobs = (): Promise<Blobs> =>
-    store.openBlobs?.() ?? Promise.reject(refusal('missing-guarantee', 'this store keeps no blobs'))
+    store.openBlobs?.() ??
+    Promise.reject(
+      refusal(
+        'missing-guarantee',
+        'this engine has no blob storage; use a memory:, file:, althing:// or s3:// URL',
+      ),
+    )
   return { openBlobs, close: () => store.close() }
 }
 
@@ -89,10 +95,10 @@ async function pairS3(url: string, options: EngineOptions): Promise<PairedBlobs>
   const { user, password, token, world = quietWorld('.') } = options
   for (const field of ['secret', 'tls'] as const)
     if (options[field] !== undefined)
-      throw invalidArgument(field, 'given', 'absent: S3 takes user, password and token')
+      throw invalidArgument(field, 'given', 'omitted: S3 accepts only user, password and token')
   const hasKey = typeof user === 'string' && typeof password === 'string'
   if (!hasKey && (user ?? password ?? token) !== undefined)
-    throw invalidArgument('the login of S3', 'incomplete', 'user and password together, or nothing')
+    throw invalidArgument('the S3 login', 'incomplete', 'user and password together, or nothing')
   const credentials = hasKey
     ? { accessKeyId: user, secretAccessKey: password, sessionToken: token }
     : undefined

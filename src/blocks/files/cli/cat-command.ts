@@ -11,13 +11,13 @@ import { storePath } from './store-place.ts'
 export function registerCatCommand(parent: Command): void {
   addCommand(parent, 'cat', {
     onlyReads: true,
-    about: 'write the bytes of files to standard output',
+    about: 'print files to standard output',
     takes: {
-      '<paths...>': 'of files',
-      '--offset <bytes>': 'begin here',
-      '--length <bytes>': 'at most so many of each file',
+      '<paths...>': 'files to print',
+      '--offset <bytes>': 'start at this byte offset',
+      '--length <bytes>': 'print at most this many bytes of each file',
     },
-    more: '\nOn a terminal, control characters are shown as escapes. --json changes only how errors are told.',
+    more: '\nOn a terminal, control characters are escaped. --json affects only errors.',
     run: ({ rest, offset, length, ...options }) =>
       printFiles(rest.map(storePath), options, {
         offset: wholeNumber('--offset', offset, 0),

@@ -21,9 +21,9 @@ import { isInStore, storeMark, storePath, StorePlace } from './store-place.ts'
 import { type CopyTotals, TreeCopy } from './tree-copy.ts'
 
 const takes = {
-  '<paths...>': `the sources, then the target: ${storeMark}/PATH in the store, - for standard input or output, all else local`,
-  '-r, --recursive': 'copy directories with all that is in them',
-  '--skip-existing': 'keep files that the target has, as when you continue a copy',
+  '<paths...>': `the sources, then the target: a local path, ${storeMark}/PATH in the store, or - for standard input or output`,
+  '-r, --recursive': 'copy directories and their contents',
+  '--skip-existing': 'do not overwrite existing files; use this to resume a copy',
 } as const
 
 const more = `
@@ -33,8 +33,8 @@ Examples:
   althing fs cp -r fs:/photos/. restored
   tar c src | althing fs cp - fs:/backups/src.tar
 
-A target that is a directory, or ends with /, takes the sources under their own names. DIRECTORY/. is what the directory holds.
-Inside a tree, symbolic links and special files are skipped and named. Modes, owners and times are not copied.`
+If the target is a directory or ends with /, the sources are copied into it. DIRECTORY/. copies a directory's contents.
+Inside a tree, symbolic links and special files are skipped and reported. Modes, owners and times are not copied.`
 
 /** Entries that are left out are all counted, and so many are listed in JSON. */
 const listedMax = 1_000
@@ -46,7 +46,12 @@ interface Pair {
 }
 
 export function registerCopyCommand(parent: Command): void {
-  addCommand(parent, 'cp', { about: 'copy files or trees in, out, or within the store', takes, more, run })
+  addCommand(parent, 'cp', {
+    about: 'copy files or directories into, out of or within the store',
+    takes,
+    more,
+    run,
+  })
 }
 
 async function run({ rest: paths, ...options }: Typed<typeof takes>): Promise<void> {
@@ -99,7 +104,11 @@ function checkEnds(sources: readonly string[], target: string): void {
       `a source or a target in the store, written as ${storeMark}/PATH`,
     )
   if (sources.includes('-') && (sources.length > 1 || /\/\.?$/.test(target)))
-    throw invalidArgument('paths', [...sources, target].join(' '), `- alone, and a file: - ${storeMark}/FILE`)
+    throw invalidArgument(
+      'paths',
+      [...sources, target].join(' '),
+      `a single file when copying from standard input: - ${storeMark}/FILE`,
+    )
 }
 
 const withoutDot = (typed: string): string => typed.replace(/\/\.$/, '/')
@@ -125,7 +134,8 @@ async function pairsOf(
     const from = placeAt(typed)
     const found = await from.look()
     if (found === undefined) throw refusal('not-found', `there is no ${from.shown}`)
-    if (found.kind === 'other') throw invalidArgument('source', typed, 'a file or directory; - reads a pipe')
+    if (found.kind === 'other')
+      throw invalidArgument('source', typed, 'a file or directory; use - to read from a pipe')
     if (found.kind === 'directory' && !isRecursive)
       throw invalidArgument('source', typed, 'a file; add -r to copy a directory')
     const name = basename(isInStore(typed) ? typed.slice(storeMark.length) : expandHome(typed))

@@ -28,16 +28,16 @@ export function registerFileCommands(parent: Command): void {
   for (const command of parent.commands)
     command.option(
       '--blobs <url>',
-      'where the bytes are kept, such as s3://BUCKET/PREFIX (or $ALTHING_BLOBS_URL; default: with the store)',
+      "blob storage for file contents, such as s3://BUCKET/PREFIX (or $ALTHING_BLOBS_URL; default: the store's own)",
     )
 }
 
 function registerChanges(parent: Command): void {
   addCommand(parent, 'mkdir', {
-    about: 'make directories',
+    about: 'create directories',
     takes: {
-      '<paths...>': 'such as /reports',
-      '-p, --parents': 'and those above; one that exists is no error',
+      '<paths...>': 'directories to create, such as /reports',
+      '-p, --parents': 'create missing parent directories, and accept an existing directory',
     },
     run: ({ rest, parents, ...options }) =>
       changeEach(rest, options, async (files, path) => {
@@ -46,10 +46,10 @@ function registerChanges(parent: Command): void {
       }),
   })
   addCommand(parent, 'mv', {
-    about: 'move or rename files and directories, each in one step',
+    about: 'move or rename files and directories, each atomically',
     takes: {
       '<paths...>': 'the sources, then the new path or a directory',
-      '--replace': 'a file takes the place of a file of that name',
+      '--replace': 'overwrite an existing file at the target path',
     },
     run: async ({ rest, replace, ...options }) => {
       const [sources, typed = ''] = [rest.slice(0, -1), rest.at(-1)]
@@ -65,13 +65,13 @@ function registerChanges(parent: Command): void {
     },
   })
   addCommand(parent, 'rm', {
-    about: 'remove files and directories, each in one step',
+    about: 'remove files and directories, each atomically',
     takes: {
-      '<paths...>': 'of files or empty directories',
-      '-r, --recursive': 'a directory goes with all that is in it',
-      '-f, --force': 'a missing path is no error',
+      '<paths...>': 'files or directories to remove',
+      '-r, --recursive': 'remove directories together with their contents',
+      '-f, --force': 'ignore paths that do not exist',
     },
-    more: '\nThe space stays taken for readers that have begun. See althing fs collect.',
+    more: '\nSpace is reclaimed later, so that reads in flight can finish. See althing fs collect.',
     run: ({ rest, recursive, force = false, ...options }) =>
       changeEach(rest, options, async (files, path) => {
         if (!force) await existingEntry(files, path)
@@ -111,10 +111,10 @@ function inWordsOfFlags(error: unknown): never {
 }
 
 function registerReports(parent: Command): void {
-  const directory = { '[path]': ['of a directory', '/'] } as const
+  const directory = { '[path]': ['path of the directory', '/'] } as const
   addCommand(parent, 'df', {
     onlyReads: true,
-    about: "show what a directory holds, each node's free space, and repairs",
+    about: "show a directory's usage, each node's free space, and pending repairs",
     takes: directory,
     run: async ({ path: typed, ...options }) => {
       const path = storePath(typed)
@@ -129,8 +129,8 @@ function registerReports(parent: Command): void {
   })
   addCommand(parent, 'fsck', {
     onlyReads: true,
-    about: 'check names and blocks, and name the damaged files; the exit code is 1 if there are any',
-    more: '\nIf your programs keep the bytes in another place than the store, name it with --blobs. Otherwise they all seem lost.',
+    about: 'check the file system and list damaged files; exits with 1 if there are any',
+    more: '\nIf your applications use separate blob storage, pass it with --blobs. Otherwise every file appears lost.',
     takes: { ...directory, '--deep': 'read every byte, not only the last of each block' },
     run: async ({ path: typed, deep = false, ...options }) => {
       const path = storePath(typed)

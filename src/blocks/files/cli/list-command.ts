@@ -15,8 +15,8 @@ import { entriesOf, storePath } from './store-place.ts'
 export function registerListCommand(parent: Command): void {
   addCommand(parent, 'ls', {
     onlyReads: true,
-    about: 'show what a directory holds',
-    takes: { '[path]': ['of a directory or a file', '/'], '-r, --recursive': 'and all below it' },
+    about: 'list the contents of a directory',
+    takes: { '[path]': ['directory or file to list', '/'], '-r, --recursive': 'list subdirectories too' },
     run: async ({ path: typed, recursive = false, ...options }) => {
       const path = storePath(typed)
       await withDesk(options, (desk) =>

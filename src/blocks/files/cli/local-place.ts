@@ -108,7 +108,7 @@ export class LocalPlace implements CopyPlace {
   #inTheWay(stats: fs.Stats): Error {
     const found = foundIn(stats)
     const what = found.kind === 'other' ? found.what : `a ${found.kind}`
-    return refusal('conflict', `${this.shown} is ${what}, and is not replaced`, { reason: 'exists' })
+    return refusal('conflict', `cannot overwrite ${this.shown}, because it is ${what}`, { reason: 'exists' })
   }
 }
 

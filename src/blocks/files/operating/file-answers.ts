@@ -11,25 +11,29 @@ export const fileInfo = z
     kind: z.literal('file'),
     ...named,
     size: whole,
-    etag: z.string().describe('new with each write; a rename keeps it'),
+    etag: z.string().describe('version tag; changes with each write, but not with a rename'),
     modifiedMs: z.number(),
   })
   .meta({ id: 'File' }) satisfies Describes<FileInfo>
 
 export const entryInfo = z.discriminatedUnion('kind', [
   fileInfo,
-  z.object({ kind: z.literal('directory'), ...named, createdMs: z.number().describe('0 for the root') }),
+  z.object({
+    kind: z.literal('directory'),
+    ...named,
+    createdMs: z.number().describe('creation time in Unix milliseconds; 0 for the root'),
+  }),
 ]) satisfies Describes<EntryInfo>
 
 export const fileList = z.object({
-  entries: z.array(entryInfo).describe("in the order of the names' UTF-8"),
-  next: z.string().optional().describe('there are more: give this as `after`'),
+  entries: z.array(entryInfo).describe('entries, sorted by the UTF-8 bytes of their names'),
+  next: z.string().optional().describe('set if there are more entries; pass it as `after` for the next page'),
 }) satisfies Describes<FileList>
 
 export const fileUsage = z
   .object({
-    bytes: whole.describe("the sum of the files' sizes"),
-    names: whole.describe('files and directories'),
+    bytes: whole.describe('total size of the files in bytes'),
+    names: whole.describe('number of files and directories'),
     quota: z.object({ bytes: whole.optional(), names: whole.optional() }).optional(),
   })
   .meta({ id: 'FileUsage' }) satisfies Describes<FileUsage>
@@ -38,7 +42,9 @@ export const fileCheck = z.object({
   files: whole,
   directories: whole,
   bytes: whole,
-  problems: z.array(z.object({ path: z.string(), problem: z.string() })).describe('the first 1,000'),
+  problems: z
+    .array(z.object({ path: z.string(), problem: z.string() }))
+    .describe('problems found, up to 1,000'),
 }) satisfies Describes<FileCheck>
 
 export const blockSettings = z
@@ -47,7 +53,7 @@ export const blockSettings = z
     blockBytes: whole,
     deadAfterMs: z.number(),
     repairBytesPerSecond: z.number(),
-    coldAfterMs: z.number().describe('0: never'),
+    coldAfterMs: z.number().describe('age at which blocks are erasure-coded; 0 means never'),
     scrubEveryMs: z.number(),
     scrubBytesPerSecond: z.number(),
     tidyEveryMs: z.number(),
@@ -63,33 +69,36 @@ export const blocksStatus = z.object({
       region: z.string().optional(),
       zone: z.string().optional(),
       state: z.enum(['up', 'full', 'silent', 'dead', 'leaving']),
-      pieces: whole.describe('copies and pieces that it should hold'),
+      pieces: whole.describe('number of replicas and erasure-coded pieces assigned to the node'),
       usedBytes: whole,
-      freeBytes: z.number().optional().describe('of its file system; absent while it does not answer'),
-      silentForMs: whole.optional().describe('while it does not answer: for how long'),
+      freeBytes: z
+        .number()
+        .optional()
+        .describe("free bytes on the node's disk; absent while it is unreachable"),
+      silentForMs: whole.optional().describe('how long the node has been unreachable, if it is'),
     }),
   ),
   blocks: whole,
   coded: whole.describe('blocks that are erasure-coded'),
-  degraded: whole.describe('blocks that can be read, but lack a copy or piece'),
-  unreadable: whole.describe('blocks with too few intact copies on nodes that answer'),
-  unreadableKeys: z.array(z.string()).describe('the first 100 blobs with such a block'),
-  bytes: whole.describe('of all blocks'),
-  storedBytes: whole.describe('of all their copies and pieces'),
+  degraded: whole.describe('blocks that are readable, but lack a replica or erasure-coded piece'),
+  unreadable: whole.describe('blocks with too few intact replicas on reachable nodes'),
+  unreadableKeys: z.array(z.string()).describe('blobs with an unreadable block, up to 100'),
+  bytes: whole.describe('total size of all blocks, before replication'),
+  storedBytes: whole.describe('total size of all replicas and erasure-coded pieces'),
   repairs: z
     .array(
       z.object({
         block: z.string(),
         reason: z.enum(['repair', 'decommission', 'spread', 'balance', 'encode']),
-        to: z.array(whole).describe('the nodes that fetch it'),
+        to: z.array(whole).describe('the nodes that are receiving the block'),
         bytes: whole,
-        forMs: whole.describe('since it began'),
+        forMs: whole.describe('time since the repair started'),
       }),
     )
-    .describe('under way'),
-  pending: whole.describe('blocks with work that waits or is under way'),
+    .describe('repairs in progress'),
+  pending: whole.describe('blocks still to be repaired, moved or erasure-coded'),
   pendingBytes: whole,
-  repairProblem: z.string().optional().describe('why some of this work has just failed'),
+  repairProblem: z.string().optional().describe('the latest repair error, if any'),
 }) satisfies Describes<BlocksStatus>
 
 export const scrubReport = z.object({
@@ -97,5 +106,5 @@ export const scrubReport = z.object({
   checked: z
     .object({ pieces: whole, bytes: whole, damaged: whole })
     .optional()
-    .describe('absent: the node did not answer'),
+    .describe('scrub result; absent if the node did not respond'),
 }) satisfies Describes<ScrubReport>

@@ -38,7 +38,7 @@ export function withBlockAdmin<T>(desk: Desk, work: (admin: BlockAdmin) => Promi
   return withBlobs(desk, async (blobs) => {
     if (blobs?.admin !== undefined) return await work(blobs.admin)
     const message =
-      "only blocks on a cluster's nodes have settings and a scrubber, and these files are kept elsewhere; a deep check of files reads every byte anywhere"
+      "block settings and scrubbing apply only to files stored on a cluster's nodes; to verify these files, run althing fs fsck --deep"
     throw refusal('missing-guarantee', message)
   })
 }

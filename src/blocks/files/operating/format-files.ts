@@ -38,8 +38,8 @@ interface Storage {
 export function formatStorage(storage: Storage | undefined): string {
   if (storage === undefined) return 'only operators see the nodes and their free space\n'
   const { durability, cluster } = storage
-  if (durability === undefined) return 'this store keeps no bytes: name their place with --blobs\n'
-  if (cluster === undefined) return "the bytes are not on a cluster's nodes, so free space is not shown\n"
+  if (durability === undefined) return 'this store has no blob storage: pass one with --blobs\n'
+  if (cluster === undefined) return "file contents are not on a cluster's nodes, so free space is not shown\n"
   const { nodes, blocks, bytes, storedBytes, coded } = cluster
   const table = formatTable([
     ['NODE', 'ADDRESS', 'PLACE', 'STATE', 'PIECES', 'USED', 'FREE'],
@@ -76,7 +76,7 @@ export function formatCheck(
 function healthOf({ degraded, unreadable, pending, pendingBytes, repairs }: BlocksStatus): string[] {
   const facts = [
     unreadable > 0 && `${counted(unreadable, 'block')} cannot be read`,
-    degraded > 0 && `${counted(degraded, 'block')} can be read, but with too few copies`,
+    degraded > 0 && `${counted(degraded, 'block')} can be read, but with too few replicas`,
     pending > 0 &&
       `${counted(pending, 'block')} (${formatBytes(pendingBytes)}) to repair, move or encode; ${repairs.length} under way`,
   ]

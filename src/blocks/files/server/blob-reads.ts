@@ -114,7 +114,7 @@ export class BlobReads {
     const fetching = this.#store.range({ key: blobKeys.block(id) }, call).then(({ kvs: [kv] }) => {
       if (kv === undefined) throw refusal('not-found', 'the blob was replaced or deleted while it was read')
       const record = jsonOf(kv)
-      if (!isBlockRecord(record)) throw refusal('corrupt', `the record of block ${id} is not of its form`)
+      if (!isBlockRecord(record)) throw refusal('corrupt', `the metadata of block ${id} is malformed`)
       return record
     })
     this.#records.delete(id)

@@ -8,14 +8,14 @@ export function blockFindings(members: readonly MemberAnswer[]): Finding[] {
   const { blocks, degraded, unreadable } = health
   if (unreadable > 0) {
     const advice =
-      'bring back the silent nodes, with their disks. If all answer, the bytes are lost: see which files'
+      'restart the unreachable nodes with their disks. If all nodes are up, the data is lost: list the affected files'
     const message = `${unreadable} of ${blocks} blocks of files and blobs cannot be read`
     return [problem('blocks', message, advice, { command: 'althing fs fsck' })]
   }
-  if (degraded === 0) return [ok('blocks', 'all blocks of files and blobs have their copies')]
+  if (degraded === 0) return [ok('blocks', 'all blocks of files and blobs are fully replicated')]
   const advice =
-    'repair starts by itself if a node can take the copies: bring nodes back, add one, or make room'
+    'repair starts automatically once a node can take the replicas: restart nodes, add one, or free disk space'
   return [
-    warning('blocks', `${degraded} of ${blocks} blocks lack a copy`, advice, { command: 'althing fs df' }),
+    warning('blocks', `${degraded} of ${blocks} blocks lack a replica`, advice, { command: 'althing fs df' }),
   ]
 }

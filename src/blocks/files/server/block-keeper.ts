@@ -85,7 +85,7 @@ export class BlockKeeper {
 
   constructor(options: BlockKeeperOptions) {
     this.#options = options
-    this.#jobs = new Jobs(options.world.logger, 'the repair of blocks will be tried again')
+    this.#jobs = new Jobs(options.world.logger, 'block repair failed; retrying')
     this.#heartbeats = new NodeHeartbeats(options.world.clock)
     this.#abandoned = new AbandonedWrites(options.world.clock)
   }
@@ -184,7 +184,7 @@ export class BlockKeeper {
       if (await system.change([{ key: blobKeys.settings, value, modRevision: before?.modRevision ?? 0 }]))
         return catalog.settings
     }
-    throw contended('settings of blocks')
+    throw contended('block storage settings')
   }
 
   /** Told by the piece's node. */

@@ -86,13 +86,13 @@ export class BlockServer {
       case 'scrub':
         return await this.#options.upkeep.scrubNow()
       default:
-        throw malformed('call about blocks')
+        throw malformed('block storage request')
     }
   }
 
   #place({ without }: RequestOf<'place'>, { remoteAddress, region }: BlockCaller): Placement {
     const { holders, catalog, world, assertAllHoldBlocks } = this.#options
-    if (!Array.isArray(without)) throw malformed('call about blocks')
+    if (!Array.isArray(without)) throw malformed('block storage request')
     assertAllHoldBlocks()
     const { replicas, blockBytes } = catalog.settings
     const all = holders()
@@ -142,14 +142,14 @@ export class BlockServer {
 
   async #assertRoom(): Promise<void> {
     if ((await this.#options.space()).isFull)
-      throw refusal('no-space', 'its disk has no room for more blocks')
+      throw refusal('no-space', "the node's disk has no room for more blocks")
   }
 
   async #read({ file, first, bytes }: RequestOf<'read'>): Promise<Uint8Array> {
     const { files, upkeep, catalog } = this.#options
     const piece = parseFileName(file)
     if (piece === undefined || !isWhole(first) || !isWhole(bytes) || bytes > windowChunks * chunkBytes)
-      throw malformed('read of a block')
+      throw malformed('block read request')
     try {
       return await files.read(file, pieceName(piece.block, piece.index), first, bytes)
     } catch (error) {
@@ -166,7 +166,8 @@ export class BlockServer {
       throw malformed('piece')
     await this.#assertRoom()
     const name = fileName(record.id, { index, generation })
-    if (files.isIncoming(name)) throw refusal('unavailable', `${name} is being fetched already`)
+    if (files.isIncoming(name))
+      throw refusal('unavailable', `block ${name} is already being copied to this node`)
     const bytes = pieceBytes(record.size, index)
     const reader = new BlockReader(link(), self)
     const steps = Array.from({ length: Math.ceil(chunksIn(bytes) / windowChunks) }, (_, i) => async () => {

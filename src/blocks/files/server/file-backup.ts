@@ -101,5 +101,5 @@ function assertListed(name: string, own: VerifiedGroup | undefined, { saved, who
   const listed = own === undefined ? [] : blocksIn(own.state)
   const found = listed.filter(({ id, size }) => whole.get(id) === size)
   if (listed.length !== saved.blocks || found.length !== whole.size)
-    throw new AlthingError('corrupt', `${name}: its blocks are not those that its store lists`)
+    throw new AlthingError('corrupt', `${name}: the backup's blocks do not match its blob metadata`)
 }

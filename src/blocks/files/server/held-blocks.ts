@@ -103,7 +103,7 @@ class HeldBlocks implements HeldData {
       })
     } catch (error) {
       const cause = asAlthingError(error)
-      const advice = 'Try again. If its copies are lost for good, --serializable saves what is left'
+      const advice = 'Try again. If its replicas are permanently lost, --serializable saves what is left'
       throw new AlthingError(cause.code, `${cause.message}. ${advice}`, { cause })
     }
   }
@@ -116,9 +116,13 @@ class HeldBlocks implements HeldData {
       timeoutMs: 5_000,
       mayRepeat: (error) => isAlthingError(error, 'unavailable'),
     }).catch((error: unknown) =>
-      world.logger.log('warn', "a backup's hold on the blocks could not be changed", {
-        error: errorText(error),
-      }),
+      world.logger.log(
+        'warn',
+        'could not update the hold that protects blocks from deletion during a backup',
+        {
+          error: errorText(error),
+        },
+      ),
     )
   }
 }

@@ -111,7 +111,7 @@ export class OpenWrite {
 
   #ended(): AlthingError {
     if (this.record.isUpload) return noSuchUpload(this.content)
-    return refusal('timeout', `the write of ${this.record.key} stood still for an hour, and was given up`)
+    return refusal('timeout', `the write of ${this.record.key} was aborted after an hour without progress`)
   }
 }
 

@@ -56,7 +56,7 @@ export class PieceFiles {
     const incoming = this.#incoming.get(name)
     try {
       if (incoming?.bytes !== framedBytes(bytes))
-        throw refusal('unavailable', `a part of ${name} has not arrived`)
+        throw refusal('unavailable', `a chunk of block ${name} did not reach this node`)
       const file = await incoming.file
       await file.sync()
       await disk.rename(incoming.path, `${this.#directory}/${name}`)
@@ -112,7 +112,10 @@ export class PieceFiles {
   #begin(name: string): Incoming {
     if (this.#isClosed) throw refusal('unavailable', 'the node is closing')
     if (this.#incoming.size >= incomingMax)
-      throw refusal('overloaded', `${incomingMax} blocks are being written to this node`)
+      throw refusal(
+        'overloaded',
+        `this node is at its limit of ${incomingMax} concurrent block writes; try again later`,
+      )
     const { disk, random } = this.#world
     const path = `${this.#directory}/${Buffer.from(random.bytes(8)).toString('hex')}.tmp`
     const incoming = {

@@ -47,7 +47,7 @@ export class PieceUpkeep {
 
   constructor(options: PieceUpkeepOptions) {
     this.#options = options
-    this.#jobs = new Jobs(options.world.logger, 'the upkeep of blocks will be tried again')
+    this.#jobs = new Jobs(options.world.logger, 'block storage maintenance failed; retrying')
   }
 
   tick(): void {

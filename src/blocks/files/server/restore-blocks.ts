@@ -74,7 +74,11 @@ async function restoreBlocks(
       left.delete(id)
     }
   }
-  if (left.size > 0) throw new AlthingError('corrupt', 'the backup has lost blocks since it was checked')
+  if (left.size > 0)
+    throw new AlthingError(
+      'corrupt',
+      'blocks are missing from the backup file, which changed after it was verified',
+    )
 }
 
 export function planFiles({ backup, own, options }: RestoreStart): BlockRestore {

@@ -35,8 +35,8 @@ export function assertBytesRestored(store: string, marks: FileMarks, own: StoreS
   if (!hasBytesElsewhere(marks, own)) return
   throw refusal(
     'conflict',
-    `store ${store} has files whose bytes are not restored with it. If they lie elsewhere, such as on S3, the copy and its ` +
-      "original would delete each other's. Stop the original for good, or give the copy blobs of its own. Then add --blobs-elsewhere",
+    `store ${store} has files whose contents are not in the backup. If they are stored elsewhere, such as on S3, the copy and its ` +
+      "original would delete each other's. Stop the original permanently, or give the copy its own blob storage. Then add --blobs-elsewhere",
   )
 }
 

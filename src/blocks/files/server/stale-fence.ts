@@ -4,6 +4,6 @@ import { refusal } from '../../../core/contracts/errors.ts'
 export function staleFence({ name, token }: BlobFence, greatest: number): Error {
   return refusal(
     'stale-token',
-    `the token ${token} of ${name} is stale: ${greatest} has been given out since`,
+    `fencing token ${token} of ${name} is stale; the current token is ${greatest}`,
   )
 }

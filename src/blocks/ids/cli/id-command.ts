@@ -14,29 +14,29 @@ const kinds = ['snowflake', 'segment', 'uuid-v7', 'uuid-v4', 'ulid'] as const
 const countMax = 1_000_000
 
 const newForm = {
-  '--kind <kind>': ['what kind', 'snowflake', kinds],
-  '--count <n>': ['how many: up to 1,000,000', '1'],
-  '--name <name>': ['namespace of snowflakes, tag of segments', 'default'],
+  '--kind <kind>': ['kind of ID to generate', 'snowflake', kinds],
+  '--count <n>': ['number of IDs, up to 1,000,000', '1'],
+  '--name <name>': ['Snowflake namespace, or name of the segment sequence', 'default'],
   '--accept <guarantee...>': ['run even if the store lacks this guarantee', undefined, guarantees],
 } as const
 
 const explainForm = {
   '<id>': 'a snowflake, a UUID or a ULID',
-  '--name <name>': ['namespace of the snowflake', 'default'],
-  '--offline': 'use no store: assume the default layout, and do not show who had it',
+  '--name <name>': ['namespace of the Snowflake ID', 'default'],
+  '--offline': 'decode without a store: assume the default layout, and do not look up the generator',
 } as const
 
 /** `althing id new`, `althing id explain ID` */
 export function registerIdCommand(program: Command): void {
-  const id = program.command('id').description('create ids, or explain one')
+  const id = program.command('id').description('generate or decode unique IDs')
   addCommand(id, 'new', {
-    about: 'print new ids, one a line; UUIDs and ULIDs need no store',
+    about: 'print new IDs, one per line; UUIDs and ULIDs need no store',
     takes: newForm,
     run: newIds,
   })
   addCommand(id, 'explain', {
     onlyReads: true,
-    about: 'show its kind, time and parts, and who had the worker id of a snowflake',
+    about: "show an ID's kind, time and fields, and which process generated a Snowflake ID",
     takes: explainForm,
     run: explain,
   })

@@ -221,13 +221,13 @@ describe('dividing anew', () => {
         const [left = 0, right = 0] = await settled()
         const before = await admin.describe('s')
         const refusals: [Promise<unknown>, RegExp][] = [
-          [admin.split('s', left, { at: 'x' }), /at must leave keys of shard \d+ on both sides/],
+          [admin.split('s', left, { at: 'x' }), /\(at\) must leave keys of shard \d+ on both sides/],
           [admin.split('s', left), /too few keys/],
           [admin.split('s', 99), /shard is 99, but must be a shard of s: \d+, \d+/],
           [admin.split('s', left, { at: 'c', replication: 'quorum' }), /one of raft, primary-backup, chain/],
-          [admin.merge('s', right, right), /another shard/],
-          [admin.grow('s'), /divided by consistent-hash, but s is by range/],
-          [admin.assign('s', 'acme', left), /divided by directory/],
+          [admin.merge('s', right, right), /different from the shard/],
+          [admin.grow('s'), /partitioned by consistent-hash, but s is partitioned by range/],
+          [admin.assign('s', 'acme', left), /partitioned by directory/],
           [admin.configure('s', { onPartition: 'continue' }), /one of refuse, read-only$/],
           [admin.create({ name: 's', by: 'hash' }), /exists with by range, not hash/],
           [admin.create({ name: 't', w: 1 }), /w is 1, but must be left out with replication raft/],

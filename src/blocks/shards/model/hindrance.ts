@@ -1,11 +1,11 @@
 import { AlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
 
 const problems = {
-  moved: 'the keys are on their way to another shard',
-  locked: 'a transaction across shards holds the keys',
-  gone: 'the transaction across shards took too long, and was ended without its client',
-  behind: 'this copy of the shard is behind',
-  superseded: 'another attempt has taken the transfer over',
+  moved: 'the keys are moving to another shard',
+  locked: 'the keys are locked by a cross-shard transaction',
+  gone: 'the cross-shard transaction took too long, so the cluster ended it',
+  behind: 'this replica of the shard is behind',
+  superseded: 'a newer attempt has taken over the key transfer',
 } as const
 
 /** Why a shard has turned a request down that its caller can mend by itself. */

@@ -164,7 +164,7 @@ export class ShardModel {
     this.#admit(txn, epoch)
     if (this.transfer.isClosing) throw hindered('locked')
     if (this.prepared.size + this.decisions.size >= openTxnsMax)
-      throw refusal('overloaded', `${openTxnsMax} transactions across shards are under way at one shard`)
+      throw refusal('overloaded', `the shard is at its limit of ${openTxnsMax} open cross-shard transactions`)
     // Now, because `finish` must not fail.
     checkBranch(this.keys, leasesBut(ended), txn.then)
     checkBranch(this.keys, leasesBut(ended), txn.else)

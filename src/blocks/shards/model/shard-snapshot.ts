@@ -92,7 +92,7 @@ export class ShardReader {
   finish(found?: Pick<ShardKeys, 'versions' | 'sums' | 'leased'>): ShardModel {
     const { keys } = this
     const head = this.#head
-    if (head === undefined || !this.#hasKeyList || this.#unread.length > 0) throw corrupt('is cut off')
+    if (head === undefined || !this.#hasKeyList || this.#unread.length > 0) throw corrupt('is truncated')
     if (keys.versions.size !== head.keys) throw corrupt(`has ${keys.versions.size} of ${head.keys} keys`)
     const model = new ShardModel({ sessions: this.#sessions, nextSession: head.nextSession, uses: head.uses })
     model.clock = head.clock

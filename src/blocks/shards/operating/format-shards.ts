@@ -47,7 +47,7 @@ export function formatSettings(settings: ShardSettings): string {
   ].filter(Boolean)
   const facts = [
     `by ${by}`,
-    `${replication} with ${replicas} ${replicas === 1 ? 'copy' : 'copies'}`,
+    `${replication} with ${replicas} ${replicas === 1 ? 'replica' : 'replicas'}`,
     r !== undefined && `r ${r}, w ${w}`,
     minInSync !== undefined && `at least ${minInSync} in sync`,
     conflicts,
@@ -61,9 +61,9 @@ export function formatSettings(settings: ShardSettings): string {
 function shardNotes({ isHot, isMoving, copies }: ShardStatus): string[] {
   return [
     ...(isHot ? ['hot'] : []),
-    ...(isMoving ? ['copies are moving'] : []),
-    ...(copies.some(({ report }) => report === undefined) ? ['copies do not answer'] : []),
-    ...(copies.some(({ report }) => report?.hasQuorum === false) ? ['copies are cut off'] : []),
+    ...(isMoving ? ['replicas are moving'] : []),
+    ...(copies.some(({ report }) => report === undefined) ? ['replicas do not answer'] : []),
+    ...(copies.some(({ report }) => report?.hasQuorum === false) ? ['replicas are cut off'] : []),
   ]
 }
 

@@ -21,25 +21,27 @@ export const shardSettings = z.object({
   minInSync: whole.optional(),
   r: whole.optional(),
   w: whole.optional(),
-  splitCallsPerSecond: z.number().describe('0: never'),
-  splitBytes: z.number().describe('0: never'),
+  splitCallsPerSecond: z.number().describe('threshold for splitting a shard automatically; 0 disables it'),
+  splitBytes: z.number().describe('threshold for splitting a shard automatically; 0 disables it'),
   leaderRegion: z.string().optional(),
 }) satisfies Describes<ShardSettings>
 
 const copyReport = z.object({
   role: z.string(),
-  serves: z.enum(['everything', 'reads', 'nothing']).describe('reads: only those that need no other copy'),
-  hasQuorum: z.boolean().describe('it is in touch with the side that decides'),
+  serves: z
+    .enum(['everything', 'reads', 'nothing'])
+    .describe('what the replica serves; reads means only those that need no other replica'),
+  hasQuorum: z.boolean().describe('whether the replica can reach a quorum'),
   keys: whole,
   bytes: whole,
   callsPerSecond: z.number(),
-  calls: whole.describe('since the copy started'),
+  calls: whole.describe('calls served since the replica started'),
   staleness: z
     .object({ checked: whole, stale: whole, behindMsMax: z.number() })
-    .describe('of the weak reads that it has checked against the other copies'),
-  conflicts: whole.optional().describe('times that it met versions written without knowledge of each other'),
-  tombstones: whole.optional().describe('deleted keys that not every copy is known to have deleted'),
-  hints: whole.optional().describe('keys that wait for a copy that was away'),
+    .describe('staleness of the weak reads that were checked against other replicas'),
+  conflicts: whole.optional().describe('number of conflicts between concurrent writes'),
+  tombstones: whole.optional().describe('tombstones that not every replica has confirmed yet'),
+  hints: whole.optional().describe('keys awaiting hinted handoff to a replica that was down'),
 }) satisfies Describes<CopyReport>
 
 const copy = z.object({
@@ -47,19 +49,19 @@ const copy = z.object({
   address: z.string(),
   region: z.string().optional(),
   zone: z.string().optional(),
-  report: copyReport.optional().describe('absent: it did not answer'),
+  report: copyReport.optional().describe("the replica's status; absent if it did not respond"),
 })
 
 const shard = z.object({
   id: whole,
   replication: z.enum(replications),
-  holds: z.string().describe('key ranges, hash slots, arcs or directories'),
+  holds: z.string().describe('the key ranges, hash slots, ring arcs or directories that the shard owns'),
   copies: z.array(copy),
   keys: whole,
   bytes: whole,
   callsPerSecond: z.number(),
   isHot: z.boolean(),
-  isMoving: z.boolean().describe('its copies are on their way to other nodes'),
+  isMoving: z.boolean().describe("whether the shard's replicas are moving to other nodes"),
 })
 
 const transfer = z.object({
@@ -74,6 +76,6 @@ export const shardsStatus = z
     settings: shardSettings,
     version: whole,
     shards: z.array(shard),
-    transfers: z.array(transfer).describe('the first is under way, the others wait'),
+    transfers: z.array(transfer).describe('key transfers; the first is running, and the rest are queued'),
   })
   .meta({ id: 'ShardedStore' }) satisfies Describes<ShardsStatus>

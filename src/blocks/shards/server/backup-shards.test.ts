@@ -95,7 +95,7 @@ describe('sharded stores in a backup', () => {
       await put(scene.store, fileIdentityKey, 'old')
       const idle = await backUp(scene)
       await put(scene.store, `${fileUploadsPrefix}elsewhere`, '')
-      await expect(restore(scene, await backUp(scene))).rejects.toThrow('store s has files whose bytes')
+      await expect(restore(scene, await backUp(scene))).rejects.toThrow('store s has files whose contents')
       expect(await get((await restore(scene, idle)).store, fileIdentityKey)).toBeUndefined()
     })
   })

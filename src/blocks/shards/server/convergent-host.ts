@@ -76,7 +76,7 @@ export class ConvergentHost implements ShardCopy {
     validateMutation(txn)
     caller.authorize(txn)
     const settings = this.#options.settings()
-    if (settings === undefined) throw refusal('unavailable', 'the shard has not begun to serve yet')
+    if (settings === undefined) throw refusal('unavailable', 'the shard is still starting; try again')
     const asked = requestOf(call, settings, this.#options.world.clock.wallMs())
     const admitted = this.#quota.admit(txn)
     this.#meter.count()

@@ -151,7 +151,7 @@ export class OrderedHost implements ShardCopy {
     const request = decodeShardRequest(wire)
     this.#authorize(request, caller)
     if (this.model.clock === 0 && !this.#begin() && isCommand(request))
-      throw refusal('unavailable', 'the shard has not begun to serve yet')
+      throw refusal('unavailable', 'the shard is still starting; try again')
     if ('txn' in request) this.#survey.called(request.txn.then[0] ?? request.txn.compare[0])
     if (request.type === 'read') return this.#reads.read(request, done)
     if (request.type === 'events') return this.#reads.events(request, done)
@@ -218,7 +218,7 @@ export class OrderedHost implements ShardCopy {
     const { after = 0, floor = 0, until = 0, revision = 0 } = request as Partial<Record<string, number>>
     const greatest = Math.max(request.type === 'events' ? 0 : after, floor, until, revision)
     if (greatest > revisionMax)
-      throw invalidArgument('revision', greatest, 'one that the store has given out')
+      throw invalidArgument('revision', greatest, 'a revision that the store has reached')
   }
 
   #transact(request: RequestOf<'txn' | 'prepare'>, wire: unknown, answered: Callback<unknown>): void {

@@ -156,5 +156,8 @@ async function restoreShards(
     }
   }
   if (left.size > 0)
-    throw new AlthingError('corrupt', 'the backup has lost sharded stores since it was checked')
+    throw new AlthingError(
+      'corrupt',
+      'sharded stores are missing from the backup file, which changed after it was verified',
+    )
 }

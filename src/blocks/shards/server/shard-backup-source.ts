@@ -24,7 +24,7 @@ async function beginShard(argument: Plain, backups: OpenBackups): Promise<Plain>
   const group = requiredWhole(fieldsOf(argument, ['group']), 'group')
   const copy = backups.options.copyOf(group)
   if (!isShardCopy(copy))
-    throw refusal('not-found', `node ${backups.options.nodeId} has no copy of shard ${group}`)
+    throw refusal('not-found', `node ${backups.options.nodeId} has no replica of shard ${group}`)
   backups.options.access()?.assertCurrent()
   return { id: backups.add(shardChunks(await salvageShard(backups.options.world, copy))) }
 }

@@ -119,8 +119,8 @@ async function* takeShards(
     const cause = asAlthingError(error)
     const advice =
       cause.code === 'compacted'
-        ? 'It has changed too much meanwhile, or a shard was split or merged: try again'
-        : 'Try again. If copies are lost for good, --serializable saves what is left'
+        ? 'It changed too much during the backup, or a shard was split or merged: try again'
+        : 'Try again. If replicas are permanently lost, --serializable saves what is left'
     throw new AlthingError(cause.code, `sharded store ${store} cannot be read: ${cause.message}. ${advice}`, {
       cause,
     })

@@ -52,7 +52,7 @@ export class ShardKeeper {
 
   constructor(options: ShardKeeperOptions) {
     this.#options = options
-    this.#jobs = new Jobs(options.world.logger, 'the upkeep of shards will be tried again')
+    this.#jobs = new Jobs(options.world.logger, 'shard maintenance failed; retrying')
   }
 
   tick(): void {
@@ -115,7 +115,7 @@ export class ShardKeeper {
       isFirst(now) ? { ...now, transfers: now.transfers.slice(1) } : now,
     )
     const { reason, from, to } = transfer
-    world.logger.log('info', 'keys went to another shard', { store: name, reason, from, to })
+    world.logger.log('info', 'transferred keys to another shard', { store: name, reason, from, to })
   }
 
   async #survey(map: ShardMap, id: number, watched: Watched): Promise<void> {
@@ -181,7 +181,7 @@ export class ShardKeeper {
 
   async #ask(map: ShardMap, shard: number, request: ShardRequest): Promise<unknown> {
     const { isLeading, openLink, placesOf } = this.#options
-    if (!isLeading()) throw refusal('unavailable', 'this node does not lead')
+    if (!isLeading()) throw refusal('unavailable', 'this node is not the leader')
     const link = (this.#link ??= openLink())
     if (!link.knows(shard)) link.learn(placesOf(map.settings.name))
     const kind = isCommand(request) ? 'change' : 'read'

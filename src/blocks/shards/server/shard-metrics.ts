@@ -6,15 +6,18 @@ import { describeStores } from '../operating/describe-stores.ts'
 import { shardsPrefix } from './shard-catalog.ts'
 
 const table: MetricTable<readonly ShardsStatus[]> = {
-  'shard_keys{shard,store}': ['Keys of a shard', byShard(({ keys }) => [[keys]])],
+  'shard_keys{shard,store}': ['Number of keys in a shard', byShard(({ keys }) => [[keys]])],
   'shard_bytes{shard,store}': ['Size of one replica of a shard', byShard(({ bytes }) => [[bytes]])],
-  'shard_hot{shard,store}': ['1: the shard is hot', byShard(({ isHot }) => [[isHot]])],
+  'shard_hot{shard,store}': [
+    '1 if the shard is hot: over its call limit, or much busier than the others',
+    byShard(({ isHot }) => [[isHot]]),
+  ],
   'shard_moving{shard,store}': [
-    '1: its replicas are on their way to other nodes',
+    "1 while the shard's replicas are moving to other nodes",
     byShard(({ isMoving }) => [[isMoving]]),
   ],
   'shard_copies{shard,store,serves}': [
-    'Copies of a shard, by what they serve: everything, reads, nothing; unknown if they do not answer',
+    'Replicas of a shard, by what they serve: everything, reads, nothing, or unknown if unreachable',
     byShard(({ copies }) =>
       ['everything', 'reads', 'nothing', 'unknown'].map((serves) => [
         serves,
@@ -23,7 +26,7 @@ const table: MetricTable<readonly ShardsStatus[]> = {
     ),
   ],
   'shard_transfer_timestamp_seconds{shard,store,to,reason}': [
-    'Since when keys of a shard are on their way to another',
+    'Start time of a key transfer between shards',
     (shards) =>
       shards.flatMap(({ settings: { name }, transfers }) =>
         transfers.map(
@@ -33,15 +36,15 @@ const table: MetricTable<readonly ShardsStatus[]> = {
   ],
   'shard_calls_total{shard,store,member}': ['Calls that a replica has served', byCopy(({ calls }) => calls)],
   'shard_conflicts_total{shard,store,member}': [
-    'Times that a convergent replica met versions that were written without knowledge of each other',
+    'Conflicts between concurrent writes that a quorum or multi-primary replica has seen',
     byCopy(({ conflicts }) => conflicts),
   ],
   'shard_tombstones{shard,store,member}': [
-    'Deleted keys that not every replica is known to have deleted',
+    'Tombstones that not every replica has confirmed yet',
     byCopy(({ tombstones }) => tombstones),
   ],
   'shard_hints{shard,store,member}': [
-    'Keys that wait for a replica that was away',
+    'Keys awaiting hinted handoff to a replica that was down',
     byCopy(({ hints }) => hints),
   ],
   'shard_checked_reads_total{shard,store,member}': [
@@ -49,11 +52,11 @@ const table: MetricTable<readonly ShardsStatus[]> = {
     byCopy(({ staleness }) => staleness.checked),
   ],
   'shard_stale_reads_total{shard,store,member}': [
-    'Checked reads that missed a write',
+    'Weak reads that proved stale when checked against other replicas',
     byCopy(({ staleness }) => staleness.stale),
   ],
   'shard_staleness_max_seconds{shard,store,member}': [
-    'The longest that a checked read was behind',
+    'Greatest staleness among the weak reads checked against other replicas',
     byCopy(({ staleness }) => seconds(staleness.behindMsMax)),
   ],
 }

@@ -46,7 +46,7 @@ export class ShardReads {
     }
     this.freshness.catchUp(
       guarded(done, () => {
-        if (model().clock === 0) throw refusal('unavailable', 'the shard has not begun to serve yet')
+        if (model().clock === 0) throw refusal('unavailable', 'the shard is still starting; try again')
         if (freshness !== 'reach-floor' || model().clock >= floor) return answer()
         if (group.role !== 'leader') throw hindered('behind')
         advance(floor, guarded(done, answer))

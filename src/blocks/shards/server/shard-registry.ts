@@ -118,9 +118,13 @@ export class ShardRegistry {
       const source = shardOf(map, { shard }, 'shard')
       const spans = common(source.spans, [cut])
       if (spans.length === 0 || common(source.spans, ['', cut]).length === 0)
-        throw refusal('invalid-argument', `at must leave keys of shard ${shard} on both sides`, {
-          field: 'at',
-        })
+        throw refusal(
+          'invalid-argument',
+          `the split key (at) must leave keys of shard ${shard} on both sides`,
+          {
+            field: 'at',
+          },
+        )
       return this.#addShard(map, 'split', replication ?? source.replication, (to) => [
         { from: shard, to, spans },
       ])
@@ -167,7 +171,8 @@ export class ShardRegistry {
     const style =
       replication === undefined ? undefined : oneOf('replication', replication, orderedReplications)
     const cut = at === undefined ? await this.#options.middleOf(map, id) : boundaryAt('at', at)
-    if (cut === null) throw conflict(`shard ${id} has too few keys, or only keys that must stay together`)
+    if (cut === null)
+      throw conflict(`cannot split: shard ${id} has too few keys, or only keys that must stay together`)
     return await this.splitAt(name, id, cut, style)
   }
 
@@ -184,7 +189,7 @@ export class ShardRegistry {
   #merge(map: ShardMap, fields: Fields): ShardMap {
     const { id: from, spans } = shardOf(changeable(map), fields, 'shard')
     const { id: to } = shardOf(map, fields, 'into')
-    if (from === to) throw invalidArgument('into', to, 'another shard than the one that is merged')
+    if (from === to) throw invalidArgument('into', to, 'different from the shard being merged')
     return this.#withTransfers(map, 'merge', [{ from, to, spans }])
   }
 
@@ -266,12 +271,12 @@ function changeable(map: ShardMap, neededDivision = map.settings.by): ShardMap {
   if (by !== neededDivision)
     throw refusal(
       'invalid-argument',
-      `this needs a store divided by ${neededDivision}, but ${name} is by ${by}`,
+      `this operation needs a store partitioned by ${neededDivision}, but ${name} is partitioned by ${by}`,
     )
   const [transfer] = map.transfers
   if (transfer === undefined) return map
   throw conflict(
-    `keys of ${name} are on their way from shard ${transfer.from} to ${transfer.to}: wait until they are there`,
+    `keys of ${name} are moving from shard ${transfer.from} to ${transfer.to}; wait for that transfer to finish`,
   )
 }
 

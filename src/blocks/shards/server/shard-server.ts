@@ -70,7 +70,7 @@ export class ShardServer {
     } else if (verb === shardVerbs.report && isWhole(first)) {
       const copy = copies.get(first)
       answer(isShardCopy(copy) ? copy.report() : null)
-    } else throw malformed('call about shards')
+    } else throw malformed('shard request')
   }
 
   /** Throws `not-found`. */
@@ -116,9 +116,9 @@ export class ShardServer {
     const leader = copy?.group.leader
     const problem =
       copy === undefined
-        ? `this node has no copy of shard ${shard}`
+        ? `this node has no replica of shard ${shard}`
         : leader === 0
-          ? `shard ${shard} has no leader: too few of its copies answer`
+          ? `shard ${shard} has no leader: too few of its replicas are reachable`
           : `this node does not lead shard ${shard}`
     const copies = this.#placeOf(shard).copies.map(({ address }) => address)
     return refusal('unavailable', problem, { leader, ask: this.#options.book.addressOf(leader ?? 0), copies })

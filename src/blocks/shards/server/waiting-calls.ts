@@ -21,7 +21,8 @@ export class WaitingCalls {
   /** Calls `go` once: when `isReady`, or after `waitMs` all the same. Throws `overloaded`. */
   add(isReady: () => boolean, waitMs: number, go: () => void): void {
     if (waitMs === 0 || isReady()) return go()
-    if (this.#waiting.size >= waitingMax) throw refusal('overloaded', `${waitingMax} calls wait at one shard`)
+    if (this.#waiting.size >= waitingMax)
+      throw refusal('overloaded', `the shard is at its limit of ${waitingMax} waiting calls; try again later`)
     const waiting: Waiting = { isReady, go, timer: this.#timers.after(waitMs, () => this.#end(waiting)) }
     this.#waiting.add(waiting)
   }

@@ -6,9 +6,9 @@ import { simulateShards } from './simulate-shards.ts'
 export const simulation: BlockSimulation = {
   about: 'simulate a sharded store with its users and an operator, one run for each seed',
   takes: {
-    '--replication <style>': `${replications.join(', ')} (default: drawn)`,
-    '--by <division>': `${divisions.join(', ')} (default: drawn)`,
-    '--seconds <number>': 'virtual seconds under faults (default: drawn of 5 to 12)',
+    '--replication <style>': `replication mode: ${replications.join(', ')} (default: chosen by the seed)`,
+    '--by <division>': `partitioning scheme: ${divisions.join(', ')} (default: chosen by the seed)`,
+    '--seconds <number>': 'simulated seconds of faults (default: 5 to 12, chosen by the seed)',
   },
   optionsOf: ({ replication, by }: { replication?: string; by?: string }) => ({
     replication: replication === undefined ? undefined : oneOf('--replication', replication, replications),

@@ -44,9 +44,13 @@ export async function upgradeJob(
       continue
     }
     if (!hasTold)
-      world.logger.log('info', 'this process joins a stream job once those of an earlier release have left', {
-        job: name,
-      })
+      world.logger.log(
+        'info',
+        'waiting for processes of an older release to leave the stream job before joining it',
+        {
+          job: name,
+        },
+      )
     await pause(world, lookEveryMs, signal, true)
   }
 }

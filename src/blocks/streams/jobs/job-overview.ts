@@ -70,10 +70,7 @@ export async function skipEvent(
     const { keys, job, skips } = view
     const id = given ?? view.failure?.event?.id
     if (job.isStopped === true || id === undefined)
-      throw refusal(
-        'conflict',
-        `the stream job '${name}' has not failed at an event, so there is none to skip`,
-      )
+      throw refusal('conflict', `the stream job '${name}' did not fail on an event, so there is none to skip`)
     const compare = [keys.job, keys.skips].map((key) => writtenAt(key, view.revisionOf(key)))
     const then = [putJson(keys.skips, [...skips.filter((each) => each !== id), id].slice(-skipsMax))]
     if ((await store.txn({ compare, then }, call)).succeeded) return id

@@ -107,7 +107,10 @@ export function instanceName({ stage, partition }: InstanceId): string {
 export function instancesOf(stages: readonly StageRecord[]): InstanceId[] {
   const count = stages.reduce((sum, { partitions }) => sum + Math.max(1, partitions), 0)
   if (!(count <= instancesMax))
-    throw refusal('invalid-argument', `the record has ${count} partitions, but a job at most ${instancesMax}`)
+    throw refusal(
+      'invalid-argument',
+      `the stored job has ${count} partitions, but the limit is ${instancesMax}`,
+    )
   return stages.flatMap((stage) =>
     Array.from({ length: stage.partitions }, (_, partition) => ({ stage, partition })),
   )

@@ -131,11 +131,11 @@ function checkSame({ job, keys }: JobView, stages: readonly StageRecord[], setti
   )
   const difference =
     other !== undefined
-      ? `another stage '${other.name}'`
+      ? `a different stage '${other.name}'`
       : job.checkpoints !== settings.checkpoints
         ? `checkpoints in '${job.checkpoints}'`
         : (job.ends !== undefined) !== settings.isBatch
-          ? 'another option until'
+          ? "a different 'until' option"
           : undefined
   if (job.isStopped === true)
     throw refusal(

@@ -118,6 +118,6 @@ function checked(stages: Stage[]): Stage[] {
   if (count <= instancesMax) return stages
   throw refusal(
     'invalid-argument',
-    `the stages have ${count} partitions together, but a job at most ${instancesMax}`,
+    `the job's stages have ${count} partitions in total, but the limit is ${instancesMax}`,
   )
 }

@@ -78,7 +78,7 @@ function mergingOf(
     warnOnce(
       'ALTHING_WINDOW_SLICES',
       place,
-      `the state of ${place} comes as slices of time, because this process lacks its merge function. Ask in a process that runs the job, or pass slices: true`,
+      `returning the state of ${place} as slices of time, because this process lacks its merge function. Query from a process that runs the job, or pass slices: true`,
     )
   return paneAggregates.get(place)
 }

@@ -77,7 +77,10 @@ export async function takeSavepoint(
       if (signal.aborted) throw abortedError(signal)
       const view = await JobView.read(store, request.job, { signal })
       if (view.revisionOf(keys.pause) !== paused.revision)
-        throw refusal('lost', `the stream job '${request.job}' has gone on, because this process was cut off`)
+        throw refusal(
+          'lost',
+          `the savepoint failed: this process lost its lease, so the stream job '${request.job}' resumed`,
+        )
       await clearUnsavedCopies(parts, view)
       const now = instancesOf(job.stages)
         .map((id) => view.revisionOf(keys.checkpoint(id)))
@@ -86,7 +89,7 @@ export async function takeSavepoint(
       if (saved !== undefined) return described(saved)
       before = now
     }
-    const problem = `the stream job '${request.job}' did not come to rest within ${request.timeoutMs} ms; is it running?`
+    const problem = `the stream job '${request.job}' did not pause for the savepoint within ${request.timeoutMs} ms; is it running?`
     throw refusal('timeout', problem)
   } finally {
     await lease.release({ timeoutMs: 1_000 }).catch(() => {})
@@ -136,7 +139,7 @@ export async function checkFits(
     const stage = stages.find((each) => each.name === before.name)
     if (stage === undefined || meaningOf(stage) === meaningOf(before)) continue
     const problem = `'${stage.name}' is ${meaningOf(stage)}, but was ${meaningOf(before)} in the savepoint '${name}'`
-    throw refusal('conflict', `${problem}; under another name it begins without state`)
+    throw refusal('conflict', `${problem}; rename the operator to start it with empty state`)
   }
 }
 

@@ -24,6 +24,6 @@ function refuseFolder(folder: string): never {
   const advice = 'use `althing streams` on a machine that has the folder'
   throw refusal(
     'invalid-argument',
-    `the state is in the folder '${folder}', and a node opens no files for its callers; ${advice}`,
+    `the state is in the folder '${folder}', which a node does not open for API callers; ${advice}`,
   )
 }

@@ -75,7 +75,7 @@ class AsyncMap implements WaitingStep {
     const { change, timeoutMs } = this.#calls
     const [stop, ended] = [new AbortController(), createDeferred<Outcome>()]
     const expire = (): void => {
-      const error = refusal('failed', `the function of mapAsync took more than ${timeoutMs} ms`)
+      const error = refusal('failed', `the mapAsync function took more than ${timeoutMs} ms`)
       ended.resolve({ error })
       stop.abort(error)
     }

@@ -128,7 +128,7 @@ test('a job whose last commit the log has forgotten stops, until it is allowed t
     expect(instancesOf(view.job.stages).some((id) => view.checkpointOf(id)?.prepared)).toBe(true)
     broker.groups.clear()
     broker.draw = () => undefined
-    await expect((await count(althing, 'job')).done).rejects.toThrow('Kafka has forgotten')
+    await expect((await count(althing, 'job')).done).rejects.toThrow('Kafka no longer knows')
     await count(althing, 'job', { delivery: 'at-least-once' })
     expect(await countsOf(althing, 1)).toEqual([[1], [], []])
   }))

@@ -65,7 +65,7 @@ export class Commits {
     if (committed === undefined && !settings.mayRepeat)
       throw refusal(
         'missing-guarantee',
-        `the stream job '${keys.name}' ended during a commit, and Kafka has forgotten since whether that took effect; to go on, and perhaps repeat that commit's results, run it once with delivery: 'at-least-once'`,
+        `the stream job '${keys.name}' stopped during a commit, and Kafka no longer knows its outcome; to continue, possibly repeating that commit's results, run it once with delivery: 'at-least-once'`,
       )
     await this.#save(committed === prepared.number ? prepared.checkpoint : before)
     return this.#saved
@@ -135,7 +135,10 @@ export class Commits {
 }
 
 function notOwner(): Error {
-  return refusal('stale-token', 'the instance has another owner, or its job has changed')
+  return refusal(
+    'stale-token',
+    'another process has taken over this stream job instance, or the job has changed',
+  )
 }
 
 /** The broker has forgotten the producer or its sequence. A new writer goes on. */

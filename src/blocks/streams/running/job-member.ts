@@ -93,7 +93,7 @@ export class JobMember {
     else if (['finished', 'stopped'].includes(statusOf(view))) this.#ended.abort('over')
     else if (at < 0 || view.revisionOf(keys.job) !== jobRevision)
       this.#ended.abort(
-        refusal('lost', `this process is no member of the stream job '${keys.name}' any more`),
+        refusal('lost', `this process is no longer a member of the stream job '${keys.name}'`),
       )
     else {
       this.#view = view
@@ -129,7 +129,13 @@ export class JobMember {
         if (signal.aborted) return
         if (!mayPass(error)) return await this.#fail(id, error)
         const fields = { job: keys.name, instance: instanceName(id) }
-        logUserError(world, 'warn', 'an instance of a stream job goes back to its checkpoint', error, fields)
+        logUserError(
+          world,
+          'warn',
+          'a stream job instance failed; restarting from its checkpoint',
+          error,
+          fields,
+        )
         await pause(world, backoff.nextMs(), signal, true)
       }
     }
@@ -180,7 +186,9 @@ export class JobMember {
     const { store, keys } = this.#parts
     if (mayPass(error) || this.#over.signal.aborted) throw error
     const { succeeded } = await store.txn({ compare: [writtenAt(keys.owner(id), token)] })
-    throw succeeded ? error : refusal('stale-token', 'the instance has another owner')
+    throw succeeded
+      ? error
+      : refusal('stale-token', 'another process has taken over this stream job instance')
   }
 
   async #fail(id: InstanceId, error: unknown): Promise<void> {

@@ -152,7 +152,7 @@ export class Outputs {
     this.#bytes += bytes
     if (this.#bytes > gatheredBytesMax)
       throw new UserFailure(
-        refusal('too-large', `one batch of events has given more than ${gatheredBytesMax} bytes of results`),
+        refusal('too-large', `one batch of events produced more than ${gatheredBytesMax} bytes of results`),
       )
   }
 }

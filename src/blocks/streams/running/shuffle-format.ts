@@ -46,7 +46,7 @@ export class RecordWriter {
     if (packed.byteLength > eventBytesMax)
       throw refusal(
         'too-large',
-        `an event has ${packed.byteLength} bytes, but may have ${eventBytesMax} at a keyBy`,
+        `an event has ${packed.byteLength} bytes, but keyBy allows at most ${eventBytesMax}`,
       )
     const [rest, last] = [this.#rest, this.#place]
     const place = typeof origin === 'string' ? undefined : origin

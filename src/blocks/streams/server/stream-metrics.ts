@@ -18,11 +18,11 @@ export const plugin = blockMetrics({
   },
   table: {
     'stream_lag{stream,stage}': [
-      'Messages of its topics that a stage of a stream job has not read yet',
+      'Unread messages in the input topics of a stream job stage',
       ({ stages }) => stages.map(({ job, stage, lag }) => [job, stage, lag]),
     ],
     'stream_late_events_total{stream,stage}': [
-      'Events that came to a stage after their window had closed',
+      'Events that reached a stage after their window had closed',
       ({ stages }) => stages.map(({ job, stage, eventsLate }) => [job, stage, eventsLate]),
     ],
     'stream_bad_events_total{stream,stage}': [
@@ -30,7 +30,7 @@ export const plugin = blockMetrics({
       ({ stages }) => stages.map(({ job, stage, eventsBad }) => [job, stage, eventsBad]),
     ],
     'stream_dropped_events_total{stream,stage}': [
-      'Late and bad events that a stage has passed to no stream or topic',
+      'Late and bad events that a stage has discarded',
       ({ stages }) => stages.map(({ job, stage, eventsDropped }) => [job, stage, eventsDropped]),
     ],
     'stream_failed{stream}': [

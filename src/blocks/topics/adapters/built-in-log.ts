@@ -142,7 +142,7 @@ export class BuiltInLog implements Log {
     answer
       .catch((error: unknown) => {
         const reason = asAlthingError(error).message
-        this.#world.logger.log('debug', 'an append that nobody waits for has failed', { reason })
+        this.#world.logger.log('debug', 'a fire-and-forget append to a topic failed', { reason })
       })
       .finally(() => this.#unheard--)
   }

@@ -52,7 +52,7 @@ export class ClusterTopics implements TopicLink {
     const body = [topicVerbs.ask, this.#index, topic, partition, request]
     const answer = await this.#call(body, call, partitionGroupName(topic, partition))
     if (answer instanceof Uint8Array) return answer
-    throw malformed('answer of a partition')
+    throw malformed('partition response')
   }
 
   async close(): Promise<void> {
@@ -62,7 +62,7 @@ export class ClusterTopics implements TopicLink {
   async #aboutAll(verb: number, rest: readonly unknown[], call: PartitionCall): Promise<unknown> {
     const answer = await this.#call([verb, this.#index, ...rest], call, undefined)
     const [index, value] = Array.isArray(answer) ? (answer as unknown[]) : []
-    if (!isWhole(index)) throw malformed('answer about topics')
+    if (!isWhole(index)) throw malformed('topic response')
     this.#index = Math.max(this.#index, index)
     return value
   }

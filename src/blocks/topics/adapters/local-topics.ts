@@ -18,7 +18,7 @@ import type { LocalTopicsOptions } from '../../../engines/engine-adapters.ts'
 
 /** A store of its own keeps the list of topics: a program may read and delete every key of group 1. */
 const listGroup: GroupId = 2
-const diskLow = 'the disk is all but full: trim or remove topics, or make room on the disk'
+const diskLow = 'the disk is almost full: trim or remove topics, or free disk space'
 
 /** The topics of the embedded engine: each partition is a group of one, on the write-ahead log of the store. */
 export class LocalTopics {
@@ -135,7 +135,10 @@ export class LocalTopics {
       return
     }
     if (this.#hosts.size + settings.partitions > groupsMax)
-      throw refusal('conflict', `there are ${this.#hosts.size} partitions already, and may be ${groupsMax}`)
+      throw refusal(
+        'conflict',
+        `cannot create the topic: ${this.#hosts.size} partitions exist, and the limit is ${groupsMax}`,
+      )
     const first = this.#system.get<number>(groupKeys.counter)?.value ?? listGroup + 1
     const groups = Array.from({ length: settings.partitions }, (_, i) => first + i)
     await this.#system.change([

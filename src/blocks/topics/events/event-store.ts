@@ -229,7 +229,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     if (topic.compact !== true && (topic.retentionMs ?? topic.retentionBytes) === undefined)
       return await catalog.log()
     catalog.forget(this.name)
-    const message = `topic '${this.name}' deletes old messages, so it cannot keep events: lift its retention and compaction`
+    const message = `topic '${this.name}' deletes old messages, so it cannot store events: turn off its retention and compaction`
     throw refusal('conflict', message, { topic: this.name })
   }
 

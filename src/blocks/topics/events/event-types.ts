@@ -57,7 +57,7 @@ export class EventCodec<Types extends EventTypes> {
   constructor(store: Store, topic: string, types: Types) {
     const isObject = typeof types === 'object' && types !== null && !Array.isArray(types)
     if (!isObject || Object.keys(types).length === 0)
-      throw invalidArgument('types', types, 'an object with one or more kinds of events')
+      throw invalidArgument('types', types, 'an object with at least one event type')
     this.#store = store
     for (const [name, options] of Object.entries(types)) {
       assertKnownOptions(options, ['schema', 'version', 'from'])

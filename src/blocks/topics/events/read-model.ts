@@ -48,7 +48,7 @@ export class ProjectionKeys {
   }
 
   state(version: number, key: string): string {
-    if (typeof key !== 'string') throw invalidArgument('key', key, 'a text')
+    if (typeof key !== 'string') throw invalidArgument('key', key, 'a string')
     return `${this.of(version)}state/${key}`
   }
 }

@@ -182,10 +182,14 @@ export class FeedTerm {
     const message = `${name} does not fit a message, which needs a key in UTF-8 and at most ${changeBytesMax} bytes`
     if (kvs[0]?.modRevision === revision)
       throw refusal('too-large', `${message}; change or delete it`, { key: name, limit: changeBytesMax })
-    access.world.logger.log('warn', 'a feed leaves out a change that was replaced', {
-      revision,
-      error: message,
-    })
+    access.world.logger.log(
+      'warn',
+      'a change feed skipped an unpublishable change that has since been overwritten',
+      {
+        revision,
+        error: message,
+      },
+    )
   }
 
   #saved(position: Position): SavedPosition {

@@ -158,7 +158,7 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     if (epoch === last.epoch && sequence < last.sequence)
       return refused(
         'stale-token',
-        `append ${sequence} of producer ${id} comes after its append ${last.sequence}`,
+        `append ${sequence} of producer ${id} is out of order: append ${last.sequence} is already stored`,
       )
     if (transaction !== 0 && transaction <= last.ended)
       return refused('stale-token', `transaction ${transaction} of producer ${id} has ended`)
@@ -166,7 +166,10 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     if (open !== undefined && open.number !== transaction)
       return refused('conflict', `transaction ${open.number} of producer ${id} is still open`)
     if (open === undefined && transaction !== 0 && this.#open.size >= openTransactionsMax)
-      return refused('overloaded', `${openTransactionsMax} transactions are open in this partition`)
+      return refused(
+        'overloaded',
+        `the partition is at its limit of ${openTransactionsMax} open transactions`,
+      )
     return undefined
   }
 
@@ -214,7 +217,7 @@ function stateFrom(bytes: Uint8Array): State {
   try {
     state = JSON.parse(textFromBytes(bytes)) as Partial<State> | null
   } catch (cause) {
-    throw new AlthingError('corrupt', 'the snapshot of a partition is not whole', { cause })
+    throw new AlthingError('corrupt', 'the partition snapshot is incomplete', { cause })
   }
   if (state?.version === snapshotVersion) return state as State
   throw new AlthingError(

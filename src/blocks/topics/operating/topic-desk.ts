@@ -85,7 +85,7 @@ export class TopicDesk {
     const found = (await this.#log.topics(this.#call)).find(({ name }) => name === wanted.name)
     if (found === undefined) await this.#log.create(wanted, this.#call)
     else if (JSON.stringify(checkTopic(found, this.#log.capabilities)) !== JSON.stringify(wanted)) {
-      const problem = `topic '${found.name}' exists with other settings; configure changes all but the number of partitions`
+      const problem = `topic '${found.name}' exists with other settings; use configure to change them (the partition count is fixed)`
       throw refusal('conflict', problem)
     }
     return found === undefined

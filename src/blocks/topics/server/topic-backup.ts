@@ -123,7 +123,8 @@ async function* takePartitions(
     const part = `partition ${each.partition} of topic ${each.topic}`
     const node = await nodeOf(each.group)
     if (node === undefined) {
-      if (!serializable) throw unreadable(part, refusal('unavailable', 'no member that answers has a copy'))
+      if (!serializable)
+        throw unreadable(part, refusal('unavailable', 'no reachable member has a replica of the partition'))
       missing.push(each)
       continue
     }
@@ -151,14 +152,15 @@ function checkPartition(head: BackupPartition, found: VerifiedPartition[]): Sect
       if (kind === 'data') snapshot.push(data)
       else
         for (const { offset, end } of framesIn(data)) {
-          if (offset < reached || end > head.end) throw new Error(`offset ${offset} is out of place`)
+          if (offset < reached || end > head.end) throw new Error(`offset ${offset} is out of order`)
           reached = end
         }
     },
     finish() {
       const model = new PartitionModel()
       model.restore(snapshot)
-      if (model.highWatermark !== head.end) throw new Error(`it ends at ${model.highWatermark}`)
+      if (model.highWatermark !== head.end)
+        throw new Error(`the partition unexpectedly ends at offset ${model.highWatermark}`)
       found.push({ ...head, snapshot })
     },
   }
@@ -196,5 +198,9 @@ async function restorePartitions(
       current = undefined
     }
   }
-  if (left.size > 0) throw new AlthingError('corrupt', 'the backup has lost partitions since it was checked')
+  if (left.size > 0)
+    throw new AlthingError(
+      'corrupt',
+      'partitions are missing from the backup file, which changed after it was verified',
+    )
 }

@@ -8,10 +8,13 @@ export const plugin = blockMetrics({
   prefix: topicsPrefix,
   read: readTopics,
   table: {
-    'topic_messages{topic}': ['Offsets that a topic keeps', (topics) => byName(topics, 'messages')],
+    'topic_messages{topic}': [
+      'Messages that a topic retains, counted in offsets',
+      (topics) => byName(topics, 'messages'),
+    ],
     'topic_bytes{topic}': ['Size of one replica of a topic', (topics) => byName(topics, 'bytes')],
     'topic_partitions{topic,state}': [
-      'Partitions of a topic; those that do not answer; those whose readers an open transaction holds up',
+      'Partitions of a topic by state, including those that are unreachable or blocked by an open transaction',
       (topics) =>
         topics.flatMap(({ name, partitions }): Series[] => [
           [name, 'all', partitions.length],
@@ -24,7 +27,7 @@ export const plugin = blockMetrics({
       (topics) => byGroup(topics, ({ lag }) => lag),
     ],
     'topic_unread_timestamp_seconds{topic,group}': [
-      'When the oldest message was published that a consumer group has not read',
+      "Publish time of a consumer group's oldest unread message",
       (topics) => byGroup(topics, ({ unreadSinceMs }) => seconds(unreadSinceMs)),
     ],
     'topic_members{topic,group}': [

@@ -94,7 +94,9 @@ test('another topic of the same name makes way only when that is asked for', () 
     await old.append(at(0), batch('1', '2'))
     await next.create({ name: 'orders', partitions: 2 })
     await next.append(at(0), batch('9'))
-    await expect(Migration.begin(sides)).rejects.toThrow('the new store has another topic orders')
+    await expect(Migration.begin(sides)).rejects.toThrow(
+      'the new store already has a different topic named orders',
+    )
     await handOver({ ...sides, replace: true })
     expect(await contentOf(next, at(0))).toEqual(await contentOf(old, at(0)))
   }))

@@ -92,7 +92,9 @@ export class TopicMover implements LogMover {
         if (!isAlthingError(error, 'permission-denied')) throw error
         // Rights that were enough to move a store must stay so.
         if (!this.#hasWarned)
-          process.emitWarning(`topics are not moved, because they may not be listed: ${error.message}`)
+          process.emitWarning(
+            `topics are not moved, because permission to list them was denied: ${error.message}`,
+          )
         this.#hasWarned = true
         return []
       })
@@ -109,7 +111,7 @@ export class TopicMover implements LogMover {
     if (!log.capabilities.restoresOffsets)
       throw refuse(
         topics[0],
-        'the new engine cannot keep the offsets of messages, which consumer groups go by',
+        'the new engine cannot keep the offsets of messages, which consumer groups depend on',
       )
     for (const topic of topics) {
       try {
@@ -163,6 +165,6 @@ export class TopicMover implements LogMover {
 }
 
 function occupied(name: string): Error {
-  const problem = `the new store has another topic ${name}: remove it, or let it make way (replace)`
+  const problem = `the new store already has a different topic named ${name}: remove it, or overwrite it with --replace`
   return refusal('conflict', `${problem}. ${withoutTopics}`)
 }

@@ -46,7 +46,7 @@ export class TopicServer {
   /** Throws, or calls `caller.done`. */
   serve(body: unknown, caller: TopicCaller): void {
     const [verb, index, name, more, bytes] = Array.isArray(body) ? (body as unknown[]) : []
-    if (!isWhole(index)) throw malformed('call about topics')
+    if (!isWhole(index)) throw malformed('topic request')
     if (verb === topicVerbs.list) {
       whenCurrent(this.#options.group, caller.done, () => this.#list(caller))
       return
@@ -70,7 +70,7 @@ export class TopicServer {
         if (group.appliedIndex >= index && catalog.has(topic)) ask()
         else whenCurrent(group, caller.done, ask)
       })
-    } else throw malformed('call about topics')
+    } else throw malformed('topic request')
   }
 
   #list(caller: TopicCaller): void {
@@ -101,7 +101,7 @@ export class TopicServer {
       copy?.group.leader ?? members[world.random.integer(0, Math.max(0, members.length - 1))] ?? 0
     const problem =
       leader === 0
-        ? `partition ${partition} of topic ${topic} has no leader: a quorum of its copies is needed`
+        ? `partition ${partition} of topic ${topic} has no leader: a quorum of its replicas is needed`
         : `this node does not lead partition ${partition} of topic ${topic}`
     return refusal('unavailable', problem, { leader, ask: book.addressOf(leader) })
   }

@@ -9,17 +9,17 @@ import { untilStopped } from '../../../cli/until-stopped.ts'
 /** `althing queues bridge URL QUEUE --to QUEUE`, until SIGTERM or SIGINT. */
 export function registerQueueBridgeCommand(queues: Command): void {
   addCommand(queues, 'bridge', {
-    about: 'move messages between a queue of RabbitMQ and one here, until you stop it',
+    about: 'move messages between a RabbitMQ queue and an Althing queue until stopped',
     takes: {
       '<rabbitmq>': 'URL of RabbitMQ: amqp://USER:PASSWORD@HOST:PORT/VHOST',
       '<queue>': 'name of the queue in RabbitMQ',
-      '--to <queue>': 'its messages go to this queue here',
-      '--from <queue>': 'the jobs of this queue here go to RabbitMQ',
+      '--to <queue>': 'move messages from RabbitMQ to this Althing queue',
+      '--from <queue>': 'move jobs from this Althing queue to RabbitMQ',
     },
     run: ({ rabbitmq, queue, to, from, ...target }) => {
       const name = to ?? from
       if (name === undefined || (to !== undefined && from !== undefined))
-        throw invalidArgument('--to', to, 'given, or --from in its place')
+        throw invalidArgument('--to', to, 'set, unless you pass --from')
       const there = rabbit(rabbitmq, { queue })
       return withStore(target, async (althing) => {
         const stopping = new AbortController()

@@ -12,17 +12,17 @@ import { leaveRoomForBuffers } from '../../../world/heap-room.ts'
 const takes = {
   '--url <url>':
     'URL of the store that has the files (or $ALTHING_URL; default: the store that runs in this project)',
-  '--blobs <url>': 'where the bytes are, if not in the store (or $ALTHING_BLOBS_URL)',
+  '--blobs <url>': "blob storage for file contents, if not the store's own (or $ALTHING_BLOBS_URL)",
   '--keys <file>': [
-    "access keys, read again when they change: a line 'ID SECRET', or 'ID SECRET TOKEN', for each",
+    "file of access keys, one 'ID SECRET' or 'ID SECRET TOKEN' per line; reloaded when it changes",
     required,
   ],
-  '--listen <address>': ['address for clients', '127.0.0.1:7482'],
-  '--cert <file>': 'certificate for HTTPS (PEM), read again when it changes',
-  '--key <file>': 'key of that certificate (PEM)',
+  '--listen <address>': ['address to listen on for S3 clients', '127.0.0.1:7482'],
+  '--cert <file>': 'HTTPS certificate (PEM); reloaded when it changes',
+  '--key <file>': 'private key of the HTTPS certificate (PEM)',
   '--insecure': 'accept other machines without TLS, for example behind a proxy that adds it',
   '--abort-uploads-after <duration>':
-    'abort unfinished uploads in parts so long after their start, such as 7d (default: never)',
+    'abort unfinished multipart uploads after this time, such as 7d (default: never)',
 } as const
 
 const more = `
@@ -33,7 +33,7 @@ Example:
 
 /** `althing s3`: serves files to S3's clients, until SIGTERM or SIGINT. */
 export function registerS3Command(program: Command): void {
-  const about = 'serve files to programs that speak S3, such as the AWS SDKs and rclone'
+  const about = 'serve files to S3 clients, such as the AWS SDKs and rclone'
   addCommand(program, 's3', { about, isLocal: true, takes, more, run: runS3 })
 }
 

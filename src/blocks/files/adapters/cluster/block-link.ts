@@ -108,7 +108,7 @@ export class BlockLink {
     // Every node tells of all members when it is greeted.
     if (this.#addressOf(node) === undefined) await this.#pool.connect()
     const address = this.#addressOf(node)
-    if (address === undefined) throw refusal('unavailable', `node ${node} is no member of the cluster`)
+    if (address === undefined) throw refusal('unavailable', `node ${node} is not a member of the cluster`)
     return address
   }
 
@@ -118,7 +118,7 @@ export class BlockLink {
     request: BlockRequest,
     { signal, timeoutMs = hopTimeoutMs }: CallOptions = {},
   ): Promise<unknown> {
-    if (this.isClosed) return Promise.reject(refusal('closed', 'the blobs have been closed'))
+    if (this.isClosed) return Promise.reject(refusal('closed', 'the blob storage client is closed'))
     const bound = { timeoutMs, outcome: () => 'none' as const }
     const calling = withDeadline(this.#world, { signal }, bound, (settle) => {
       const send = async (): Promise<void> => {
@@ -131,7 +131,7 @@ export class BlockLink {
       send().catch(settle.reject)
     })
     return calling.catch((cause: unknown) => {
-      throw this.isClosed ? refusal('closed', 'the blobs have been closed') : blaming(node, cause)
+      throw this.isClosed ? refusal('closed', 'the blob storage client is closed') : blaming(node, cause)
     })
   }
 

@@ -164,7 +164,11 @@ async function place(
     await pause(world, backoffMs(world.random, backoff, failures + 2), signal, true)
     if (world.clock.monotonicMs() >= endMs)
       throw (
-        failure ?? refusal('unavailable', `a block needs ${nodesMin} nodes, but only ${nodes.length} answer`)
+        failure ??
+        refusal(
+          'unavailable',
+          `writing a block needs ${nodesMin} nodes, but only ${nodes.length} are reachable`,
+        )
       )
   }
 }

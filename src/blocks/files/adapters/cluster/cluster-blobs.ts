@@ -392,7 +392,7 @@ export class ClusterBlobs implements contract.Blobs {
   }
 }
 
-const touched = refusal('conflict', 'a part of the upload has changed meanwhile')
+const touched = refusal('conflict', 'a part changed while the upload was being completed')
 
 function timed({ signal, timeoutMs = blobLimits.timeoutMsDefault }: CallOptions): {
   signal: AbortSignal | undefined
@@ -411,7 +411,7 @@ function objectOf(kv: KeyValue | undefined): ObjectRecord | undefined {
   const object = jsonOf(kv) as ObjectRecord | undefined
   // Without this check its blocks would be all blocks.
   if (!contentIdForm.test(object?.content ?? ''))
-    throw refusal('corrupt', `${kv.key} is not the record of a blob`)
+    throw refusal('corrupt', `the blob metadata at ${kv.key} is malformed`)
   return object
 }
 

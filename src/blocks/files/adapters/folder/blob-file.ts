@@ -77,7 +77,8 @@ export async function writeBlobFile(
 /** Throws `corrupt`. */
 export async function readBlobFile(file: DiskFile, path: string): Promise<BlobFile> {
   const text = (await textAtHead(file)) ?? (await textAtTail(file))
-  if (text === undefined) throw refusal('corrupt', `${path} is damaged at both ends`, { path })
+  if (text === undefined)
+    throw refusal('corrupt', `the header and trailer of blob file ${path} are both damaged`, { path })
   return { description: decodeDescription(text, path), offset: frameBytes + text.byteLength }
 }
 

@@ -41,9 +41,13 @@ export class FolderFences {
       const raised = await this.#files.describeKey('fences', fence.name)
       const token = raised === undefined || this.#isOld(raised) ? 0 : Number(raised.etag)
       if (fence.token >= token) return await work()
-      throw refusal('stale-token', `${fence.name} has passed from token ${fence.token} to ${token}`, {
-        token,
-      })
+      throw refusal(
+        'stale-token',
+        `fencing token ${fence.token} of ${fence.name} is stale; the current token is ${token}`,
+        {
+          token,
+        },
+      )
     })
   }
 
@@ -59,7 +63,7 @@ export class FolderFences {
   async #removeOld(): Promise<void> {
     const files = this.#files
     const warn = (error: unknown): [] => {
-      files.world.logger.log('warn', 'an old fence could not be removed', { error: errorText(error) })
+      files.world.logger.log('warn', 'could not delete an expired blob fence', { error: errorText(error) })
       return []
     }
     for (const name of await files.list('fences').catch(warn)) {

@@ -43,7 +43,7 @@ async function connect({ endpoint, region }: S3Place, { credentials }: S3Options
   const { S3 } = await loadOptionalPackage<typeof import('@aws-sdk/client-s3')>(
     '@aws-sdk/client-s3',
     '3.1169.0',
-    'the engine of S3',
+    'the S3 engine',
     () => import('@aws-sdk/client-s3'),
   )
   const s3 = new S3({

@@ -195,7 +195,7 @@ export class S3Blobs implements Blobs {
       return { ifMatch, ifAbsent }
     throw refusal(
       'missing-guarantee',
-      'this S3 server is not known to check ifMatch and ifAbsent when it writes',
+      'this S3 server is not known to support conditional writes, so ifMatch and ifAbsent cannot be used',
     )
   }
 
@@ -208,7 +208,7 @@ export class S3Blobs implements Blobs {
       )
     } catch (error) {
       if (isAlthingError(error, 'not-found')) return
-      world.logger.log('warn', 'the parts of a failed write stay on S3', {
+      world.logger.log('warn', 'could not abort a failed multipart upload; its parts remain on S3', {
         ...upload,
         error: errorText(error),
       })

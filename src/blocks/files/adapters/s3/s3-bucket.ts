@@ -34,11 +34,11 @@ export class S3Bucket {
   /** Throws `invalid-argument` or `too-large`. */
   objectOf(key: string): { readonly Bucket: string; readonly Key: string } {
     if (hasPathSteps(checkBlobKey(key)))
-      throw invalidArgument('key', key, "without '.', '..' or nothing between its slashes, on S3")
+      throw invalidArgument('key', key, "free of '.', '..' and empty path segments on S3")
     const limit = blobLimits.keyBytesMax - Buffer.byteLength(this.prefix)
     const bytes = Buffer.byteLength(key)
     if (bytes <= limit) return { Bucket: this.name, Key: this.prefix + key }
-    throw refusal('too-large', `key has ${bytes} bytes, but the prefix leaves ${limit}`, {
+    throw refusal('too-large', `the key has ${bytes} bytes, but only ${limit} fit after the S3 prefix`, {
       field: 'key',
       limit,
     })
@@ -101,7 +101,7 @@ export class S3Bucket {
 
 export function etagOf({ ETag }: { readonly ETag?: string | undefined }): string {
   if (ETag !== undefined) return ETag.replaceAll('"', '')
-  throw new TypeError('the answer of S3 has no ETag')
+  throw new TypeError('the S3 response has no ETag')
 }
 
 /** Where the next page starts; `undefined` after the last. A page may be short or empty, so only `IsTruncated` ends a list. */
@@ -112,7 +112,7 @@ export function nextMarker(
 ): string | undefined {
   if (page.IsTruncated !== true) return undefined
   if (next !== undefined && next !== '' && next !== last) return next
-  throw refusal('incompatible-peer', 'S3 has truncated a list without saying where it continues')
+  throw refusal('incompatible-peer', 'S3 returned a truncated listing without a continuation marker')
 }
 
 /** Throws `conflict` for an `ifMatch` that is no etag: as a header it could mean several, or any. */

@@ -50,6 +50,6 @@ async function openRange(
   if (!isSame) throw replaced()
   throw refusal(
     'incompatible-peer',
-    `S3 answered with ${answer.ContentLength} bytes, where ${end - start} were asked for`,
+    `S3 returned ${answer.ContentLength} bytes instead of the requested ${end - start}`,
   )
 }

@@ -34,7 +34,9 @@ const attemptsMax = 10
 /** A reader that takes no byte for so long is cut off. */
 const stalledMs = 120_000
 
-const params = z.object({ path: z.string().describe('without its first slash, such as reports/may.csv') })
+const params = z.object({
+  path: z.string().describe('file path without the leading slash, such as reports/may.csv'),
+})
 
 /** The bytes of files, streamed. */
 function contentRoutes({ world }: HttpContext): readonly Route[] {
@@ -46,7 +48,7 @@ function contentRoutes({ world }: HttpContext): readonly Route[] {
       at: 'GET /api/v1/files/content/{path}',
       id: 'files.read',
       tag: 'files',
-      summary: 'Read the bytes of a file',
+      summary: 'Download a file',
       description:
         'HEAD gives the headers alone. `Range` takes one range of bytes; with several, the whole file is sent. `If-Range`, `If-Match` and `If-None-Match` take the `ETag`.',
       params,
@@ -56,7 +58,7 @@ function contentRoutes({ world }: HttpContext): readonly Route[] {
       },
       alsoAnswers: {
         206: 'The range that `Content-Range` names',
-        304: 'The file is the one of `If-None-Match`',
+        304: "The file's ETag matches `If-None-Match`",
       },
       handle: ({ params, ...asked }) => download(`/${params.path}`, asked, downloads, world),
     }),
@@ -64,11 +66,11 @@ function contentRoutes({ world }: HttpContext): readonly Route[] {
       at: 'PUT /api/v1/files/content/{path}',
       id: 'files.write',
       tag: 'files',
-      summary: 'Make or replace a file',
+      summary: 'Create or replace a file',
       description:
-        'The file changes when the last byte has arrived, or not at all. `If-None-Match: *` only makes a file, and `If-Match` only replaces the one with that `ETag`; a mismatch is status 412.',
+        'The file changes atomically once the upload is complete. `If-None-Match: *` only creates a file, and `If-Match` only replaces the one with that `ETag`; a mismatch returns 412.',
       params,
-      query: z.object({ parents: z.boolean().default(false).describe('make missing directories above it') }),
+      query: z.object({ parents: z.boolean().default(false).describe('create missing parent directories') }),
       answer: { json: fileInfo, headers: ['ETag'] },
       handle: async ({ params, query, body, ...asked }) => {
         const { context, signal } = asked
@@ -89,7 +91,7 @@ async function conditionsOfWrite(path: string, { context, signal }: Asked): Prom
   // Stored as they came, such bytes would pass for the whole file.
   for (const name of ['content-range', 'content-encoding'])
     if (headers[name] !== undefined)
-      throw invalidArgument(name, headers[name], 'absent: send the file as it is')
+      throw invalidArgument(name, headers[name], 'omitted: send the whole file, unencoded')
   if (headers['if-match'] === undefined && headers['if-none-match'] === undefined) return {}
   const entry = await callersFiles().stat(path, { signal })
   const etag = entry?.kind === 'file' ? entry.etag : undefined
@@ -159,7 +161,7 @@ async function sent(
       stall = timers.after(stalledMs, () => outgoing.destroy())
     } catch (error) {
       if (!signal.aborted)
-        logger.log('warn', 'a download was cut off', {
+        logger.log('warn', 'a file download was interrupted', {
           path: context.req.path,
           error: asAlthingError(error).message,
         })

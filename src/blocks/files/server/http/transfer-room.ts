@@ -17,7 +17,7 @@ export class TransferRoom {
   enter(length: number): () => void {
     const held = Math.min(length, this.#heldBytesMax)
     if (held > this.#leftBytes)
-      throw refusal('overloaded', `too many ${this.#what} are under way on this node`)
+      throw refusal('overloaded', `too many ${this.#what} are in flight on this node; try again later`)
     this.#leftBytes -= held
     return () => {
       this.#leftBytes += held

@@ -118,7 +118,7 @@ export class ConvergentStore implements Store {
     const given = { type: 'txn', compare, then, else: otherwise } as const
     validateMutation(given)
     if (compare.length > 0) throw this.#missing('conditions')
-    if (then.length !== 1) throw this.#missing('transactions but those of one operation')
+    if (then.length !== 1) throw this.#missing('multi-operation or conditional transactions')
     const operation = clientMutation(given).then[0] as Operation
     if (operation.op === 'range') {
       const { revision, ...found } = await this.range(operation, options)
@@ -185,7 +185,7 @@ export class ConvergentStore implements Store {
       throw invalidArgument(
         'replaces',
         replaces,
-        "left out but for a write of one key with conflicts 'keep-siblings'",
+        "omitted, except when writing one key in a store with conflicts 'keep-siblings'",
       )
     if (link.isClosed) throw closedError(isRead ? undefined : 'none')
     const isWeak = consistency === 'eventual' || consistency === 'serializable'

@@ -130,7 +130,7 @@ export class KafkaAdmin {
 }
 
 function notYet(name: string): Error {
-  return refusal('unavailable', `not all brokers of Kafka know of the change to the topic '${name}' yet`)
+  return refusal('unavailable', `the change to topic '${name}' has not reached all Kafka brokers yet`)
 }
 
 function partitionsIn({ topics }: Metadata): number {

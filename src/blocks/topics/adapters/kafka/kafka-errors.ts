@@ -45,7 +45,8 @@ const meanings: readonly (readonly [Meaning, ...number[]])[] = [
 export function brokerError(kafkaCode: number, message?: string | null): AlthingError {
   const text =
     message ||
-    (Object.values(protocolErrors).find(({ code }) => code === kafkaCode)?.message ?? 'see its protocol')
+    (Object.values(protocolErrors).find(({ code }) => code === kafkaCode)?.message ??
+      'see the error codes in the Kafka protocol guide')
   const [code, outcome] = meanings.find((row) => row.includes(kafkaCode))?.[0] ?? ['unavailable', 'unknown']
   return new AlthingError(code, `Kafka answers with error ${kafkaCode}: ${text}`, {
     outcome,

@@ -86,7 +86,7 @@ export function decodeFetch(version: number, reader: Reader): Fetched {
 }
 
 export function replyOf({ partition }: Fetched, offset: number): ReadReply {
-  if (partition === undefined) throw refusal('overloaded', 'Kafka throttles this client')
+  if (partition === undefined) throw refusal('overloaded', 'Kafka is throttling this client')
   const batches = decodeBatches(partition.bytes)
   const end = batches.at(-1)?.end ?? 0
   return {

@@ -86,11 +86,15 @@ export class KafkaLag {
       const { retryable, code, message: reason } = asAlthingError(error)
       if (retryable || code === 'closed') return
       if (shown.nextTryMs === undefined)
-        this.#world.logger.log('warn', "Kafka's tools cannot show this group's lag", {
-          groupId,
-          topic,
-          reason,
-        })
+        this.#world.logger.log(
+          'warn',
+          "could not copy a consumer group's offsets to Kafka, so Kafka's tools cannot show its lag",
+          {
+            groupId,
+            topic,
+            reason,
+          },
+        )
       shown.nextTryMs = this.#world.clock.monotonicMs() + afterRefusalMs
     }
   }

@@ -67,7 +67,7 @@ export class KafkaWriter implements NativeWriter {
       checkPartition(each)
       checkAppend({ records: each.records }, capabilities)
     }
-    if (this.#isCommitting) throw refusal('conflict', 'the commit before this one has not ended')
+    if (this.#isCommitting) throw refusal('conflict', 'the previous Kafka transaction has not finished')
     this.#isCommitting = true
     const progress = { steps: 0, isSure: true, isEnding: false }
     try {
@@ -194,7 +194,10 @@ export class KafkaWriter implements NativeWriter {
   #failed(error: AlthingError, { isSure, isEnding }: { isSure: boolean; isEnding: boolean }): AlthingError {
     const isUnknown = isEnding && !isSure
     if (error.code === 'stale-token' || !isSure)
-      this.#end ??= refusal('stale-token', `this writer commits no more, open another: ${error.message}`)
+      this.#end ??= refusal(
+        'stale-token',
+        `this writer can no longer commit; open a new one: ${error.message}`,
+      )
     if (error.outcome === 'unknown' && !isUnknown && error.code !== 'stale-token')
       this.#aborting = this.#abort()
     return withOutcome(error, isUnknown ? 'unknown' : 'none')
@@ -207,7 +210,7 @@ export class KafkaWriter implements NativeWriter {
     } catch (error) {
       this.#end ??= refusal(
         'stale-token',
-        `this writer commits no more, open another: ${asAlthingError(error).message}`,
+        `this writer can no longer commit; open a new one: ${asAlthingError(error).message}`,
       )
     }
   }

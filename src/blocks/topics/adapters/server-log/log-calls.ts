@@ -35,7 +35,7 @@ export class LogCall {
 
   /** Everything that may change the server is sent through this. It sends nothing once the caller has been told an outcome. */
   async change<T>(send: () => Promise<T>): Promise<T> {
-    if (this.signal.aborted) throw new AlthingError('aborted', 'nobody waits for the answer any more')
+    if (this.signal.aborted) throw new AlthingError('aborted', 'the call was abandoned by its caller')
     this.#changes++
     try {
       return await send()

@@ -98,7 +98,7 @@ export class RetentionUpkeep {
   #report(cause: unknown): void {
     const { code, message } = asAlthingError(cause)
     if (code === 'closed' || code === 'not-found') return
-    this.#calls.world.logger.log('warn', 'old records of topics could not be deleted', {
+    this.#calls.world.logger.log('warn', 'could not delete expired topic messages', {
       code,
       reason: message,
     })

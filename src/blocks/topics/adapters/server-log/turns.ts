@@ -9,9 +9,13 @@ export class Turns {
 
   /** `work` is left out when its signal has fired by its turn. */
   async take<T>(key: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-    if (this.#waiting >= waitingMax) throw refusal('overloaded', `${waitingMax} appends wait already`)
+    if (this.#waiting >= waitingMax)
+      throw refusal(
+        'overloaded',
+        `${waitingMax} appends are already queued; await some before publishing more`,
+      )
     const begin = async (): Promise<T> => {
-      if (signal.aborted) throw refusal('aborted', 'nobody waits for the answer any more')
+      if (signal.aborted) throw refusal('aborted', 'the call was abandoned by its caller')
       return await work()
     }
     const turn = this.#last.get(key)?.then(begin, begin) ?? begin()

@@ -61,7 +61,7 @@ export function framesIn(message: Uint8Array): Frame[] {
   const frames: Frame[] = []
   for (let at = 0; at < bytes.length; at += announcedBytes(bytes, at)) {
     if (at + announcedBytes(bytes, at) > bytes.length)
-      throw new AlthingError('corrupt', 'a batch ends too early')
+      throw new AlthingError('corrupt', 'a message batch is truncated')
     frames.push(frameAt(bytes, at))
   }
   return frames

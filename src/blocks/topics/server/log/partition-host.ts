@@ -147,7 +147,7 @@ export class PartitionHost implements GroupCopy {
   close(): void {
     this.#upkeep.close()
     this.group.close()
-    this.#readers.dismiss(refusal('unavailable', 'this copy of the partition is closed'))
+    this.#readers.dismiss(refusal('unavailable', 'this replica of the partition is closed'))
   }
 
   #propose(data: Uint8Array, done: Callback<Uint8Array>): void {
@@ -179,7 +179,10 @@ export class PartitionHost implements GroupCopy {
   /** Throws what keeps the command out of the log: once it is in, every copy and every reader must cope with it. */
   #admitted(data: Uint8Array): LogCommand {
     if (data.byteLength > commandBytesMax)
-      throw refusal('too-large', `the command has ${data.byteLength} bytes, but may have ${commandBytesMax}`)
+      throw refusal(
+        'too-large',
+        `the partition command has ${data.byteLength} bytes, but the limit is ${commandBytesMax}`,
+      )
     const command = decodeLogCommand(data)
     if (command.type === 'marker') checkMarker(command)
     if (command.type !== 'append') return command

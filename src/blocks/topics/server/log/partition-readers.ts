@@ -42,7 +42,7 @@ export class PartitionReaders {
     const { world, model } = this.#options
     const read = { ...request, done }
     if (this.#waiting.size + this.#readingFiles >= readsMax)
-      done(refusal('overloaded', `${readsMax} reads of this partition are under way`), undefined)
+      done(refusal('overloaded', `the partition is at its limit of ${readsMax} concurrent reads`), undefined)
     else if (this.#hasRecords(read)) this.#serve(read)
     else if (read.waitMs === 0 || read.offset < model.start || read.offset > model.highWatermark)
       this.#serveConfirmed(read)
@@ -133,7 +133,9 @@ export class PartitionReaders {
     const { model, segments, group } = this.#options
     const { start, highWatermark } = model
     if (offset < start)
-      return refusal('compacted', `offset ${offset} is before the start, ${start}`, { start })
+      return refusal('compacted', `offset ${offset} has been deleted; the partition starts at ${start}`, {
+        start,
+      })
     if (offset > highWatermark)
       return refusal('future-revision', `offset ${offset} is past the end, ${highWatermark}`, {
         highWatermark,

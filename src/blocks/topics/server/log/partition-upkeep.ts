@@ -36,7 +36,10 @@ export class PartitionUpkeep {
       this.#round().catch((error: unknown) => {
         if (this.#isClosed) return
         if (!isAlthingError(error, 'no-space')) group.fail(error)
-        else world.logger.log('warn', 'a compaction is put off', { reason: errorText(error) })
+        else
+          world.logger.log('warn', 'compaction of a topic partition was postponed', {
+            reason: errorText(error),
+          })
       }),
     )
   }

@@ -66,7 +66,7 @@ export class FrameReader {
     const first = bytes.readUInt32BE(at)
     const length = first >>> 8
     if (length > payloadBytesMax)
-      throw new Http2Error('frameSize', `a frame has ${length} bytes, but may have ${payloadBytesMax}`)
+      throw new Http2Error('frameSize', `a frame has ${length} bytes, but the limit is ${payloadBytesMax}`)
     const end = at + frameHeadBytes + length
     if (end > bytes.length) return undefined
     this.#at = end
@@ -93,7 +93,8 @@ export class FrameReader {
     const isLast = (flags & frameFlags.endHeaders) !== 0
     const block = this.#unfinished
     if (block === undefined) {
-      if (type === frameTypes.continuation) throw new Http2Error('protocol', 'CONTINUATION continues nothing')
+      if (type === frameTypes.continuation)
+        throw new Http2Error('protocol', 'received a CONTINUATION frame without preceding HEADERS')
       if (type !== frameTypes.headers) return frame
       const first = { type, flags, streamId, payload: fragmentOf(frame) }
       if (isLast) return first

@@ -65,7 +65,8 @@ export class HeaderDecoder {
   #field(first: number): Field {
     if (first >= 0x80) return this.#lookUp(this.#integer(0x7f))
     const isKept = first >= 0x40
-    if (!isKept && first >= 0x20) throw new Http2Error('compression', 'the table is resized after a field')
+    if (!isKept && first >= 0x20)
+      throw new Http2Error('compression', 'an HPACK table size update follows a header field')
     const index = this.#integer(isKept ? 0x3f : 0x0f)
     const field = fieldOf(index === 0 ? this.#text() : this.#lookUp(index).name, this.#text())
     if (isKept) {
@@ -79,7 +80,7 @@ export class HeaderDecoder {
   #lookUp(index: number): Field {
     const age = index - staticTable.length
     const field = age > 0 ? this.#table[this.#table.length - age] : staticTable[index - 1]
-    if (field === undefined) throw new Http2Error('compression', `the table has no field ${index}`)
+    if (field === undefined) throw new Http2Error('compression', `the HPACK table has no entry ${index}`)
     return field
   }
 
@@ -87,7 +88,7 @@ export class HeaderDecoder {
     if (bytes > tableBytesMax)
       throw new Http2Error(
         'compression',
-        `the table is resized to ${bytes} bytes, but may have ${tableBytesMax}`,
+        `the HPACK table was resized to ${bytes} bytes, but the limit is ${tableBytesMax}`,
       )
     this.#tableBytesMax = bytes
     this.#evict()
@@ -148,5 +149,5 @@ function bytesOf({ name, value }: Field): number {
 }
 
 function cutShort(): Http2Error {
-  return new Http2Error('compression', 'a block of headers is cut short')
+  return new Http2Error('compression', 'a header block is truncated')
 }

@@ -117,7 +117,9 @@ export class Http2Connection implements StreamHost {
     } catch (error) {
       if (error instanceof Http2Error) this.#goAway(error.code, error.message)
       else {
-        this.#options.world.logger.log('error', 'a connection of HTTP/2 failed', { error: errorText(error) })
+        this.#options.world.logger.log('error', 'an HTTP/2 connection to the etcd API failed', {
+          error: errorText(error),
+        })
         this.#goAway('internal', '')
       }
       this.#end()
@@ -210,7 +212,7 @@ export class Http2Connection implements StreamHost {
 
   #widen(streamId: number, bytes: number): void {
     if (streamId !== 0) return this.#streamOf(streamId)?.widen(bytes)
-    if (bytes === 0) throw new Http2Error('protocol', 'a window must grow by at least 1')
+    if (bytes === 0) throw new Http2Error('protocol', 'a WINDOW_UPDATE increment must be at least 1')
     checkWindow(this.writer.windowBytes + bytes)
     this.writer.windowBytes += bytes
     this.writer.flushSoon()
@@ -275,6 +277,9 @@ export class Http2Connection implements StreamHost {
 
 function checkWindow(bytes: number): number {
   if (bytes > windowBytesMax)
-    throw new Http2Error('flowControl', `a window has ${bytes} bytes, but may have ${windowBytesMax}`)
+    throw new Http2Error(
+      'flowControl',
+      `a flow-control window has ${bytes} bytes, but the limit is ${windowBytesMax}`,
+    )
   return bytes
 }

@@ -48,11 +48,12 @@ export function fromHuffman(bytes: Buffer, start: number, end: number): string {
       text[length++] = bytesByBits[bits]?.[offset] as number
       bits = 0
       offset = 0
-    } else if (bits === bitsMax) throw new Http2Error('compression', 'a Huffman text contains its end mark')
+    } else if (bits === bitsMax)
+      throw new Http2Error('compression', 'a Huffman-coded header contains the EOS symbol')
     else offset -= count
   }
   const padding = (1 << bits) - 1
   if (bits > 7 || ((bytes[end - 1] ?? 0) & padding) !== padding)
-    throw new Http2Error('compression', 'a Huffman text must be padded with up to 7 ones')
+    throw new Http2Error('compression', 'a Huffman-coded header has invalid padding')
   return text.toString('latin1', 0, length)
 }
