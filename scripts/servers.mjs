@@ -50,10 +50,17 @@ export const programs = [
   { command: 'helm', condaPackage: 'kubernetes-helm', for: 'the Helm chart' },
   { command: 'docker-compose', condaPackage: 'docker-compose', for: 'the Compose file' },
   { command: 'busybox', debianPackage: 'busybox', for: "the shell and the probes of the node's image" },
+  { command: 'ip', debianPackage: 'iproute2', for: 'hosts in network namespaces' },
+  {
+    command: 'nft',
+    debianPackage: 'nftables',
+    file: '/usr/sbin/nft',
+    for: 'dropping packets between those hosts',
+  },
   { command: 'chromium', debianPackage: 'chromium', for: 'the console in a browser' },
 ]
 
-/** Only the long tests want these. All but Wine run unchanged on the etcd, ZooKeeper and S3 endpoints. */
+/** Only the long tests want these. All but Go and Wine run unchanged on the etcd, ZooKeeper and S3 endpoints. */
 export const longPrograms = [
   { command: 'patroni', debianPackage: 'patroni', for: 'failing PostgreSQL over' },
   ...['etcd', 'kazoo'].map((name) => ({
@@ -65,6 +72,7 @@ export const longPrograms = [
   { command: 'kube-apiserver', condaPackage: 'kubernetes-server', for: 'Kubernetes on the etcd API' },
   { command: 'rclone', debianPackage: 'rclone', for: 'syncing a folder to the S3 API' },
   { command: 'restic', debianPackage: 'restic', for: 'backups to the S3 API' },
+  { command: 'go', debianPackage: 'golang-go', for: 'Porcupine, the linearizability checker' },
   { command: 'wine', debianPackage: 'wine', for: 'Node.js for Windows' },
 ]
 

@@ -34,6 +34,7 @@ const longParts = [
   script('mutants-in-ci', 'mutations', '--sample'),
   script('mutants', 'mutations'),
   script('soak', 'soak'),
+  script('hosts-soak', 'soak', '--hosts', '--minutes', '30'),
 ]
 
 const suiteNamed = (name) => suites.find((suite) => suite.name === name)

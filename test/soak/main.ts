@@ -9,6 +9,7 @@ import { killAllChildren } from '../processes/support/child.ts'
 import { NodeCluster } from '../processes/support/node-cluster.ts'
 import { fullDisks } from './files/full-disks.ts'
 import { treeDrill } from './files/tree-drill.ts'
+import { hostsSoak } from './hosts/hosts-soak.ts'
 import { growth } from './places/growth.ts'
 import { regionDrill } from './places/region-drill.ts'
 import { inDelayedProcesses, inSimulatedRegions, type Regions } from './places/regions.ts'
@@ -20,6 +21,7 @@ const usage = `npm run soak [-- OPTIONS]
   --minutes M      for so long (default 10)
   --seed S         which faults in which order (default: drawn); when each one comes depends on the machine
   --all-blocks     instead: a shop that uses every block, with nodes and instances killed; judges memory from 45 minutes on
+  --hosts          instead: network faults between five secured nodes in namespaces, checked by Porcupine; needs root and Go
   --jobs N         instead: N jobs of a queue, through processes that are killed at each step of a job's life
   --transactions N instead: N transfers over a cluster, PostgreSQL and HTTP, with kills before and after each kind of call
   --topics         instead: a million messages consumed exactly once, with programs and nodes killed, cut off and out of disk
@@ -37,6 +39,7 @@ const { values: options } = parseArgs({
     minutes: { type: 'string', default: '10' },
     seed: { type: 'string' },
     'all-blocks': { type: 'boolean', default: false },
+    hosts: { type: 'boolean', default: false },
     jobs: { type: 'string' },
     transactions: { type: 'string' },
     topics: { type: 'boolean', default: false },
@@ -49,6 +52,7 @@ const { values: options } = parseArgs({
   },
 })
 
+const seed = options.seed ?? String(Date.now() % 1_000_000)
 const tell = (line: string): void => void process.stderr.write(`${line}\n`)
 
 function minutesFrom(text: string): number {
@@ -86,7 +90,6 @@ async function soakRegions(where: string): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  const seed = options.seed ?? String(Date.now() % 1_000_000)
   const soak = new Soak({
     minutes: minutesFrom(options.minutes),
     seed,
@@ -107,6 +110,8 @@ else {
   try {
     if (options.transactions !== undefined)
       conclude(await transactionStorm(wholeNumber('--transactions', options.transactions)))
+    else if (options.hosts)
+      conclude(await hostsSoak({ minutes: minutesFrom(options.minutes), seed, report: tell }))
     else if (options.growth)
       conclude(await growth({ nodes: 9, shards: 36, calls: 20_000, deviationMax: 0.1, report: tell }))
     else if (options.regions !== undefined) await soakRegions(options.regions)

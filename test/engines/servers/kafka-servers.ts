@@ -46,9 +46,14 @@ function javaArguments(): string[] {
   ]
 }
 
+/** The arguments of `java` for a class or a source file that needs Kafka's jars. */
+export function withKafka(main: string, ...args: readonly string[]): string[] {
+  return [...quickStart, ...javaArguments(), main, ...args]
+}
+
 /** Runs a class or a source file with Kafka's jars, and resolves with its output. */
 export async function runWithKafka(main: string, ...args: readonly string[]): Promise<string> {
-  const all = [...quickStart, ...javaArguments(), main, ...args]
+  const all = withKafka(main, ...args)
   return (await promisify(execFile)('java', all, { maxBuffer: 256 * 1024 ** 2 })).stdout
 }
 
@@ -147,7 +152,7 @@ export class KafkaServers {
   }
 }
 
-function commonSettings(brokers: number): KafkaSetUp['settings'] {
+export function commonSettings(brokers: number): KafkaSetUp['settings'] {
   return {
     'process.roles': 'broker,controller',
     'controller.listener.names': 'CONTROLLER',

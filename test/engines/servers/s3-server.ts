@@ -14,7 +14,7 @@ const packages = { weed: 'seaweedfs', minio: 'minio-server' }
 type Program = keyof typeof packages
 
 /** On PATH, or where `scripts/servers.mjs` installs it. Tests and benchmarks run in the root of the repository. */
-const commandOf = (program: Program): string =>
+export const commandOf = (program: Program): string =>
   isOnPath(program) ? program : path.resolve('.cache', packages[program], 'bin', program)
 
 export const s3Login = { user: 'writer', password: 'secret-of-the-test' }
