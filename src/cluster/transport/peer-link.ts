@@ -31,6 +31,10 @@ export interface PeerLinkState {
 
 /** Between attempts to connect: doubling, with jitter. */
 const reconnect = { minMs: 20, maxMs: 1_000 }
+/** A connection is replaced at the peer's call only from this age on, or two nodes would answer each other's calls for ever. */
+const replaceAgeMsMin = 3_000
+/** Calls that are further apart have different causes. */
+const callsApartMs = 30_000
 /** Bytes of messages, about, past which a frame is sent without waiting for more. */
 const frameBytesFull = 1024 * 1024
 
@@ -51,6 +55,8 @@ export class PeerLink {
   /** Why there is no connection, as it was logged last. */
   #toldReason: unknown
   #connectedMs = 0
+  #calledMs: number | undefined
+  #replaceAgeMs = replaceAgeMsMin
   /** When the first message left since the last one came from the peer. */
   #unansweredSinceMs: number | undefined
   #waiting: GroupMessage[] = []
@@ -92,7 +98,13 @@ export class PeerLink {
 
   /** The peer has called: it is there now. An attempt under way may have begun before, and hang; it is not waited for, nor is the next one. */
   called(): void {
-    if (this.#connection !== undefined) return
+    const [beforeMs, nowMs] = [this.#calledMs, this.#world.clock.monotonicMs()]
+    this.#calledMs = nowMs
+    if (nowMs - (beforeMs ?? nowMs) > callsApartMs) this.#replaceAgeMs = replaceAgeMsMin
+    if (this.#connection !== undefined) {
+      if (beforeMs !== undefined && nowMs - this.#connectedMs >= this.#replaceAgeMs) this.#replace()
+      return
+    }
     this.#attempts = 0
     this.#retry?.cancel()
     this.#retry = undefined
@@ -110,6 +122,15 @@ export class PeerLink {
     this.#retry?.cancel()
     this.#connection?.close()
     this.#connection = undefined
+  }
+
+  /**
+   * A peer dials again when it hears nothing, so our connection may be dead although its messages arrive.
+   * Ours may also just be slow, so each replacement gets twice as long to deliver a large frame.
+   */
+  #replace(): void {
+    this.#replaceAgeMs *= 2
+    void this.#dial(this.#connection)
   }
 
   #canTake(connection: Connection): boolean {
@@ -162,7 +183,8 @@ export class PeerLink {
     })
   }
 
-  async #dial(): Promise<void> {
+  /** `replaced` stays in use until the new connection is open. */
+  async #dial(replaced?: Connection): Promise<void> {
     try {
       const connection = await this.#world.network.connect(this.address, {
         delivery: 'datagram',
@@ -170,7 +192,7 @@ export class PeerLink {
         timeoutMs: 1_000,
         signal: this.#abort.signal,
       })
-      if (this.#abort.signal.aborted || this.#connection !== undefined) {
+      if (this.#abort.signal.aborted || (this.#connection !== undefined && this.#connection !== replaced)) {
         connection.close()
         return
       }
@@ -180,6 +202,7 @@ export class PeerLink {
       })
       connection.send(this.#options.hello)
       this.#connection = connection
+      replaced?.close()
       this.#connectedMs = this.#world.clock.monotonicMs()
       this.#log('connected to peer', { address: this.address })
       // What raft believed to be in flight on the connection before may never have left.

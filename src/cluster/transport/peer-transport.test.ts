@@ -125,6 +125,47 @@ function framed(from: number, to: number): Uint8Array {
   return encodeFrame({ from, to, messages: [{ group: 1, message: question(from, to, 1) }] })
 }
 
+/** Both nodes send `id` ten times a second. */
+async function chat(
+  simulation: Simulation,
+  first: Node,
+  second: Node,
+  id: number,
+  ms: number,
+): Promise<void> {
+  for (const endMs = simulation.nowMs + ms; simulation.nowMs < endMs; ) {
+    first.send(question(1, 2, id))
+    second.send(question(2, 1, id))
+    await simulation.runUntil(simulation.nowMs + 100)
+  }
+}
+
+test("replaces a dead connection while the peer's own still works, and then keeps both", async () => {
+  const { simulation, first, second } = start()
+  await connect(simulation, first, second)
+  for (let id = 1; id <= 8; id++) {
+    recordFrames(second)
+    await chat(simulation, first, second, id, 8_000)
+    expect(second.received).toContain(id)
+    const connections = [first.accepted.length, second.accepted.length]
+    await chat(simulation, first, second, id, 35_000)
+    expect([first.accepted.length, second.accepted.length]).toEqual(connections)
+  }
+})
+
+test('gives a slow connection time to deliver its first message', async () => {
+  const { simulation, first, second } = start()
+  await connect(simulation, first, second)
+  recordFrames(second)
+  const accept = second.transport.accept.bind(second.transport)
+  second.transport.accept = (peer, protocol, connection) => {
+    connection.handle({ frame: () => {}, closed: () => {} })
+    second.world.timers.after(20_000, () => accept(peer, protocol, connection))
+  }
+  await chat(simulation, first, second, 1, 90_000)
+  expect(second.received).toContain(1)
+})
+
 test('carries messages, and connects again after a break and after a restart of the peer', async () => {
   const { simulation, first, second } = start()
   await connect(simulation, first, second)
