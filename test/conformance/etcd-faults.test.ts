@@ -1,10 +1,14 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { Endpoints } from '../../src/engines/etcd/endpoints.ts'
 import { type EtcdStore, openEtcdStore } from '../../src/engines/etcd/etcd-store.ts'
+import { loadGrpc } from '../../src/engines/etcd/grpc-library.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { expectTruth, Follower, putNumber, within, Writer } from '../engines/fault-traffic.ts'
 import { oneOf, testServerInTrouble } from '../engines/server-in-trouble.ts'
 import { EtcdServers, etcdUnavailable, quickElections } from '../engines/servers/etcd-servers.ts'
+import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
+import { eventually } from '../processes/support/eventually.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 const isAbsent = etcdUnavailable() !== undefined
@@ -29,6 +33,31 @@ describe.skipIf(isAbsent)('a real etcd of three members', () => {
   afterAll(async () => {
     await store?.close()
     await servers?.stop()
+  })
+
+  test('is reached through a handshake that outlasts several connection attempts', async ({
+    onTestFinished,
+  }) => {
+    const proxy = await TcpProxy.start(servers.addresses[0] as string)
+    onTestFinished(() => proxy.close())
+    proxy.handshakeMs = 5_000
+    const slow = await openEtcdStore(world, { endpoints: [proxy.address], timeoutMs: 60_000 })
+    onTestFinished(() => slow.close())
+    expect((await slow.range({ key: 'absent' })).count).toBe(0)
+  })
+
+  test('is dialled at its other members when the only connected one refuses calls', async ({
+    onTestFinished,
+  }) => {
+    const endpoints = new Endpoints(world, await loadGrpc(), servers.addresses, undefined)
+    onTestFinished(() => endpoints.close())
+    const refusing = await eventually('a member connects', () => endpoints.connect())
+    for (const other of endpoints.all) if (other !== refusing) endpoints.distrust(other)
+    const next = (): string | undefined => {
+      endpoints.avoid(refusing)
+      return endpoints.ready()?.address
+    }
+    await expect.poll(next).not.toBe(refusing.address)
   })
 
   test('loses its leader, by death and by standing still, and the store serves on', async () => {

@@ -143,6 +143,7 @@ class Call<T> {
   /** An earlier attempt may have reached the store without its answer reaching us. */
   #mayBeApplied = false
   #cancel: (() => void) | undefined
+  #askedAt: Endpoint | undefined
   #timer: Timer | undefined
   #hasRenewedToken = false
   /** Asked for when the time is over: by then more is known. */
@@ -179,6 +180,10 @@ class Call<T> {
     this.#timer?.cancel()
     this.#cancel?.()
     this.#over?.()
+    if (!this.#isUnderWay || this.#askedAt?.unansweredSinceMs === undefined) return
+    // Calls with short timeouts end before their own watch for silence does.
+    const silentMs = this.#world.clock.monotonicMs() - this.#askedAt.unansweredSinceMs
+    if (silentMs >= silenceMs) this.#endpoints.distrust(this.#askedAt)
   }
 
   close(): void {
@@ -237,8 +242,11 @@ class Call<T> {
    */
   #watchSilence(endpoint: Endpoint, done: (error: AlthingError) => void): Timer {
     const sentMs = this.#world.clock.monotonicMs()
+    const { generation } = endpoint
+    this.#askedAt = endpoint
+    endpoint.unansweredSinceMs ??= sentMs
     return this.#world.timers.after(silenceMs, () => {
-      const isSilent = endpoint.lastHeardMs < sentMs
+      const isSilent = endpoint.generation === generation && endpoint.lastHeardMs < sentMs
       if (isSilent) this.#endpoints.distrust(endpoint)
       if (this.#request.repetition === 'once') return
       this.#cancel?.()

@@ -2,6 +2,7 @@ import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { errorOf } from './etcd-errors.ts'
 import {
+  connecting,
   type GrpcClient,
   type GrpcCredentials,
   type GrpcFailure,
@@ -41,6 +42,11 @@ export interface ChannelSecurity {
   readonly pems?: string
 }
 
+/** gRPC leaves an unanswered connection attempt to the kernel, which takes two minutes. We start another after this long. */
+const redialMs = 1_500
+/** One earlier attempt goes on for this long, in case DNS or the handshake is just slow. */
+const slowDialMsMax = 20_000
+
 const channelOptions = {
   // A connection that was given up must not come back from a pool that all channels of the process share.
   'grpc.use_local_subchannel_pool': 1,
@@ -60,6 +66,8 @@ export class Endpoint {
   avoidedUntilMs = 0
   /** When it last said anything, on any connection. */
   lastHeardMs = 0
+  /** When the first request since then was sent on this connection. */
+  unansweredSinceMs: number | undefined
   /** Grows when a connection is given up: what was opened before is on a dead one. */
   generation = 1
   /** Why it could not be reached the last time, in the words of the system or of TLS. */
@@ -70,6 +78,8 @@ export class Endpoint {
   #security: ChannelSecurity
   readonly #listeners = new Set<() => void>()
   #client: GrpcClient
+  #dialledMs: number | undefined
+  #slow: { readonly client: GrpcClient; readonly sinceMs: number } | undefined
   #isFollowed = false
   #isClosed = false
 
@@ -88,25 +98,35 @@ export class Endpoint {
 
   /** Connects, if it is not, and calls `listener` each time that it is; until the function returned is called. */
   onReady(listener: () => void): () => void {
-    this.#rotate()
+    this.dial()
     this.#listeners.add(listener)
     this.#follow()
     return () => this.#listeners.delete(listener)
   }
 
+  /** Connects in the background. Each new channel resolves the member's name again. */
+  dial(): void {
+    if (this.#isClosed || this.isReady) return
+    const nowMs = this.#world.clock.monotonicMs()
+    if (nowMs - (this.#dialledMs ?? -Infinity) < redialMs) return
+    this.#rotate()
+    if (this.#dialledMs !== undefined) {
+      this.#keepAsSlow(this.#client, nowMs)
+      this.reconnect()
+    }
+    this.#dialledMs = nowMs
+    this.#client.getChannel().getConnectivityState(true)
+  }
+
   /** Gives the connection up: one that answers nothing may be dead without a sign of it. Calls under way are left to their own end. */
   reconnect(): void {
-    if (this.#isClosed) return
-    this.generation++
-    this.#client.close()
-    this.#client = this.#connect()
-    this.#isFollowed = false
-    if (this.#listeners.size > 0) this.#follow()
+    if (!this.#isClosed) this.#use(this.#connect())
   }
 
   close(): void {
     this.#isClosed = true
     this.#listeners.clear()
+    this.#slow?.client.close()
     this.#client.close()
   }
 
@@ -178,6 +198,7 @@ export class Endpoint {
 
   #heard(): void {
     this.lastHeardMs = this.#world.clock.monotonicMs()
+    this.unansweredSinceMs = undefined
   }
 
   #metadata({ token, needsLeader }: CallHeaders): GrpcMetadata {
@@ -192,9 +213,31 @@ export class Endpoint {
     return new this.#grpc.Client(this.address, credentials, { ...channelOptions, ...options })
   }
 
+  #use(client: GrpcClient): void {
+    this.generation++
+    if (this.#client !== this.#slow?.client) this.#client.close()
+    this.#client = client
+    this.#dialledMs = this.unansweredSinceMs = undefined
+    this.#isFollowed = false
+    this.#follow()
+  }
+
+  #keepAsSlow(client: GrpcClient, nowMs: number): void {
+    if (nowMs - (this.#slow?.sinceMs ?? -Infinity) < slowDialMsMax) return
+    const channel = client.getChannel()
+    if (channel.getConnectivityState(false) !== connecting) return
+    this.#slow?.client.close()
+    this.#slow = { client, sinceMs: nowMs }
+    channel.watchConnectivityState(connecting, Number.POSITIVE_INFINITY, () => {
+      if (this.#isClosed || this.#slow?.client !== client) return
+      this.#slow = undefined
+      if (channel.getConnectivityState(false) === ready && !this.isReady) this.#use(client)
+      else client.close()
+    })
+  }
+
   /** A channel keeps its certificates for life. */
   #rotate(): void {
-    if (this.isReady) return
     const { pems } = this.#security
     try {
       this.#security = this.#readSecurity()

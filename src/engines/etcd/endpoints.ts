@@ -36,6 +36,8 @@ export class Endpoints {
   ready(): Endpoint | undefined {
     const nowMs = this.#world.clock.monotonicMs()
     if (this.#current.isReady && this.#current.avoidedUntilMs <= nowMs) return this.#current
+    // The only connected member may be the one that has lost its quorum.
+    for (const endpoint of this.all) endpoint.dial()
     const candidates = this.all.filter((endpoint) => endpoint.isReady)
     const best = candidates.find((endpoint) => endpoint.avoidedUntilMs <= nowMs) ?? candidates[0]
     if (best !== undefined) this.#current = best

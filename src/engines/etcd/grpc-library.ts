@@ -61,6 +61,7 @@ export interface GrpcFailure {
   readonly details: string
 }
 
+export const connecting = 1
 export const ready = 2
 export const transientFailure = 3
 

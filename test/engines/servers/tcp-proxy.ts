@@ -20,6 +20,10 @@ export class TcpProxy {
   refuses = false
   /** Connections that begin with something in which this text occurs are broken off. */
   refusesText: string | undefined
+  /** The next connection is accepted, and carries nothing. */
+  swallowsNext = false
+  /** New connections carry no answer for this long. */
+  handshakeMs = 0
   readonly #server: Server
   readonly #pairs = new Set<Pair>()
 
@@ -69,6 +73,11 @@ export class TcpProxy {
     const pair = new Pair(this, client, server, () => this.#pairs.delete(pair))
     this.#pairs.add(pair)
     if (this.refuses) pair.destroy()
+    if (this.swallowsNext) pair.swallow()
+    this.swallowsNext = false
+    if (this.handshakeMs === 0) return
+    server.pause()
+    setTimeout(() => server.resume(), this.handshakeMs)
   }
 }
 
