@@ -138,6 +138,14 @@ function testConnections(scene: TroubledScene<HarmableServer>): void {
     await idle.return?.()
   })
 
+  test('a subscription recovers from a connection that goes silent during its handshake', async () => {
+    const { proxy, store, writer } = scene
+    proxy.swallowsNext = true
+    const stop = await store.broadcast?.listen(() => {}, { timeoutMs: 60_000 })
+    stop?.()
+    await writer.progress(5)
+  })
+
   test('a slow server is only slow', async () => {
     const { proxy, writer } = scene
     proxy.delayMs = 50

@@ -27,7 +27,9 @@ async function run(probe: ProbeName): Promise<never> {
   const passed = (seen: unknown): void => {
     if (Number(seen) > latest) print({ passed: (latest = Number(seen)) })
   }
-  const attempt = await probes[probe]({ althing, self: hostname(), peer, passed })
+  const attempt = await eventually(`${probe} starts`, () =>
+    probes[probe]({ althing, self: hostname(), peer, passed }),
+  )
   for (;;) {
     await attempt(round).catch((error: unknown) => print({ error: String(error) }))
     await pause(1_000)

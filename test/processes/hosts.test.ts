@@ -57,7 +57,7 @@ describe('recovery from network faults between several hosts', () => {
     'a secured cluster, briefly',
     recovers([cluster], ['watch', 'queue', 'actors', 'replicas'], [isolate('app1'), forget]),
   )
-  test('etcd at a new address', recovers([etcd(1)], ['watch'], [move('etcd1')]))
+  test('etcd at a new address', recovers([etcd(1)], ['watch', 'shortTimeout'], [move('etcd1')]))
 
   describe('every fault', { tags: 'long' }, () => {
     test('on a secured cluster', recovers([cluster], [...onAnyStore, 'topic', 'files', 'replicas']))

@@ -92,7 +92,11 @@ async function connectionOf(
   const tls = rotating(secured['tls'] as Pems | undefined)
   return await untilReady(world, timeoutMs, natsError, async (leftMs) => {
     try {
-      return await connect({ ...secured, ...tls, timeout: Math.max(1, Math.min(leftMs, requestMs)) })
+      const timeout = Math.max(1, Math.min(leftMs, requestMs))
+      const connection = await connect({ ...secured, ...tls, timeout })
+      // The library keeps this timeout for every reconnection, however little time was left for the first.
+      Object.assign(connection.options ?? {}, { timeout: requestMs })
+      return connection
     } catch (error) {
       throw natsError(error, servers.join(', '))
     }

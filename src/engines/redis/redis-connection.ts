@@ -116,16 +116,17 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   }
 
   subscribe(channel: string, { listening, heard, broken }: ListenerEvents): () => void {
-    const client = this.#options.factory()
-    client.on('error', () => undefined)
+    const { world, factory, silentMsMax } = this.#options
+    const client = factory()
+    const link = new Link(world, client, silentMsMax)
     client.on('end', broken)
     client.on('messageBuffer', (_, message) => heard(message as Buffer))
     const start = async (): Promise<void> => {
-      await client.connect()
-      await client.subscribe(channel)
+      await link.connect()
+      await link.command('subscribe', [channel])
     }
     start().then(listening, broken)
-    return () => client.disconnect()
+    return () => link.abandon(new Error('the subscription was closed'))
   }
 
   /** Finds the store, or makes it, and rejects as the server does. `converts`: turns an existing store's plain keys on or off too. */

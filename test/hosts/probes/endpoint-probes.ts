@@ -57,9 +57,9 @@ export const endpointProbes = {
   },
 
   async s3Api({ althing: { files }, self, peer, passed }) {
+    await files.mkdir(`/bucket-${self}`, { parents: true })
     writeFileSync(`${self}.keys`, `${appLogin.user} ${appLogin.password} ${process.env['ALTHING_TOKEN']}`)
     startCommand(`s3 --keys ${self}.keys --listen 0.0.0.0:7482 --insecure`)
-    await files.mkdir(`/bucket-${self}`, { parents: true })
     let blobs: Awaited<ReturnType<typeof openBlobs>> | undefined
     return async (round) => {
       blobs ??= await openBlobs(`s3://bucket-${self}?endpoint=http://${peer}:7482`, appLogin)

@@ -11,8 +11,8 @@ async function serveEcho({ althing, self, peer }: Site, port: number): Promise<s
   const server = createServer((request, response) => {
     response.setHeader('content-type', 'application/json').end(request.url?.split('/').at(-1))
   })
-  await once(server.listen(port), 'listening')
   await althing.discovery.register({ service: `${self}-${port}`, address: `${self}:${port}` })
+  await once(server.listen(port), 'listening')
   return `${peer}-${port}`
 }
 

@@ -156,6 +156,8 @@ export class KafkaCluster {
   #giveBack(key: string, link: KafkaLink): void {
     if (!link.isUsable) {
       this.#drop(link)
+      // The broker's idle connections are probably dead too, and each would cost a request its timeout.
+      for (let idle = this.#takeIdle(key); idle !== undefined; idle = this.#takeIdle(key)) this.#drop(idle)
       return
     }
     const idle = this.#idle.get(key) ?? []

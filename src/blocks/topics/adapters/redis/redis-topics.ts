@@ -30,7 +30,7 @@ import type { RedisArgument } from '../../../../engines/redis/library.ts'
 import type { RedisConnection } from '../../../../engines/redis/redis-connection.ts'
 import { hasDoneNothing, redisError } from '../../../../engines/redis/redis-errors.ts'
 import type { Script } from '../../../../engines/redis/script.ts'
-import { AppendChannels } from './append-channels.ts'
+import { Channels } from '../../../../engines/redis/channels.ts'
 import { topicScripts } from './topic-scripts.ts'
 import type { RedisTopicsOptions } from '../../../../engines/engine-adapters.ts'
 
@@ -49,7 +49,9 @@ class RedisTopics implements LogServer {
   readonly capabilities: LogCapabilities
   readonly #connection: RedisConnection
   readonly #waiting: WaitingReads
-  readonly #channels: AppendChannels
+  readonly #channels: Channels
+  /** The channels of the partitions on which a read has waited. */
+  readonly #subscribed = new Set<string>()
   readonly #topicsKey: string
 
   constructor({ world, factory, connection, durability }: RedisTopicsOptions) {
@@ -64,7 +66,7 @@ class RedisTopics implements LogServer {
     }
     this.#connection = connection
     this.#waiting = new WaitingReads(world)
-    this.#channels = new AppendChannels(world, factory, (channel) => this.#waiting.wake(channel))
+    this.#channels = new Channels(world, factory)
     this.#topicsKey = `{${connection.name}}:topics`
   }
 
@@ -111,7 +113,10 @@ class RedisTopics implements LogServer {
       (word === 'compacted' ? beforeStart : pastEnd)(from, offset, bound)
     return this.#waiting.read(channel, request, signal, async () => {
       const [next, end, ...batches] = await this.#at(from, topicScripts.read, [offset, bytesMax], refusals)
-      if (waitMs > 0 && batches.length === 0) this.#channels.hear(channel)
+      if (waitMs > 0 && batches.length === 0 && !this.#subscribed.has(channel)) {
+        this.#subscribed.add(channel)
+        this.#channels.listen(channel, () => this.#waiting.wake(channel))
+      }
       const records: LogRecord[] = []
       for (let at = 0; at < batches.length; at += 3) {
         const place = { offset: numberOf(batches[at]), timeMs: numberOf(batches[at + 1]) }

@@ -1,7 +1,7 @@
-import { detached } from '../../../../core/base/async-context.ts'
-import type { Timer, World } from '../../../../core/contracts/world.ts'
-import type { ClientFactory } from '../../../../engines/redis/library.ts'
-import { Link } from '../../../../engines/redis/link.ts'
+import { detached } from '../../core/base/async-context.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+import type { ClientFactory } from './library.ts'
+import { Link } from './link.ts'
 
 /** Subscribing again shows whether the connection is alive. */
 const checkMs = 5_000
@@ -11,7 +11,7 @@ const reconnectMs = 250
 /** Without a message: some may have been lost. */
 type Hear = (message?: string) => void
 
-/** One connection for the channels of all queues, open while somebody listens. */
+/** One connection for many channels, open while somebody listens. */
 export class Channels {
   readonly #world: World
   readonly #factory: ClientFactory
