@@ -1,5 +1,5 @@
 // `npm run soak`: a cluster of real processes under every fault there is, for as long as is asked for, judged all the while.
-import { parseArgs } from 'node:util'
+import { inspect, parseArgs } from 'node:util'
 import { formatReport, isPassed } from './report.ts'
 import { formatJobStorm, isSound, jobStorm } from '../processes/fire/job-storm.ts'
 import { wholeNumber } from '../../src/cli/arguments.ts'
@@ -122,7 +122,7 @@ else {
       conclude(await shopSoak({ minutes: minutesFrom(options.minutes), calmMs: 25_000, report: tell }))
     else await (options.jobs === undefined ? main() : soakJobs(options.jobs))
   } catch (error) {
-    process.stderr.write(`${(error as Error).stack}\n`)
+    process.stderr.write(`${inspect(error)}\n`)
     process.exitCode = 1
   } finally {
     await killAllChildren()

@@ -56,10 +56,10 @@ export const engineProbes = {
     }
   },
 
-  /** A pool with the defaults of `pg`, which never gives up connecting. */
+  /** The application's own pool, set up as the manual says. */
   async ownPool({ althing, self, peer, passed }) {
     const { default: pg } = await import('pg')
-    const pool = new pg.Pool({ connectionString: url })
+    const pool = new pg.Pool({ connectionString: url, connectionTimeoutMillis: 5_000 })
     const { broadcast } = await openPostgresStore(althing.world, { pool, schema: 'own' })
     await broadcast?.listen((message) => passed(Buffer.from(message).toString().split(`${peer} `)[1]))
     return async (round) => broadcast?.send(Buffer.from(`${self} ${round}`))

@@ -74,6 +74,6 @@ async function consume(): Promise<void> {
   for await (const { data } of messages.consume('readers')) print({ consumed: data })
 }
 
-await lists.host({ listen: `${hostname()}:0` })
+await lists.host()
 work()
 await Promise.all([produce(), consume()])
