@@ -4,6 +4,7 @@ import { type Althing, open } from 'althing'
 import { SessionSocket } from 'althing/client'
 import { afterAll, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { readText } from '../architecture/source-tree.ts'
 import { EtcdServers, etcdUnavailable } from '../engines/servers/etcd-servers.ts'
 import { KafkaServers, kafkaUnavailable } from '../engines/servers/kafka-servers.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
@@ -36,8 +37,13 @@ afterAll(async () => {
   removeScratchFolders()
 })
 
-test.concurrent('Agora runs on three nodes, and its services survive a killed worker', async () => {
-  await scenario({ store: (await kept(NodeCluster.startInsecure(3))).url }, 'SIGKILL')
+test.concurrent('Agora runs on three secured nodes, and its services survive a killed worker', async () => {
+  const page = readText('docs/internals/agora.md')
+  const granted = (flag: string) =>
+    new RegExp(`role grant agora .*--${flag} (\\S+)`).exec(page)?.[1]?.split(',') ?? []
+  const cluster = await kept(NodeCluster.start(3, { blocks: granted('block'), prefixes: granted('prefix') }))
+  await scenario({ store: cluster.url }, 'SIGKILL', cluster)
+  expect(cluster.denials()).toEqual([])
 })
 
 test.concurrent('Agora runs on etcd, NATS and S3', async ({ skip }) => {
@@ -65,25 +71,20 @@ test.concurrent('Agora runs on PostgreSQL, Kafka and MinIO', async ({ skip }) =>
   await scenario({ store: postgres.url, log: kafka.url, blobs }, 'SIGTERM')
 })
 
-async function scenario(urls: Urls, stop: NodeJS.Signals): Promise<void> {
+async function scenario(urls: Urls, stop: NodeJS.Signals, cluster?: NodeCluster): Promise<void> {
   const flags = Object.entries(urls).flatMap(([name, url]) => [`--${name}`, url as string])
-  const env = { AWS_ACCESS_KEY_ID: s3Login.user, AWS_SECRET_ACCESS_KEY: s3Login.password }
-  await using althing = await open(urls.store, { world, timeout: '1m' })
+  const env = { ...cluster?.env, AWS_ACCESS_KEY_ID: s3Login.user, AWS_SECRET_ACCESS_KEY: s3Login.password }
+  await using althing = await (cluster?.open({ timeout: '1m' }) ?? open(urls.store, { world, timeout: '1m' }))
   const settings = { reportsToHide: 2, readsToBeHot: 3, tipMax: 200 }
   await althing.config.set('agora', settings, { author: 'the test' })
   const workers = new Map(
     ['w1', 'w2'].map((id) => [id, Child.script(agoraScript('worker'), [...flags, '--id', id], { env })]),
   )
   const ready = await Promise.all([...workers.values()].map((worker) => worker.event({ event: 'ready' })))
-  const gateway = Child.command([
-    'gateway',
-    '--url',
-    urls.store,
-    '--service',
-    'agora',
-    '--listen',
-    '127.0.0.1:0',
-  ])
+  const gateway = Child.command(
+    ['gateway', '--url', urls.store, '--service', 'agora', '--listen', '127.0.0.1:0'],
+    { env: (await cluster?.access.addApplication({ blocks: ['gateway'] }))?.env },
+  )
   const agora = new Visitor(String((await gateway.event({ event: 'listening' }))['address']))
   try {
     await meet(agora)
