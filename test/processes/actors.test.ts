@@ -18,8 +18,8 @@ let althing: Althing
 let accounts: Accounts
 
 beforeAll(async () => {
-  cluster = await NodeCluster.startInsecure(3)
-  althing = await open(cluster.url, { timeout })
+  cluster = await NodeCluster.start(3, { blocks: ['actors'] })
+  althing = await cluster.open({ timeout })
   accounts = openAccounts(althing)
 })
 
@@ -30,7 +30,7 @@ afterAll(async () => {
 })
 
 async function startHost(...ttl: readonly string[]): Promise<Child> {
-  const host = Child.script(fixture('actor-host'), [cluster.url, ...ttl])
+  const host = Child.script(fixture('actor-host'), [cluster.url, ...ttl], { env: cluster.env })
   await host.event({ event: 'ready' })
   return host
 }

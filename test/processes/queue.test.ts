@@ -5,6 +5,7 @@ import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { temporaryFolder } from '../engines/servers/server-process.ts'
+import { effectPrefix } from './fire/job-steps.ts'
 import { jobStorm, type JobStormOptions } from './fire/job-storm.ts'
 import { killAllChildren } from './support/child.ts'
 import { NodeCluster } from './support/node-cluster.ts'
@@ -22,15 +23,19 @@ function single(server: Server, url: string): Engine {
   return { url, killServer: () => server.kill(0).then(() => server.restart(0)) }
 }
 
-async function cluster(query = ''): Promise<Engine> {
-  const nodes = await NodeCluster.startInsecure(3)
+async function cluster(group?: string): Promise<Engine> {
+  const nodes = await NodeCluster.start(3, { blocks: ['queues'], prefixes: [effectPrefix], group })
+  const url = group === undefined ? nodes.url : `${nodes.url}?shards=${group}&count=2`
+  // Only an operator can create a sharded store.
+  if (group !== undefined)
+    await (await nodes.open({ token: nodes.access.root.token, timeout: '1m' }, url)).close()
   const killServer = async (): Promise<void> => {
     const leader = await nodes.leader()
     await leader.kill()
     leader.start()
     await leader.ready()
   }
-  return { url: nodes.url + query, killServer }
+  return { url, env: nodes.env, killServer }
 }
 
 /** The worker is the server. */
@@ -43,7 +48,7 @@ async function embedded(): Promise<Engine> {
 const engines: readonly [name: string, start: () => Promise<Engine>, unavailable?: string | undefined][] = [
   ['file:', embedded],
   ['three nodes', cluster],
-  ['shards', () => cluster('?shards=jobs&count=2')],
+  ['shards', () => cluster('jobs')],
   ['Redis', () => RedisServer.start().then((it) => single(it, it.url)), redisUnavailable()],
   ['PostgreSQL', () => PostgresServer.start().then((it) => single(it, it.url)), postgresUnavailable()],
   [
@@ -74,7 +79,8 @@ async function expectEachEffectOnce({ url, ...options }: Engine): Promise<void> 
 afterEach(killAllChildren)
 
 test('every acknowledged job has its effect once, whatever kills the processes that add and do them', async () => {
-  await expectEachEffectOnce({ url: (await cluster()).url })
+  const { url, env } = await cluster()
+  await expectEachEffectOnce({ url, env })
 })
 
 for (const [name, start, unavailable] of engines)

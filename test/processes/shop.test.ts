@@ -1,5 +1,5 @@
 // Two instances of a shop that combines many blocks. Gates in the shop hold an order at the place where a fault must hit it.
-import { type Althing, open } from 'althing'
+import type { Althing } from 'althing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { slack } from '../engines/slack.ts'
 import type { Settings, Stock } from './fixtures/shop.ts'
@@ -43,7 +43,7 @@ class Shop {
       callsPerOwner,
       openingBalance,
     }
-    this.process = Child.script(fixture('shop'), [JSON.stringify(settings)])
+    this.process = Child.script(fixture('shop'), [JSON.stringify(settings)], { env: cluster.env })
     shops.push(this)
   }
 
@@ -106,8 +106,11 @@ const shopAt = (gate: string) =>
   eventually(`a shop reaches ${gate}`, () => running().find((shop) => shop.arrivals(gate) > 0))
 
 beforeAll(async () => {
-  cluster = await NodeCluster.startInsecure(1)
-  althing = await open(cluster.url, { timeout })
+  cluster = await NodeCluster.start(1, {
+    blocks: ['actors:wallets', 'caches', 'ids', 'queues:shipping', 'resilience', 'transactions'],
+    prefixes: ['prices/', 'shipments/', 'stock/'],
+  })
+  althing = await cluster.open({ timeout })
   for (const item of ['lamp', 'vase'] as const) {
     await althing.store.put(`prices/${item}`, prices[item])
     await althing.store.put(`stock/${item}`, { total: stock[item], reservations: [] } satisfies Stock)

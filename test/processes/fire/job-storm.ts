@@ -15,6 +15,8 @@ export interface JobStormOptions {
   readonly places: number
   /** Kills a server and starts it again. It is called `serverKills` times, while jobs are added and done. */
   readonly killServer?: () => Promise<void>
+  /** The client secret and token of a secured cluster. */
+  readonly env?: Readonly<Record<string, string>>
   readonly report?: (line: string) => void
 }
 
@@ -141,7 +143,9 @@ class JobStorm {
     // The more jobs, the longer a process lives: most of a long run is work, not beginning anew.
     const times = 1 + Math.ceil(((this.#started * 7) % 20) * Math.max(1, this.#options.jobs / 10_000))
     this.#started += 1
-    const child = Child.script(fixture('job-worker'), [this.#url, step, String(times)])
+    const child = Child.script(fixture('job-worker'), [this.#url, step, String(times)], {
+      env: this.#options.env,
+    })
     this.#living.set(child, 0)
     return child
   }
@@ -157,7 +161,8 @@ class JobStorm {
   }
 
   async #judged(): Promise<Omit<JobStormReport, 'seconds'>> {
-    await using althing = await open(this.#url)
+    const { ALTHING_SECRET: secret, ALTHING_TOKEN: token } = this.#options.env ?? {}
+    await using althing = await open(this.#url, { secret, token })
     const summary = (await althing.queues.overview.list()).find(({ name }) => name === stormQueue)
     const versions = new Map<string, number>()
     let { key, end } = prefixRange(effectPrefix)
