@@ -330,6 +330,14 @@ export const coordinationMutations: readonly Mutation[] = [
     test: 'core/leases/loss-cause.test.ts',
   },
   {
+    name: 'lease-depends-on-its-thread',
+    file: 'core/leases/kept-lease.ts',
+    find: 'this.#owner.overdue(this)',
+    replace: '',
+    source: 'a working client keeps its leases',
+    test: 'core/leases/standby-renewal.test.ts',
+  },
+  {
     name: 'barrier-opens-one-early',
     file: 'blocks/primitives/gathering.ts',
     find: 'if (waiting.length < parties || (isDouble',

@@ -58,6 +58,7 @@ export class AcceptanceNotices {
       {
         recipe,
         missing,
+        ...(store.capabilities.remedy !== undefined && { advice: store.capabilities.remedy }),
       },
     )
     const sinceMs = world.clock.wallMs()

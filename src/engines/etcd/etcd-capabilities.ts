@@ -25,5 +25,7 @@ export const etcdCapabilities: StoreCapabilities = {
 
 /** What those servers guarantee: of an old version leases are safe only where there is one member, which nobody can depose. */
 export function etcdCapabilitiesOf(version: ServerVersion, members: number): StoreCapabilities {
-  return { ...etcdCapabilities, leaseSurvivesFailover: members === 1 || leavesLeasesToSuccessor(version) }
+  return members === 1 || leavesLeasesToSuccessor(version)
+    ? { ...etcdCapabilities, leaseSurvivesFailover: true }
+    : { ...etcdCapabilities, remedy: 'upgrade etcd to 3.4.31, 3.5.13 or later' }
 }

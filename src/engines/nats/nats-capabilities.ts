@@ -30,6 +30,10 @@ export function natsCapabilities(
     fencing: syncAlways,
     watchResume: true,
     exactlyOnce: true,
+    ...(!syncAlways && {
+      remedy:
+        "set 'sync_interval: always' on the NATS servers, use file streams without 'persist_mode: async', and add ?sync=always to the URL",
+    }),
     limits: {
       ...storeLimits,
       valueBytesMax: Math.min(storeLimits.valueBytesMax, bytesMax - storeLimits.keyBytesMax),

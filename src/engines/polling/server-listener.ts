@@ -1,4 +1,6 @@
 import { Backoff } from '../../core/base/backoff.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { ListenerEvents } from './server.ts'
 
@@ -41,17 +43,25 @@ export class ServerListener {
 
   #listen(): void {
     let isOver = false
+    let hasListened = false
     const stop = this.#open({
       listening: () => {
         if (isOver) return
+        hasListened = true
         this.#backoff.reset()
         this.#events.listening()
       },
       heard: (message) => {
         if (!isOver) this.#events.heard(message)
       },
-      broken: () => {
+      broken: (cause) => {
         if (isOver) return
+        if (!hasListened)
+          reportFailure(
+            this.#world,
+            'could not listen for notifications from the server',
+            new AlthingError('unavailable', 'the subscription failed', { cause }),
+          )
         this.distrust()
         this.#events.broken()
       },

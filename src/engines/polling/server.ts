@@ -48,7 +48,7 @@ export interface ListenerEvents {
   /** The server passes a message on; of a change only that there is one. */
   heard(message: Uint8Array): void
   /** Nothing more will be heard. */
-  broken(): void
+  broken(cause?: unknown): void
 }
 
 /** The commands of the store, as one server knows them. Each may be repeated: it is one attempt, and the caller makes the next. */

@@ -109,4 +109,10 @@ export function outliveBrokenConnections(pool: PostgresPool, onBroken: (error: E
   }
 }
 
+/** Says why a wait for a connection has timed out. */
+export function noConnection({ waitingCount = 0, options }: PostgresPool, waitedMs: number): string {
+  const cause = waitingCount > 0 ? `: all connections of the pool are in use (max: ${options?.max})` : ''
+  return `no connection within ${Math.round(waitedMs)} ms${cause}`
+}
+
 function ignore(): void {}

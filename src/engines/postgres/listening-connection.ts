@@ -58,11 +58,11 @@ export class ListeningConnection {
     this.#last = this.#last.then(send).catch(this.#end)
   }
 
-  readonly #end = (): void => {
+  readonly #end = (cause?: unknown): void => {
     if (this.isOver) return
     this.isOver = true
     // Closed, not given back: it listens.
     this.#client?.release(true)
-    for (const each of [...this.#subscribers]) each.broken()
+    for (const each of [...this.#subscribers]) each.broken(cause)
   }
 }

@@ -78,6 +78,8 @@ function sourceOf(
       keepAliveInitialDelayMillis: 30_000,
       connectionTimeoutMillis: Math.max(100, Math.round(timeoutMs / 2)),
       ...(isPooled ? {} : settings),
+      // In a pool's `options` it is not enumerable.
+      ...(config?.['password'] !== undefined && { password: config['password'] }),
       ...(connectionStrings === undefined ? config : { connectionString: connectionStrings[0] }),
     },
     ...(connectionStrings !== undefined && connectionStrings.length > 1 ? { connectionStrings } : {}),

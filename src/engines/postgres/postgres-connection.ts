@@ -2,7 +2,7 @@ import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Attempt } from '../polling/calls.ts'
 import type { ListenerEvents, ServerConnection, Topic } from '../polling/server.ts'
-import { KeptConnections } from './kept-connections.ts'
+import { KeptConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { ListeningConnection } from './listening-connection.ts'
 import { MessageReader } from './notified-messages.ts'
@@ -51,7 +51,11 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
   async run(compose: () => Statement, attempt: Attempt): Promise<readonly Row[]> {
     const { limitMs } = attempt
     const timer = this.#options.world.timers.after(limitMs, () => {
-      attempt.abandon(`no ${attempt.wasSent ? 'answer' : 'connection'} within ${Math.round(limitMs)} ms`)
+      attempt.abandon(
+        attempt.wasSent
+          ? `no answer within ${Math.round(limitMs)} ms`
+          : noConnection(this.#options.pool, limitMs),
+      )
     })
     try {
       return await this.#runOn(await this.#kept.take(), compose, attempt)

@@ -51,7 +51,9 @@ export function postgresError(error: unknown): AlthingError {
   const { code: state } = error
   const byText = codesByText.find(([pattern]) => pattern.test(message))?.[1]
   const code = byText ?? codes[state] ?? codes[state.slice(0, 2)] ?? 'internal'
-  return new AlthingError(code, `PostgreSQL answers: ${message} (SQLSTATE ${state})`, {
+  const hint =
+    state === '53300' ? '; check max_connections, and the CONNECTION LIMIT of the role and database' : ''
+  return new AlthingError(code, `PostgreSQL answers: ${message} (SQLSTATE ${state})${hint}`, {
     cause: error,
     details: { sqlState: state },
   })

@@ -8,6 +8,8 @@ const oldestVersion = 13
 export const settingsQuery = `select
   current_setting('server_version_num')::int as version,
   current_setting('fsync') = 'on' and current_setting('full_page_writes') = 'on' as syncs,
+  current_setting('fsync') as fsync,
+  current_setting('full_page_writes') as full_page_writes,
   current_setting('synchronous_commit') as commit,
   current_setting('synchronous_standby_names') as standbys,
   current_setting('transaction_isolation') as isolation,
@@ -57,8 +59,17 @@ export function capabilitiesOf(settings: Row | undefined): StoreCapabilities {
     exactlyOnce: true,
     limits,
     // A standby alone stops no block: it may be a read replica that is never promoted.
-    ...(isLossy && { bestEffort: settings.syncs === true ? ['*'] : ['cache', 'config'] }),
+    ...(isLossy && { bestEffort: ['*'] }),
+    ...(settings.syncs !== true && {
+      bestEffort: ['queue', 'cache', ...(isLossy ? ['config'] : [])],
+      remedy: remedyOf(settings),
+    }),
   }
+}
+
+function remedyOf(settings: Row): string {
+  const off = ['fsync', 'full_page_writes'].filter((name) => settings[name] !== 'on')
+  return `set ${off.map((name) => `${name} = on`).join(' and ')} in PostgreSQL`
 }
 
 /**

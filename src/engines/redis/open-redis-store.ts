@@ -7,6 +7,7 @@ import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
 import { renewalOf } from '../renewal.ts'
 import { untilReady } from '../until-ready.ts'
 import { findServer, type FoundServer } from './find-server.ts'
+import { choosePlace } from './key-prefix.ts'
 import { type CheckedOptions, checkOptions, type RedisStoreOptions } from './options.ts'
 import { layoutVersion } from './place.ts'
 import { RedisCommands } from './redis-commands.ts'
@@ -33,9 +34,10 @@ export async function connectRedis(
   options: RedisStoreOptions,
   adapters: EngineAdapters,
 ): Promise<RedisStore> {
-  const checked = checkOptions(options)
+  const given = checkOptions(options)
+  const server = await findServer(world, given)
+  const checked = { ...given, place: await choosePlace(world, given, server) }
   const { place, timeoutMs, plainKeys } = checked
-  const server = await findServer(world, checked)
   const { factory, settings, clusterError } = server
   const spread = settings.mode === 'cluster' && clusterError === undefined ? clusterPartitions : 1
   const founding = {

@@ -13,7 +13,7 @@ export interface RedisStoreOptions extends PollingOptions {
   readonly config?: RedisOptions
   /** In place of `url`: a client of `ioredis`, `Redis` or `Cluster`. The store makes connections like it (`duplicate`), and leaves it itself alone. Its leases have no thread. */
   readonly client?: RedisClient
-  /** The name of the store (default `althing`), with which its keys begin. Several stores may lie in one database. */
+  /** The name of the store, with which its keys begin. Default: `althing`, after the client's `keyPrefix` unless a store `althing` already exists. */
   readonly prefix?: string
   /** Bytes of history. 0 is unlimited, as it is when `keepRevisions` and `keepMs` are 0. Default: a tenth of `maxmemory`, up to 64 MiB. */
   readonly keepBytes?: number
@@ -30,6 +30,8 @@ export interface RedisStoreOptions extends PollingOptions {
 
 export interface CheckedOptions extends CheckedPollingOptions {
   readonly place: Place
+  /** The caller gave `prefix`. */
+  readonly isNamed: boolean
   readonly source: { readonly client: RedisClient } | { readonly config: RedisOptions }
   /** The hosts of a URL. */
   readonly seeds: readonly RedisOptions[] | undefined
@@ -68,6 +70,7 @@ export function checkOptions(options: RedisStoreOptions): CheckedOptions {
       keepBytes === undefined ? undefined : wholeNumber('keepBytes', keepBytes, 0, Number.MAX_SAFE_INTEGER),
     plainKeys: plainKeys === undefined ? undefined : String(plainKeys) === 'true',
     place: placeOf(options.prefix ?? url?.prefix ?? defaultName),
+    isNamed: (options.prefix ?? url?.prefix) !== undefined,
     source: client === undefined ? { config } : { client },
     mayFailOver: (options.mayFailOver ?? false) || isWatched,
     statedSyncedAlone: options.iStateThatItSyncsEveryWriteAndNeverFailsOver ?? false,

@@ -51,10 +51,23 @@ export function replyCodeOf(error: unknown): string | undefined {
 export function redisError(error: unknown): AlthingError {
   const message = errorText(error)
   const word = replyCodeOf(error)
-  if (word === undefined)
-    return new AlthingError('unavailable', `Redis cannot be reached: ${message}`, { cause: error })
+  if (word === undefined) {
+    // A server at its limit hangs up at once, often before its reason can be read.
+    const hint = /EPIPE|ECONNRESET/.test(message)
+      ? '; if the server is up, check maxclients and whether it needs TLS'
+      : ''
+    return new AlthingError('unavailable', `Redis cannot be reached: ${message}${hint}`, { cause: error })
+  }
   const code = codes[word] ?? saidIn(message, phrases) ?? saidIn(message, phrasesFromWithin) ?? 'internal'
-  return new AlthingError(code, `Redis answers: ${message}`, { cause: error, details: { reply: word } })
+  const setting = message.includes('max number of clients')
+    ? ' (maxclients)'
+    : word === 'NOREPLICAS'
+      ? ' (min-replicas-to-write)'
+      : ''
+  return new AlthingError(code, `Redis answers: ${message}${setting}`, {
+    cause: error,
+    details: { reply: word },
+  })
 }
 
 /** The server has surely done nothing. A script that fails otherwise may have done something before. */

@@ -1,0 +1,97 @@
+import { Redis } from 'ioredis'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { open } from '../../src/blocks/althing.ts'
+import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
+import type { RedisClient } from '../../src/engines/redis/library.ts'
+import type { RedisStoreOptions } from '../../src/engines/redis/options.ts'
+import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
+import { warnedWorld } from '../engines/warned-world.ts'
+
+describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () => {
+  let server: RedisServer
+  beforeEach(async () => {
+    server = await RedisServer.start({})
+  })
+  afterEach(() => server.stop())
+
+  const configOf = (keyPrefix: string) => ({
+    host: '127.0.0.1',
+    port: Number(new URL(server.url).port),
+    keyPrefix,
+  })
+
+  /** Counts how often this store has been opened. */
+  async function visit(options: RedisStoreOptions) {
+    const { world, warnings } = warnedWorld()
+    const store = await openRedisStore(world, options)
+    const { revision } = await store.txn({ then: [{ op: 'put', key: 'a', value: new Uint8Array() }] })
+    await store.close()
+    return [revision - 1, warnings()]
+  }
+
+  test.each([
+    ['staging:', 'staging:althing'],
+    ['{staging}:', 'staging:althing-5a394124f65f'],
+  ])('keyPrefix %s selects the store %s', async (keyPrefix, prefix) => {
+    const client = new Redis({ ...configOf(keyPrefix), lazyConnect: true }) as unknown as RedisClient
+    expect(await visit({ config: configOf('production:') })).toEqual([1, ''])
+    expect(await visit({ config: configOf(keyPrefix) })).toEqual([1, ''])
+    expect(await visit({ client })).toEqual([2, ''])
+    expect(await visit({ client, prefix })).toEqual([3, ''])
+    expect(await visit({ url: `${server.url}?prefix=${prefix}` })).toEqual([4, ''])
+    expect(await visit({ url: server.url })).toEqual([1, ''])
+    expect(await visit({ client })).toEqual([5, expect.stringContaining('default store exists too')])
+  })
+
+  test.each([undefined, 'shop'])('data stored without keyPrefix is found, with prefix %s', async (prefix) => {
+    await visit({ url: server.url, prefix })
+    expect(await visit({ config: configOf('staging:'), prefix })).toEqual([
+      2,
+      expect.stringContaining('keyPrefix is ignored'),
+    ])
+  })
+
+  test.each([
+    ['~{althing}:*', '&*'],
+    ['~*', '&{althing}:*'],
+  ])('a user with %s %s keeps the default store', async (keys, channels) => {
+    await server.command('acl', 'setuser', 'app', 'on', '>secret', keys, channels, '+@all')
+    const config = { ...configOf('staging:'), username: 'app', password: 'secret' }
+    expect(await visit({ config })).toEqual([1, expect.stringContaining('may not use')])
+  })
+
+  test.each([
+    [false, 10],
+    [true, 150],
+  ])(
+    'at maxmemory, a limit with failOpen %s admits %i calls, warns and recovers',
+    async (failOpen, expected) => {
+      const { world, warnings } = warnedWorld()
+      await using althing = await open(server.url, { world })
+      const limit = althing.resilience.limit('api', { calls: 100, every: '1d', shared: true, failOpen })
+      await server.command('config', 'set', 'maxmemory', '1')
+      let admitted = 0
+      for (let i = 0; i < 150; i++) if ((await limit.take('ada')).waitMs === 0) admitted += 1
+      expect(admitted).toBe(expected)
+      await expect.poll(() => limit.take('ada').then(warnings)).toMatch(/shared limit.*maxmemory/)
+      await server.command('config', 'set', 'maxmemory', '0')
+      await expect.poll(async () => (await limit.take('ada')).waitMs === 0, { interval: 5 }).toBe(!failOpen)
+    },
+  )
+
+  test('at maxclients, calls name the setting and work again afterwards', async () => {
+    await using althing = await open(server.url, { world: warnedWorld().world })
+    const admin = new Redis(server.url)
+    try {
+      await admin.config('SET', 'maxclients', '1')
+      await admin.client('KILL', 'TYPE', 'NORMAL')
+      await expect
+        .poll(() => althing.raw.range({ key: 'a' }, { timeoutMs: 500 }).catch(String))
+        .toContain('maxclients')
+      await admin.config('SET', 'maxclients', '100')
+    } finally {
+      admin.disconnect()
+    }
+    expect(await althing.raw.range({ key: 'a' })).toMatchObject({ count: 0 })
+  })
+})
