@@ -9,6 +9,7 @@ import type {
   Listener,
   ListenOptions,
   Logger,
+  LogLevel,
   Network,
 } from '../core/contracts/world.ts'
 import { NodeConnection } from './connection.ts'
@@ -141,7 +142,8 @@ class NodeListener implements Listener {
       security === undefined
         ? (socket) => this.#greet(socket)
         : this.#createTls(security, peers === undefined ? 'node' : 'client')
-    const keyed = peers && this.#createTls(peers, 'client')
+    // Peer keys end with a lease or a job, so refusals are routine. The caller reports those that last.
+    const keyed = peers && this.#createTls(peers, 'client', 'debug')
     this.#handshake =
       keyed === undefined
         ? usual
@@ -177,13 +179,15 @@ class NodeListener implements Listener {
   }
 
   /** The TLS server only makes handshakes; it listens on nothing itself. */
-  #createTls(security: ServerSecurity, as: 'client' | 'node'): Handshake {
+  #createTls(security: ServerSecurity, as: 'client' | 'node', level: LogLevel = 'warn'): Handshake {
     const server = process.getBuiltinModule('node:tls').createServer(security.serverOptions(as), (socket) => {
       const identity = security.identify(socket)
       if (typeof identity !== 'string') this.#greet(socket, identity)
-      else this.#turnAway(socket, identity)
+      else this.#turnAway(socket, identity, level)
     })
-    server.on('tlsClientError', (error, socket) => this.#turnAway(socket, dialReason(error, callerHint)))
+    server.on('tlsClientError', (error, socket) =>
+      this.#turnAway(socket, dialReason(error, callerHint), level),
+    )
     security.refresh(server)
     return (socket) => {
       security.refresh(server)
@@ -191,8 +195,8 @@ class NodeListener implements Listener {
     }
   }
 
-  #turnAway(socket: net.Socket, reason: string): void {
-    this.#logger.log('warn', 'a connection was refused before its greeting', {
+  #turnAway(socket: net.Socket, reason: string, level: LogLevel): void {
+    this.#logger.log(level, 'a connection was refused before its greeting', {
       remoteAddress: formatAddress(socket.remoteAddress, socket.remotePort),
       reason,
     })

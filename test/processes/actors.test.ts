@@ -1,7 +1,7 @@
 // Actors under load, while the processes that host them are killed, paused and closed; and their data in another cluster.
 import { join } from 'node:path'
 import { type Althing, open } from 'althing'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { openAccounts } from './support/accounts.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
@@ -68,7 +68,9 @@ const readAll = (from: Accounts) => Promise.all(ids.map((id) => from.call(id, 'r
 
 test('the actors of a killed host move without waiting for its ttl', async () => {
   const host = await startHost('1h')
-  await using own = await accounts.host()
+  // A host that loses its lease on a busy machine also loses its monitor.
+  await using own = await accounts.host({ ttl: '1h' })
+  onTestFailed(() => console.error(host.errors))
   await eventually(
     'both host actors',
     async () => new Set((await readAll(accounts)).map(({ pid }) => pid)).size === 2,
