@@ -34,7 +34,7 @@ async function follow({ discovery, config }: Althing) {
       stale,
     ),
   )
-  reader.subscribe(({ values, stale }) => note(seen.pool, values['pool'], stale))
+  reader.subscribe(({ values, stale }) => note(seen.pool, Object.values(values).join('+'), stale))
   return seen
 }
 
@@ -89,12 +89,13 @@ test.each(seeds)('values that changed during an outage are never shown as fresh:
     await eventually(world, 'a reader', () => seen !== undefined)
     const heal = cluster.simulation.network.isolate('reader')
     await althing.config.set('api', { pool: 2 }, signed)
+    await althing.config.set('*', { spare: 2 }, signed)
     await registration.update({ address: 'two:80' })
     await sleep(world, 25_000)
     heal()
     await sleep(world, 20_000)
     expect(seen).toMatchObject({ instances: ['one:80', 'one:80 stale', 'two:80'] })
-    expect((seen as { pool: string[] }).pool.join()).toMatch(/^1,1 stale,(2 stale,)?2$/)
+    expect((seen as { pool: string[] }).pool.join()).toMatch(/^1,1 stale,([\d+]+ stale,)*2\+2$/)
   })
 })
 
