@@ -8,14 +8,13 @@ import { waitFor } from '../levels/wait-for.ts'
 import { jobStorm } from './fire/job-storm.ts'
 import { killAllChildren } from './support/child.ts'
 import { NodeCluster } from './support/node-cluster.ts'
-import { buildPreviousRelease } from './support/previous-release.ts'
-import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
+import { cachedRelease } from './support/previous-release.ts'
+import { removeScratchFolders } from './support/scratch-folder.ts'
 
 afterEach(killAllChildren)
 afterAll(removeScratchFolders)
 
-let built: ReturnType<typeof buildPreviousRelease> | undefined
-const oldRelease = () => (built ??= buildPreviousRelease(scratchFolder('release'), '9de544b'))
+const oldRelease = () => cachedRelease('9de544b')
 const node = async (script?: string) => ({
   url: (await NodeCluster.startInsecure(1, { script })).url,
   stop: async () => {},

@@ -3,7 +3,8 @@ import { textFromBytes } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import { deleteKey, isAbsent, writtenAt } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
-import type { StoredJob } from '../../core/contracts/job-store.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import type { CallOptions, Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { type Addition, additionOf } from './job-addition.ts'
@@ -11,6 +12,7 @@ import { hasEnded } from './job-end.ts'
 import { headerOf, type JobHeader } from './job-record.ts'
 import { lastSegment } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
+import { interopKey, oldJobsRange, readRanges } from './upgrade/layout-state.ts'
 
 export interface Writes {
   readonly compare: readonly Compare[]
@@ -30,12 +32,16 @@ export const stepBytesMax = 256 * 1024
 /** For a transaction of the store. With an id that the caller chose, it fails where `add` would add nothing. */
 export async function inboxWrites(link: QueueLink, { job }: Addition): Promise<Writes> {
   const key = link.keys.of('inbox', job.id)
-  const compare = job.uniqueForMs === undefined ? [] : [isAbsent(key), await isIdFree(link, job.id)]
+  const compare = job.uniqueForMs === undefined ? [] : await isIdFree(link, job.id)
   return { compare, then: [{ op: 'put', key, value: Buffer.from(job.body) }] }
 }
 
+export async function isIdFree(link: QueueLink, id: string): Promise<Compare[]> {
+  return [isAbsent(link.keys.of('inbox', id)), await hasNoJob(link, id)]
+}
+
 /** No comparison says "this job has still ended". A key under `reuse/` stands in: whatever revives the id deletes it. */
-async function isIdFree(link: QueueLink, id: string): Promise<Compare> {
+async function hasNoJob(link: QueueLink, id: string): Promise<Compare> {
   const isUnknown = link.jobs.isAbsent(link.queue, id)
   if (!(await mayReplace(link, await link.get(id)))) return isUnknown
   const key = link.keys.of('reuse', id)
@@ -59,9 +65,34 @@ async function mayReplace(link: QueueLink, job: StoredJob | undefined): Promise<
 export async function emptyInbox(link: QueueLink, call: CallOptions = {}): Promise<void> {
   const { store, keys } = link
   const range = keys.range('inbox')
-  const first = await store.range({ ...range, limit: pageMax }, call)
-  if (!first.more) return await moveAll(link, byCreation(first.kvs), call)
+  const [first, old] = await readRanges(
+    store,
+    [
+      { ...range, limit: pageMax },
+      { ...oldJobsRange(keys), countOnly: true },
+    ],
+    call,
+  )
+  if (first === undefined || first.count === 0) return
+  if (first.kvs.length === first.count && old?.count === 0)
+    return await moveAll(link, byCreation(first.kvs), call)
   const { kvs } = await readWholeRange(store, { ...range, keysOnly: true }, call)
+  await catchUp(link, call)
+  await moveListed(link, kvs, call)
+}
+
+/** Moves in the jobs that were committed before this revision. Resolves with the revision of the next. */
+export async function moveInboxBefore(link: QueueLink, revision: number): Promise<number> {
+  const { kvs } = await readWholeRange(link.store, { ...link.keys.range('inbox'), keysOnly: true })
+  await moveListed(
+    link,
+    kvs.filter((kv) => kv.createRevision < revision),
+    {},
+  )
+  return byCreation(kvs).find((kv) => kv.createRevision >= revision)?.createRevision ?? Infinity
+}
+
+async function moveListed(link: QueueLink, kvs: readonly KeyValue[], call: CallOptions): Promise<void> {
   const commits = [...grouped(byCreation(kvs), (kv) => kv.createRevision).values()]
   for (const some of inChunks(commits, ({ length }) => length, { bytesMax: readsMax }))
     await moveAll(link, await readAgain(link, some.flat(), call), call)
@@ -156,20 +187,37 @@ function parentsFirst(entries: readonly Entry[]): Entry[] {
   return sorted
 }
 
-export async function inboxLength({ store, keys }: QueueLink, call?: CallOptions): Promise<number> {
-  return (await store.range({ ...keys.range('inbox'), countOnly: true }, call)).count
+/** Moves in the jobs that were added as version 0.1.0 does, if the caller may and the store has room. Resolves with the length of the inbox. */
+export async function catchUp(
+  { store, keys, upgrades, queue }: QueueLink,
+  call?: CallOptions,
+): Promise<number> {
+  const ranges = [keys.range('inbox'), oldJobsRange(keys), { key: interopKey(keys) }]
+  const [inbox, ...old] = await readRanges(
+    store,
+    ranges.map((range) => ({ ...range, countOnly: true })),
+    call,
+  )
+  if (old.some(({ count }) => count > 0))
+    await upgrades.catchUp(queue, call).catch((error: unknown) => {
+      if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'no-space')) throw error
+    })
+  return inbox?.count ?? 0
+}
+
+export function openJobsIn({ counts }: QueueStatus): number {
+  return counts.waiting + counts.delayed + counts.blocked + counts.active
 }
 
 /** Jobs that have not ended. One that is being moved in may count twice. */
 export async function queueLength(link: QueueLink, call?: CallOptions): Promise<number> {
-  const unmoved = await inboxLength(link, call)
-  const { waiting, delayed, blocked, active } = (await link.status(call)).counts
-  return unmoved + waiting + delayed + blocked + active
+  return (await catchUp(link, call)) + openJobsIn(await link.status(call))
 }
 
 /** Exact, also where the end of each job adds the next through the inbox. */
 export async function isEmpty(link: QueueLink, call?: CallOptions): Promise<boolean> {
-  const { counts, totals } = await link.status(call)
-  if (counts.waiting + counts.delayed + counts.blocked + counts.active > 0) return false
-  return (await inboxLength(link, call)) === 0 && (await link.status(call)).totals.added === totals.added
+  const before = await link.status(call)
+  if (openJobsIn(before) > 0 || (await catchUp(link, call)) > 0) return false
+  const after = await link.status(call)
+  return openJobsIn(after) === 0 && after.totals.added === before.totals.added
 }

@@ -8,6 +8,7 @@ import { assertFits, headerIn, type JobFailure, noteOf, noteText } from './job-r
 import type { QueueKeys } from './queue-keys.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
+import { sharedEnd } from './upgrade/old-end.ts'
 
 export interface RetryWish {
   /** In place of the queue's own pause. */
@@ -23,7 +24,7 @@ const eventCharsMax = 4_096
 /** Another attempt could not help. */
 const finalReasons = new Set<JobFailure['reason']>(['rejected', 'expired'])
 
-export function hasEnded({ state }: StoredJob): boolean {
+export function hasEnded({ state }: Pick<StoredJob, 'state'>): boolean {
   return state === 'completed' || state === 'cancelled' || state === 'dead'
 }
 
@@ -39,15 +40,19 @@ export function resultText(result: unknown, store: Store): string {
   }
 }
 
+export function resultEvent(result: string): string | undefined {
+  return result.length > eventCharsMax ? resultInNote : result || undefined
+}
+
 /** `result` is JSON, or empty. */
 export function completion(
-  { keys }: QueueLink,
+  link: QueueLink,
   job: StoredJob,
   { results }: QueueSettings,
   result: string,
 ): JobUpdate {
   const { id, delivery: ifDelivery, version: ifVersion } = job
-  const event = result.length > eventCharsMax ? resultInNote : result || undefined
+  const event = resultEvent(result)
   const isKept = (results.most > 0 && results.forMs > 0) || job.uniqueUntilMs > job.atMs
   const change: JobChange = isKept
     ? {
@@ -60,16 +65,11 @@ export function completion(
         note: result && `{"result":${result}}`,
       }
     : { id, ifDelivery, ifVersion, event, state: 'removed' }
-  return ending(keys, job, change, true)
+  return ending(link, job, change, result)
 }
 
-export function cancellation({ keys }: QueueLink, job: StoredJob): JobUpdate {
-  return ending(
-    keys,
-    job,
-    { id: job.id, ifVersion: job.version, state: 'cancelled', body: '', note: '' },
-    false,
-  )
+export function cancellation(link: QueueLink, job: StoredJob): JobUpdate {
+  return ending(link, job, { id: job.id, ifVersion: job.version, state: 'cancelled', body: '', note: '' })
 }
 
 /** Has an active job delivered again later. It is dead instead when it has had its attempts, or when another could not help. */
@@ -93,15 +93,17 @@ export function failure(
   return { change: { id, ifDelivery, ifVersion, state: 'delayed', delayMs, attempts, note } }
 }
 
-export function death({ keys }: QueueLink, job: StoredJob, failed: JobFailure): JobUpdate {
+export function death(link: QueueLink, job: StoredJob, failed: JobFailure): JobUpdate {
   const { id, attempts, version: ifVersion } = job
   const note = noteText({ failure: failed })
-  return ending(
-    keys,
-    job,
-    { id, ifDelivery: job.delivery || undefined, ifVersion, state: 'dead', attempts, note },
-    false,
-  )
+  return ending(link, job, {
+    id,
+    ifDelivery: job.delivery || undefined,
+    ifVersion,
+    state: 'dead',
+    attempts,
+    note,
+  })
 }
 
 /** Writes that have a worker tell the dependents of a job how it ended. */
@@ -117,8 +119,19 @@ export function endNotice(
   ]
 }
 
-function ending(keys: QueueKeys, job: StoredJob, change: JobChange, isCompleted: boolean): JobUpdate {
-  const { dependents } = noteOf(job)
-  if (dependents === undefined) return { change }
-  return { change, txn: { compare: [], then: endNotice(keys, job.id, dependents, isCompleted) } }
+/** Only a completion has a `result`. */
+function ending(link: QueueLink, job: StoredJob, change: JobChange, result?: string): JobUpdate {
+  const { dependents, isShared } = noteOf(job)
+  if (dependents === undefined && isShared !== true) return { change }
+  const notice =
+    dependents === undefined ? [] : endNotice(link.keys, job.id, dependents, result !== undefined)
+  if (isShared !== true) return { change, txn: { compare: [], then: notice } }
+  const { compare, then } = sharedEnd(
+    link,
+    job,
+    result ? { ...change, note: `{"result":${result}}` } : change,
+  )
+  // Both together would take room from `atEnd`, so a worker copies that completion later.
+  const isCrowded = result !== undefined && notice.length > 0
+  return { change, txn: { compare, then: isCrowded ? notice : [...notice, ...then] } }
 }

@@ -9,11 +9,14 @@ import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
 import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
-import { emptyInbox, inboxWrites, queueLength, stepBytesMax, type Writes } from './inbox.ts'
+import { catchUp, emptyInbox, inboxWrites, queueLength, stepBytesMax, type Writes } from './inbox.ts'
 import type { Addition } from './job-addition.ts'
+import type { StepOutcome } from './job-batcher.ts'
 import { hasEnded } from './job-end.ts'
 import type { QueueLink } from './queue-link.ts'
+import { interopKey } from './upgrade/layout-state.ts'
 import { OldProducer } from './upgrade/old-producer.ts'
+import { ProducerInterop } from './upgrade/producer-interop.ts'
 
 interface Adding {
   readonly addition: Addition
@@ -30,9 +33,13 @@ const hasOwnId = ({ job }: Addition): boolean => job.uniqueForMs !== undefined
 export class JobIntake {
   /** Set once this process's role has turned out to allow no more than that. */
   oldProducer: OldProducer | undefined
+  readonly interop: ProducerInterop
   readonly #link: QueueLink
+  readonly #mixed: OldProducer
+  /** With the key that announces old processes. */
   readonly #inbox: KeySpan
   readonly #batcher: Batcher<Adding>
+  #mayWriteOldJobs = true
   #roleCheck: Promise<void> | undefined
 
   static of(link: QueueLink): JobIntake {
@@ -43,7 +50,9 @@ export class JobIntake {
 
   private constructor(link: QueueLink) {
     this.#link = link
-    this.#inbox = link.keys.range('inbox')
+    this.interop = new ProducerInterop(link)
+    this.#mixed = new OldProducer(link, true)
+    this.#inbox = { key: link.keys.range('inbox').key, end: `${interopKey(link.keys)}\0` }
     this.#batcher = new Batcher({
       lanes: 1,
       bytesMax: stepBytesMax,
@@ -95,6 +104,8 @@ export class JobIntake {
       throw refusal('invalid-argument', `${field} cannot be used together with transaction`, { field })
     }
     if (signal?.aborted === true) throw abortedError(signal)
+    this.interop.used()
+    if (this.interop.isMixed) await catchUp(this.#link, { signal })
     const jobs = additions.map(({ job }) => ({ ...job, replacesEnded: true }))
     return await this.#link.jobs.sql.add(transaction, this.#link.queue, jobs)
   }
@@ -102,7 +113,12 @@ export class JobIntake {
   /** For a transaction of the user's, which cannot be tried again in another form. So the role must be known first. */
   async writes(addition: Addition): Promise<Writes> {
     if (this.#link.store.hasRole === true) await (this.#roleCheck ??= detached(() => this.#checkRole()))
-    return await (this.oldProducer?.writes(addition, {}) ?? inboxWrites(this.#link, addition))
+    if (this.oldProducer !== undefined) return await this.oldProducer.writes(addition, {})
+    this.interop.used()
+    await this.interop.checkOnce()
+    return await (this.interop.isMixed && this.#mayWriteOldJobs
+      ? this.#mixed.writes(addition, {})
+      : inboxWrites(this.#link, addition))
   }
 
   /** Jobs that have not ended, as far as this process may see them. */
@@ -126,9 +142,12 @@ export class JobIntake {
           return false
         },
       )
-    if (await mayWrite(keys.of('inbox', '0'))) return
-    if (this.#roleCheck !== undefined && (await mayWrite(`${keys.prefix}jobs/0`)))
-      this.oldProducer ??= new OldProducer(this.#link)
+    const [inbox, oldJobs] = await Promise.all([
+      mayWrite(keys.of('inbox', '0')),
+      mayWrite(`${keys.prefix}jobs/0`),
+    ])
+    this.#mayWriteOldJobs = oldJobs
+    if (!inbox && oldJobs && this.#roleCheck !== undefined) this.oldProducer ??= new OldProducer(this.#link)
   }
 
   /** How many of the first share a step. An id that is taken would refuse the whole of an atomic one. */
@@ -153,17 +172,16 @@ export class JobIntake {
       denied = error
     }
     const producer = this.oldProducer ?? new OldProducer(this.#link)
-    for (const adding of batch) {
-      const isNew = await producer.add(adding.addition, options).catch((error: unknown) => {
-        throw isAlthingError(error, 'permission-denied') ? (denied ?? error) : error
-      })
-      this.oldProducer = producer
-      adding.resolve(isNew)
-    }
+    await addAsOld(producer, batch, options, () => (this.oldProducer = producer)).catch((error: unknown) => {
+      throw isAlthingError(error, 'permission-denied') ? (denied ?? error) : error
+    })
   }
 
   async #storeInQueue(batch: readonly Omit<Adding, 'reject'>[], options: WriteOptions): Promise<void> {
     const additions = batch.map(({ addition }) => addition)
+    this.interop.used()
+    if (this.interop.mustCheck(additions)) await this.interop.check(options)
+    if (this.interop.isMixed) return await addAsOld(this.#mixed, batch, options)
     // A job that replaces an ended one needs a step of its own, and must keep its place among these.
     const isSingly = batch.length > 1 && (await this.#hasOneEnded(additions, options))
     if (isSingly) {
@@ -171,11 +189,14 @@ export class JobIntake {
       return
     }
     const ids = await this.#addTogether(additions, options)
+    if (ids === undefined && this.interop.isMixed) return await addAsOld(this.#mixed, batch, options)
     for (let i = 0; i < batch.length; i++) if (ids?.[i] !== undefined) batch[i]?.resolve(true)
     for (const adding of batch.filter((_, i) => ids?.[i] === undefined)) {
       const mayBeFree =
         ids === undefined || (batch.length === 1 && (await this.#hasOneEnded(additions, options)))
-      adding.resolve(mayBeFree && (await this.#addAlone(adding.addition, options)))
+      const outcome = mayBeFree ? await this.#addAlone(adding.addition, options) : undefined
+      if (outcome?.refused === 'keys') await addAsOld(this.#mixed, [adding], options)
+      else adding.resolve(outcome !== undefined && outcome.refused === undefined)
     }
   }
 
@@ -188,7 +209,7 @@ export class JobIntake {
     )
   }
 
-  /** `undefined`: none was added, since the inbox is in use and may get one of these ids. */
+  /** `undefined`: none was added, since old processes share the queue, or the inbox is in use and may get one of these ids. */
   async #addTogether(
     additions: readonly Addition[],
     options: WriteOptions,
@@ -199,18 +220,20 @@ export class JobIntake {
       commands: [{ queue: link.queue, type: 'add', jobs: additions.map(({ job }) => job) }],
       txn: then.length === 0 ? undefined : { compare: [], then },
       unlessKeysIn: this.#inbox,
+      orKeysIn: this.interop.guard,
     }
     let outcome = await link.run(step, options)
     if (outcome.refused === 'keys') {
       await emptyInbox(link, { signal: options.signal, timeoutMs: options.timeoutMs })
       if (additions.some(hasOwnId)) return undefined
-      outcome = await link.run({ commands: step.commands, txn: step.txn }, options)
+      outcome = await this.#unlessMixed({ commands: step.commands, txn: step.txn }, options)
+      if (outcome.refused === 'keys') return undefined
     }
     const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
     return reply?.type === 'add' ? reply.ids : []
   }
 
-  async #addAlone({ job, then }: Addition, options: WriteOptions): Promise<boolean> {
+  async #addAlone({ job, then }: Addition, options: WriteOptions): Promise<StepOutcome> {
     const { keys, queue } = this.#link
     const step: JobStep = {
       commands: [{ queue, type: 'add', jobs: [{ ...job, replacesEnded: true }] }],
@@ -219,6 +242,36 @@ export class JobIntake {
         then: [...then, deleteKey(keys.of('reuse', job.id))],
       },
     }
-    return (await this.#link.run(step, options)).refused === undefined
+    return await this.#unlessMixed(step, options)
   }
+
+  /** Refused with `keys` if old processes share the queue. */
+  async #unlessMixed(step: JobStep, options: WriteOptions): Promise<StepOutcome> {
+    const link = this.#link
+    if (this.interop.isMixed) return { refused: 'keys' }
+    const outcome = await link.run(
+      { ...step, unlessKeysIn: { key: interopKey(link.keys) }, orKeysIn: this.interop.guard },
+      options,
+    )
+    if (outcome.refused !== 'keys') return outcome
+    await this.interop.check(options)
+    return this.interop.isMixed ? outcome : await link.run(step, options)
+  }
+}
+
+function addAsOld(
+  producer: OldProducer,
+  batch: readonly Omit<Adding, 'reject'>[],
+  options: WriteOptions,
+  onAdded?: () => void,
+): Promise<void> {
+  let next = 0
+  return producer.add(
+    batch.map(({ addition }) => addition),
+    options,
+    (isNew) => {
+      onAdded?.()
+      batch[next++]?.resolve(isNew)
+    },
+  )
 }

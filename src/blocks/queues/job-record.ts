@@ -42,6 +42,8 @@ export interface JobNote {
   readonly failure?: JobFailure | undefined
   /** Deliveries that ended with their worker. */
   readonly losses?: number | undefined
+  /** Processes of version 0.1.0 can see and cancel it. */
+  readonly isShared?: true | undefined
   /** Other jobs wait for its end, and are listed under this name. */
   readonly dependents?: string | undefined
   /** Of a blocked job: how many jobs of `after` were looked up, and how many of those have not ended. */
@@ -57,6 +59,10 @@ export function noteOf({ note }: { readonly note: string }): JobNote {
 export function noteText(note: JobNote): string {
   const text = exactJson(note)
   return text === '{}' ? '' : text
+}
+
+export function sharedNote(job: { readonly note: string }): string {
+  return noteText({ ...noteOf(job), isShared: true })
 }
 
 /** The body of a stored job: a record as text. Completed and cancelled jobs keep none. */

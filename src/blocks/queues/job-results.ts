@@ -11,16 +11,22 @@ import { hasEnded, resultInNote } from './job-end.ts'
 import { JobIntake } from './job-intake.ts'
 import { noteOf } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
+import { readRanges } from './upgrade/layout-state.ts'
+import { OldProducer } from './upgrade/old-producer.ts'
 
 type End = Pick<StoredJob, 'state' | 'note' | 'attempts'>
 
 interface Waiters {
   readonly end: Deferred<End | undefined>
   callers: number
+  /** Stops the wait for an end in the layout of version 0.1.0. */
+  inOldLayout?: AbortController | undefined
 }
 
 const retryMs = 200
-const readMax = 64
+const inboxLookMs = 1_000
+const readMax = 32
+const places = ['inbox', 'jobs', 'done', 'dead']
 
 /** Waits for the ends of jobs. All callers share one stream of events, which exists only while somebody waits. */
 export class JobResults {
@@ -31,6 +37,7 @@ export class JobResults {
   #following: AbortController | undefined
   /** Set once events arrive. */
   #reading: Chore | undefined
+  #old: OldProducer | undefined
 
   constructor(link: QueueLink) {
     this.#link = link
@@ -42,7 +49,7 @@ export class JobResults {
     const { oldProducer } = JobIntake.of(this.#link)
     const end = oldProducer && (await oldProducer.endOf(id, signal))
     if (end !== undefined) return resultIn(name, end)
-    const known = this.#waiting.get(id) ?? { end: createDeferred(), callers: 0 }
+    const known: Waiters = this.#waiting.get(id) ?? { end: createDeferred(), callers: 0 }
     known.callers += 1
     this.#waiting.set(id, known)
     if (this.#following === undefined) void detached(() => this.#follow())
@@ -51,6 +58,7 @@ export class JobResults {
       return resultIn(name, await untilAborted(known.end.promise, signal))
     } finally {
       if (--known.callers === 0) {
+        known.inOldLayout?.abort()
         this.#waiting.delete(id)
         this.#unread.delete(id)
       }
@@ -104,8 +112,11 @@ export class JobResults {
     if (ids.length === 0) return
     const waiters = ids.map((id) => this.#waiting.get(id))
     try {
-      for (const [i, job] of (await this.#find(ids)).entries())
-        if (job === undefined || (job !== 'inbox' && hasEnded(job))) waiters[i]?.end.resolve(job)
+      const found = await this.#find(ids)
+      void this.#readLater(ids.filter((_, i) => found[i] === 'inbox'))
+      for (const [i, job] of found.entries())
+        if (job === 'old-layout') void this.#awaitInOldLayout(ids[i] as string)
+        else if (job === undefined || (job !== 'inbox' && hasEnded(job))) waiters[i]?.end.resolve(job)
     } catch (error) {
       this.#failIfRefused(error)
       for (const id of ids) if (this.#waiting.has(id)) this.#unread.add(id)
@@ -114,16 +125,47 @@ export class JobResults {
     this.#reading?.request()
   }
 
-  async #find(ids: readonly string[]): Promise<readonly (StoredJob | 'inbox' | undefined)[]> {
-    const { store, keys, jobs, queue } = this.#link
+  async #find(ids: readonly string[]): Promise<readonly (StoredJob | 'inbox' | 'old-layout' | undefined)[]> {
+    const { store, keys, jobs, queue, upgrades } = this.#link
     const found = await jobs.get(queue, ids)
-    // The inbox may hold a job that is not here yet, or that replaces an ended one.
-    if (found.every((job) => job !== undefined && !(hasEnded(job) && job.uniqueUntilMs > 0))) return found
-    const { replies } = await store.txn({
-      then: ids.map((id) => ({ op: 'range', key: keys.of('inbox', id), countOnly: true })),
+    // The inbox or the old layout may hold a job that is not here yet, or that replaces an ended one.
+    if (
+      upgrades.isInNewLayout(queue) &&
+      found.every((job) => job !== undefined && !(hasEnded(job) && job.uniqueUntilMs > 0))
+    )
+      return found
+    const replies = await readRanges(
+      store,
+      ids.flatMap((id) => places.map((place) => ({ key: `${keys.prefix}${place}/${id}`, countOnly: true }))),
+    )
+    return (await jobs.get(queue, ids)).map((job) => {
+      const [inbox, open, ...ended] = replies.splice(0, places.length).map(({ count }) => count > 0)
+      if (inbox === true) return 'inbox'
+      return open === true || (job === undefined && ended.includes(true)) ? 'old-layout' : job
     })
-    const again = await jobs.get(queue, ids)
-    return replies.map((reply, i) => (reply.op === 'range' && reply.count > 0 ? 'inbox' : again[i]))
+  }
+
+  /** A job may leave the inbox for the old layout, without an event. */
+  async #readLater(ids: readonly string[]): Promise<void> {
+    if (ids.length === 0 || this.#following === undefined) return
+    await pause(this.#link.world, inboxLookMs, this.#following.signal)
+    this.#read(ids.filter((id) => this.#waiting.has(id)))
+  }
+
+  /** The old layout has no events. */
+  async #awaitInOldLayout(id: string): Promise<void> {
+    const waiters = this.#waiting.get(id)
+    if (waiters === undefined || waiters.inOldLayout !== undefined) return
+    const { signal } = (waiters.inOldLayout = new AbortController())
+    try {
+      const end = await (this.#old ??= new OldProducer(this.#link)).endOf(id, signal)
+      if (end !== undefined) return waiters.end.resolve(end)
+      await pause(this.#link.world, retryMs, signal)
+      waiters.inOldLayout = undefined
+      if (!signal.aborted) this.#read([id])
+    } catch (error) {
+      if (!signal.aborted) waiters.end.reject(error)
+    }
   }
 
   #failIfRefused(error: unknown): void {

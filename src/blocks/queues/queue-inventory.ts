@@ -35,6 +35,7 @@ export const queueInventory: BlockData = {
     { prefix: '/althing/queue-calls/', lifetime: 'local' },
     { prefix: '/althing/queues/*/workers/', lifetime: 'process' },
     { prefix: '/althing/queues/*/dispatcher', lifetime: 'process' },
+    { prefix: '/althing/queues/*/upgrade-lender', lifetime: 'process' },
     { prefix: '/althing/queues/*/figures', lifetime: 'process' },
     { prefix: '/althing/bullmq/', lifetime: 'durable' },
     { prefix: '/althing/bullmq/*/parents/', lifetime: 'durable', order: byCreation },

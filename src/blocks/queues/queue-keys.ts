@@ -2,6 +2,8 @@ import { type ByteString, type KeySpan, prefixRange } from '../../core/base/byte
 import { keySegment } from '../../core/block/names.ts'
 
 export const queuesPrefix = '/althing/queues/'
+/** The worker that holds the jobs lent to version 0.1.0. It sorts after all real workers, outside their range. */
+export const lenderName = '~0.1.0'
 
 type Kind = 'members' | 'inbox' | 'reuse' | 'repeats' | `after/${'due' | 'awaited' | 'edges'}${string}`
 
@@ -32,7 +34,8 @@ export class QueueKeys {
   }
 
   range(kind: Kind): KeySpan {
-    return prefixRange(this.of(kind, ''))
+    const key = this.of(kind, '')
+    return kind === 'members' ? { key, end: key + lenderName } : prefixRange(key)
   }
 }
 

@@ -58,13 +58,13 @@ export class QueueLinks {
     const jobs = openJobs(store, world)
     this.jobs = new UpgradingJobs(
       jobs,
-      (queue) => new QueueLink({ store, world, jobs }, new QueueKeys(nameOfSegment(queue))),
+      (queue) => new QueueLink({ store, world, jobs }, this.jobs, new QueueKeys(nameOfSegment(queue))),
     )
   }
 
   /** Users of one name share their batches. A link that is forgotten here still works. */
   to(name: string): QueueLink {
-    const link = this.#links.get(name) ?? new QueueLink(this, new QueueKeys(name))
+    const link = this.#links.get(name) ?? new QueueLink(this, this.jobs, new QueueKeys(name))
     if (this.#links.size > linksMax) this.#links.clear()
     this.#links.set(name, link)
     return link
@@ -97,17 +97,25 @@ export class QueueLink {
   readonly store: Store
   readonly world: World
   readonly jobs: SqlJobStore
+  readonly upgrades: UpgradingJobs
   readonly keys: QueueKeys
   /** Its name in commands. */
   readonly queue: string
   readonly batcher: JobBatcher
+  /** Its new workers store state that version 0.1.0 cannot read, so old workers get no job after the first new one has started. */
+  excludesOldWorkers = false
   /** Closing waits for it. */
   lastAdd: Promise<unknown> = Promise.resolve()
 
-  constructor({ store, world, jobs }: Pick<QueueLink, 'store' | 'world' | 'jobs'>, keys: QueueKeys) {
+  constructor(
+    { store, world, jobs }: Pick<QueueLink, 'store' | 'world' | 'jobs'>,
+    upgrades: UpgradingJobs,
+    keys: QueueKeys,
+  ) {
     this.store = store
     this.world = world
     this.jobs = jobs
+    this.upgrades = upgrades
     this.keys = keys
     this.queue = keys.segment
     this.batcher = new JobBatcher(jobs, world, keys.segment)

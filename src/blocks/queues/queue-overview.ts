@@ -1,6 +1,7 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { deleteKey } from '../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { StoredJob } from '../../core/contracts/job-store.ts'
 import { checkOneOf } from '../../core/contracts/log-arguments.ts'
@@ -10,13 +11,14 @@ import type { World } from '../../core/contracts/world.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { dataText } from '../../core/messages/message.ts'
 import { storedNames } from '../../core/messages/stored-names.ts'
-import { emptyInbox, stepBytesMax } from './inbox.ts'
+import { catchUp, emptyInbox, stepBytesMax } from './inbox.ts'
 import { additionOf } from './job-addition.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { cancellation, hasEnded } from './job-end.ts'
 import {
   detailsOf,
   findJobs,
+  findJobsById,
   type JobDetails,
   type JobFilter,
   type JobPage,
@@ -29,6 +31,8 @@ import { queuesPrefix } from './queue-keys.ts'
 import { type JobUpdate, type QueueLink, type QueueLinks, withLinks, withWrites } from './queue-link.ts'
 import { queueSettings } from './queue-settings.ts'
 import { type QueueSummary, summaryOf } from './queue-summary.ts'
+import { isWithOldWorker } from './upgrade/old-end.ts'
+import { setPaused } from './upgrade/old-pause.ts'
 
 export type { QueueSummary }
 
@@ -89,7 +93,7 @@ export class QueueOverview {
 
   jobs(queue: string, filter: CallOptions & Partial<JobFilter> = {}): Promise<JobPage> {
     return this.#on(queue, filter, async (link, call) => {
-      const page = await findJobs(link, filter, call)
+      const page = await finderOf(link)(link, filter, call)
       if (page.jobs.length === 0) await assertKnown(link, call)
       return page
     })
@@ -109,10 +113,7 @@ export class QueueOverview {
   }
 
   setPaused(queue: string, isPaused: boolean, options?: CallOptions): Promise<void> {
-    return this.#using(async (links) => {
-      const link = links.to(queue)
-      await link.run({ commands: [{ queue: link.queue, type: 'configure', isPaused }] }, options)
-    })
+    return this.#using((links) => setPaused(links.to(queue), isPaused, options))
   }
 
   /** Has dead jobs done again, each with all its attempts. Returns their ids. */
@@ -137,6 +138,7 @@ export class QueueOverview {
     return await this.#on(queue, options, async (link) => {
       const purged = await changeAll(link, state, state === 'dead' ? removing : cancelling, options)
       if (state === 'dead' || options.id !== undefined || options.dryRun === true) return purged
+      if (keeps(link.world, 'purge-records')) return purged
       if ((await link.store.range({ ...link.keys.range('members'), countOnly: true }, { signal })).count > 0)
         return purged
       // No worker trims the records of cancelled jobs, and a purge is to free room. Their dependents must see them first.
@@ -159,16 +161,22 @@ export class QueueOverview {
   ): Promise<T> {
     return this.#using(async (links) => {
       const [link, call] = [links.to(queue), { signal, timeoutMs }]
-      const refused = await emptyInbox(link, call).catch((error: unknown) => {
-        if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'no-space')) throw error
-        return error
-      })
+      const refused = await catchUp(link, call)
+        .then((unmoved) => (unmoved > 0 ? emptyInbox(link, call) : undefined))
+        .catch((error: unknown) => {
+          if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'no-space')) throw error
+          return error
+        })
       return await use(link, call).catch((error: unknown) => {
         // The job may be in the inbox.
         throw isAlthingError(error, 'not-found') ? (refused ?? error) : error
       })
     })
   }
+}
+
+function finderOf({ world }: QueueLink): typeof findJobs {
+  return keeps(world, 'job-order') ? findJobsById : findJobs
 }
 
 const cancelling: Change = (link, job, misses) => {
@@ -251,7 +259,7 @@ async function changeAll(
   const changed = new Set<string>()
   let cursor: string | undefined
   do {
-    const page = await findJobs(
+    const page = await finderOf(link)(
       link,
       { state, contains, limit: Math.min(limit - changed.size, 1_000), cursor },
       { signal },
@@ -281,6 +289,9 @@ async function changeJobs(
     const isDone =
       updates.length === 0 || (await link.run(link.stepOf(updates), options)).refused === undefined
     misses = isDone ? 0 : misses + 1
+    // An old worker may have ended the job.
+    if (!isDone && jobs.some((job) => job && isWithOldWorker(job)))
+      await link.upgrades.catchUp(link.queue, { signal, timeoutMs })
     if (!isDone) continue
     changed.push(...updates.map((update) => nameOfSegment(update.change.id)))
     left.splice(0, jobs.length)

@@ -3,6 +3,7 @@ import { byCreation } from '../../core/block/range-pages.ts'
 import type { JobQuery, StoredJob } from '../../core/contracts/job-store.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { MemberRecord } from './claims/membership.ts'
+import { catchUp } from './inbox.ts'
 import { openStates } from './job-finder.ts'
 import { headerIn, headerOf, type JobHeader } from './job-record.ts'
 import type { QueueCounts } from './queue-figures.ts'
@@ -33,6 +34,7 @@ const idle: QueueCounts = { added: 0, completed: 0, failed: 0 }
 /** Reads the counts, and only the first jobs of each state. */
 export async function summaryOf(link: QueueLink, call: CallOptions): Promise<QueueSummary> {
   const { store, keys, jobs, queue } = link
+  await catchUp(link, call)
   const [{ nowMs, counts, retrying, prioritized, isPaused }, members, inbox, old] = await Promise.all([
     link.status(call),
     store.range(keys.range('members'), call),

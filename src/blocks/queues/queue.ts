@@ -1,3 +1,4 @@
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-txn.ts'
@@ -113,7 +114,10 @@ export class Queue<Payload = unknown> {
 
   constructor(parts: QueueParts, options: QueueOptions<Payload>) {
     warnOfUnknownOptions(options, [...settingNames, 'schema', 'type', 'jobsMax', 'waitTimeout'])
-    const { jobsMax, waitTimeout } = withDefaults({ waitTimeout: '5s' }, options)
+    const { jobsMax = keeps(parts.link.world, 'jobs-max') ? 10_000 : undefined, waitTimeout } = withDefaults(
+      { waitTimeout: '5s' },
+      options,
+    )
     this.#parts = parts
     this.#options = options
     this.#jobsMax = jobsMax === undefined ? undefined : wholeNumber('jobsMax', jobsMax, 1, 100_000_000)

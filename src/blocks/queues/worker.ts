@@ -1,10 +1,11 @@
 import { withinScope } from '../../core/block/call-scope.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { staleToken } from '../../core/contracts/fenced-txn.ts'
 import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { isStoreFull } from '../../core/contracts/store-reserve.ts'
-import { keepingAlive, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
+import { keepingAlive, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { type HandledMessage, handleTraced } from '../../core/messages/traced-handler.ts'
@@ -15,13 +16,15 @@ import { ClaimLoop } from './claims/claim-loop.ts'
 import type { Membership } from './claims/membership.ts'
 import { ActiveDelivery, type ActiveJob, type Delivery } from './delivery.ts'
 import { JobDependencies } from './job-dependencies.ts'
-import { completion, death, failure, resultText } from './job-end.ts'
+import { cancellation, completion, death, failure, resultText } from './job-end.ts'
 import { expired, failureFrom, retryAfter, wishOf } from './job-errors.ts'
 import { noteOf } from './job-record.ts'
 import { jobScope } from './job-scope.ts'
 import { type JobUpdate, type QueueLink, withWrites } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
 import { startUpkeep } from './queue-upkeep.ts'
+import { unclaimed } from './upgrade/job-lender.ts'
+import { WorkerInterop } from './upgrade/worker-interop.ts'
 
 export type Handler<Payload> = (job: Delivery<Payload>) => unknown
 /** Every {@link Handler} is one. */
@@ -45,6 +48,7 @@ export interface WorkerOptions<Payload> {
   readonly type: MessageType<Payload> | undefined
 }
 
+const vetoRetryMs = 500
 const newerAfterMs = 10_000
 const mistakes = new Set([
   'invalid-argument',
@@ -61,6 +65,8 @@ export class JobWorker<Payload = unknown> {
   readonly #handler: JobHandler<Payload>
   readonly #options: WorkerOptions<Payload>
   readonly #loop: ClaimLoop
+  readonly #interop: WorkerInterop
+  readonly #closed: Promise<void>
   #upkeep: ((status: QueueStatus) => void) | undefined
   #isDraining = false
 
@@ -70,8 +76,10 @@ export class JobWorker<Payload = unknown> {
     this.#settings = settings
     this.#handler = handler
     this.#options = options
+    this.#interop = new WorkerInterop(parts)
     this.#loop = new ClaimLoop({
       ...parts,
+      lendsJobs: !link.excludesOldWorkers,
       concurrency: options.concurrency,
       prefetch: options.prefetch,
       work: (claim) => this.#work(claim),
@@ -82,13 +90,17 @@ export class JobWorker<Payload = unknown> {
           worker: job.worker,
         }),
       onJoin: (member) => this.#join(member),
-      onLook: (status) => this.#upkeep?.(status),
+      onLook: (status) => {
+        this.#upkeep?.(status)
+        this.#interop.look(status)
+      },
     })
+    this.#closed = this.#loop.closed.then(() => this.#interop.leave())
   }
 
   /** Resolves once it is closed. */
   get closed(): Promise<void> {
-    return this.#loop.closed
+    return this.#closed
   }
 
   /** Jobs at work here. */
@@ -111,7 +123,10 @@ export class JobWorker<Payload = unknown> {
 
   /** Ends at once: handlers are told by their signal, and their jobs go to others. Idempotent. */
   close(): Promise<void> {
-    return keepingAlive(this.#link.world, this.#loop.close())
+    return keepingAlive(
+      this.#link.world,
+      this.#loop.close().then(() => this.#closed),
+    )
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -133,11 +148,13 @@ export class JobWorker<Payload = unknown> {
     await link.run({
       commands: [{ queue: link.queue, type: 'configure', limits: { concurrency, rate, perKey } }],
     })
+    await this.#interop.join(member.signal)
     this.#upkeep = startUpkeep(link, member, this.#settings)
   }
 
   async #work(claim: Claim): Promise<void> {
     const link = this.#link
+    if (this.#interop.mayVeto(claim) && (await this.#isVetoed(claim))) return
     let delivery: ActiveDelivery<Payload>
     try {
       delivery = new ActiveDelivery(link, claim, this.#settings)
@@ -175,6 +192,17 @@ export class JobWorker<Payload = unknown> {
     }
   }
 
+  async #isVetoed(claim: Claim): Promise<boolean> {
+    const checked = claim.job
+    const putBack = { change: unclaimed(checked) }
+    const veto = await this.#interop
+      .veto(checked)
+      .catch(() => pause(this.#link.world, vetoRetryMs, this.#loop.closing).then(() => putBack))
+    if (veto === undefined && !claim.lost.signal.aborted) return false
+    await claim.end(async (job) => (job === checked ? veto : await this.#interop.veto(job)) ?? putBack)
+    return true
+  }
+
   /** Resolves with why the store refused the writes of `atEnd`, if it did: then the attempt has failed. */
   async #complete(
     claim: Claim,
@@ -192,6 +220,10 @@ export class JobWorker<Payload = unknown> {
         )
       )
         return undefined
+      if (await this.#interop.isCancelled(claim.job)) {
+        await claim.end((job) => cancellation(link, job))
+        return staleToken(claim.job.fence)
+      }
       refused = refusal('conflict', 'a condition of what it wrote at its end did not hold')
     } catch (error) {
       if (!isAlthingError(error) || !mistakes.has(error.code) || isStoreFull(error)) throw error

@@ -53,6 +53,18 @@ export const differences = {
     '0.1': 'On NATS, a server that syncs makes any stream count as durable.',
     '0.2': 'A stream in memory or with `persist_mode: async` needs `accept`.',
   },
+  'jobs-max': {
+    '0.1': "A queue's `jobsMax` defaults to 10,000.",
+    '0.2': 'It has no default.',
+  },
+  'job-order': {
+    '0.1': 'Jobs are listed, replayed and purged in the order of their ids.',
+    '0.2': 'They come in queue order.',
+  },
+  'purge-records': {
+    '0.1': 'Purging a queue without a worker keeps every cancellation record.',
+    '0.2': 'It keeps the newest 1,000.',
+  },
   'bullmq-ids': {
     '0.1': '`althing/bullmq` gives jobs UUIDs.',
     '0.2': 'It numbers the jobs of each queue.',

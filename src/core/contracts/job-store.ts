@@ -96,6 +96,8 @@ export interface JobStep {
   readonly txn?: { readonly compare: readonly Compare[]; readonly then: readonly Operation[] }
   /** Refused while the store has a key in this range. */
   readonly unlessKeysIn?: KeyRange
+  /** A second such range. Only the model's keys may lie between the two, so other engines check both as one. Nodes of version 0.2.0 ignore it. */
+  readonly orKeysIn?: KeyRange | undefined
 }
 
 /** A step that is refused has changed nothing, and does not affect the others. The checks go in this order: `keys`, `job`, `compare`. */

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
-import { symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { packageFolder } from './package-folder.ts'
 
@@ -40,8 +40,34 @@ export async function buildPreviousRelease(
   writeFileSync(join(folder, 'tsconfig.release.json'), JSON.stringify(fastBuild))
   const compiler = join(packageFolder, 'node_modules', 'typescript', 'bin', 'tsc')
   await run(process.execPath, [compiler, '-p', 'tsconfig.release.json'], { cwd: folder })
-  const inBuild = (path: string): string => join(folder, 'dist', 'src', path)
-  return { command: inBuild('cli/main.js'), entry: inBuild('index.js') }
+  return releaseIn(folder)
+}
+
+/** Builds a release once, under `.cache`. A variable such as `ALTHING_RELEASE_9de544b` can name a built checkout instead. */
+export async function cachedRelease(commit: string): ReturnType<typeof buildPreviousRelease> {
+  const checkout = process.env[`ALTHING_RELEASE_${commit}`]
+  if (checkout !== undefined) return releaseIn(checkout)
+  const cache = join(packageFolder, '.cache', 'built-releases')
+  // Vitest loads files under this name without transforming them.
+  const folder = join(cache, 'node_modules', commit)
+  if (existsSync(folder)) return releaseIn(folder)
+  mkdirSync(dirname(folder), { recursive: true })
+  const draft = mkdtempSync(join(cache, 'draft-'))
+  try {
+    const built = await buildPreviousRelease(draft, commit)
+    if ('missing' in built) return built
+    renameSync(draft, folder)
+  } catch (error) {
+    // Another test may have built it meanwhile.
+    if (!existsSync(folder)) throw error
+  } finally {
+    rmSync(draft, { recursive: true, force: true })
+  }
+  return releaseIn(folder)
+}
+
+function releaseIn(folder: string): PreviousRelease {
+  return { command: join(folder, 'dist/src/cli/main.js'), entry: join(folder, 'dist/src/index.js') }
 }
 
 /** It was checked when it was released. */

@@ -26,13 +26,13 @@ export class Chore {
     if (!this.#isRunning) void detached(() => this.#run())
   }
 
-  /** Requests a run at the start, and whenever a key of the range is written. */
-  async follow(range: KeyRange): Promise<void> {
+  /** Requests a run at the start, and whenever a key of the range is written or, if asked, deleted. */
+  async follow(range: KeyRange, on: 'put' | 'delete' = 'put'): Promise<void> {
     const signal = this.#signal
     while (!signal.aborted) {
       try {
         for await (const batch of this.#link.store.watch({ ...range, signal }))
-          if (batch.kind !== 'events' || batch.events.some(({ type }) => type === 'put')) this.request()
+          if (batch.kind !== 'events' || batch.events.some(({ type }) => type === on)) this.request()
       } catch (error) {
         if (isAlthingError(error, 'closed')) return
         await loopFailed(this.#link.world, signal, 'could not watch a queue', error, {

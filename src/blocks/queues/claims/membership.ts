@@ -1,8 +1,9 @@
-import { isPresent, putJson } from '../../../core/block/key-operations.ts'
+import { isAbsent, isPresent, putJson } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import { byCreation } from '../../../core/block/range-pages.ts'
 import type { QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
+import type { Operation } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { type QueueCounts, QueueMeter } from '../queue-figures.ts'
@@ -14,6 +15,8 @@ import type { Decide } from './claim.ts'
 /** In `members/WORKER`. */
 export interface MemberRecord {
   readonly program: string
+  /** It shares the queue's jobs with workers of version 0.1.0. */
+  readonly lendsJobs?: boolean | undefined
   /** Of the whole queue. Only the oldest worker reports them. */
   readonly perSecond?: QueueCounts
 }
@@ -21,6 +24,7 @@ export interface MemberRecord {
 export interface MemberParts {
   readonly link: QueueLink
   readonly program: string
+  readonly lendsJobs?: boolean
   /** Ends the delivery of a job whose worker is gone. */
   readonly recover: Decide
 }
@@ -53,10 +57,15 @@ export class Membership {
 
   /** Comes before the first claim: so a worker that has jobs and no key is gone for good. */
   async join(): Promise<void> {
-    const { link, program } = this.#parts
+    const { link, program, lendsJobs } = this.#parts
     const call = { signal: this.signal }
-    const put = putJson(link.keys.of('members', this.name), { program }, this.lease.id)
-    const [{ totals }] = await Promise.all([link.status(call), link.store.txn({ then: [put] }, call)])
+    await this.#barOldDispatcher([
+      putJson(link.keys.of('members', this.name), { program, lendsJobs }, this.lease.id),
+    ])
+    // Until now, the queue could return to the old layout.
+    link.upgrades.forget(link.queue)
+    await link.upgrades.upgrade(link.queue, call)
+    const { totals } = await link.status(call)
     this.#meter.look(link.world.clock.monotonicMs(), totals)
   }
 
@@ -80,10 +89,13 @@ export class Membership {
         if (jobs > 0 && !this.#members.includes(worker)) await this.#recoverIfGone(worker, jobs)
       await this.#report(status)
     })
+    const barring = new Chore(link, this.signal, () => this.#barOldDispatcher([]))
     void this.#tick(looking)
     await new Promise<void>((resolve, reject) => {
       const onState = ({ kvs, changed }: RangeState): void => {
+        const [oldest] = this.#members
         this.#members = byCreation([...kvs.values()]).map(({ key }) => lastSegment(key))
+        if (oldest !== undefined && oldest !== this.name && this.#members[0] === this.name) barring.request()
         if (!this.#members.includes(this.name)) resolve()
         else if (changed?.every((key) => kvs.has(key)) !== true) looking.request()
       }
@@ -105,6 +117,16 @@ export class Membership {
       await Promise.all(jobs.map(end))
   }
 
+  /** The oldest worker occupies the dispatcher's role of version 0.1.0. Otherwise an old process could start jobs before the queue is sealed. */
+  async #barOldDispatcher(also: readonly Operation[]): Promise<void> {
+    const { store, keys } = this.#parts.link
+    const role = `${keys.prefix}dispatcher`
+    await store.txn(
+      { compare: [isAbsent(role)], then: [...also, putJson(role, true, this.lease.id)], else: also },
+      { signal: this.signal },
+    )
+  }
+
   async #recoverIfGone(worker: string, jobs: number): Promise<void> {
     const { store, world, keys } = this.#parts.link
     if ((await store.range({ key: keys.of('members', worker), countOnly: true })).count > 0) return
@@ -117,7 +139,7 @@ export class Membership {
   }
 
   async #report({ totals }: QueueStatus): Promise<void> {
-    const { link, program } = this.#parts
+    const { link, program, lendsJobs } = this.#parts
     const perSecond = this.#meter.look(link.world.clock.monotonicMs(), totals)
     if (this.#members[0] !== this.name) return
     if (Object.values(perSecond).some((rate) => rate > 0)) this.isActive = true
@@ -125,7 +147,7 @@ export class Membership {
     const key = link.keys.of('members', this.name)
     await link.store.txn({
       compare: [isPresent(key)],
-      then: [putJson(key, { program, perSecond }, this.lease.id)],
+      then: [putJson(key, { program, lendsJobs, perSecond }, this.lease.id)],
     })
     this.#meter.reported = perSecond
   }

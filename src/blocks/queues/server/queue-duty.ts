@@ -131,19 +131,21 @@ function callIn(body: unknown): { stamp: Stamp; steps: CheckedStep[]; wallMs: nu
 }
 
 function withoutSystemKeys(step: CheckedStep): CheckedStep {
-  const { txn, unlessKeysIn } = step
+  const { txn, unlessKeysIn, orKeysIn } = step
   return {
     ...step,
     txn: txn && clientMutation({ type: 'txn', compare: txn.compare, then: txn.then, else: [] }),
     unlessKeysIn: unlessKeysIn && clientRange(unlessKeysIn),
+    orKeysIn: orKeysIn && clientRange(orKeysIn),
   }
 }
 
 /** A transaction that needs the same permissions: to read and write each queue, and those of the steps' own keys. */
 function accessOf(steps: readonly JobStep[]): StoreCommand {
   const then: Operation[] = steps.flatMap(({ txn }) => txn?.then ?? [])
-  for (const { unlessKeysIn } of steps)
-    if (unlessKeysIn !== undefined) then.push({ ...unlessKeysIn, op: 'range' })
+  for (const { unlessKeysIn, orKeysIn } of steps)
+    for (const range of [unlessKeysIn, orKeysIn])
+      if (range !== undefined) then.push({ ...range, op: 'range' })
   for (const queue of new Set(steps.flatMap(({ commands }) => commands.map((command) => command.queue)))) {
     const range = prefixRange(prefixOf(queue))
     then.push({ op: 'range', ...range }, { op: 'delete', ...range })

@@ -1,10 +1,9 @@
 import { type KeySpan, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
-import { deleteKey, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import { deleteKey, putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { SharedReads } from '../../../core/block/shared-reads.ts'
 import type { StoredJob } from '../../../core/contracts/job-store.ts'
 import type { Compare, KeyValue, Operation } from '../../../core/contracts/store.ts'
-import { resultJson } from '../../../core/contracts/values.ts'
 import { hasEnded } from '../job-end.ts'
 import {
   bodyOf,
@@ -18,6 +17,8 @@ import {
 } from '../job-record.ts'
 import { lastSegment } from '../queue-keys.ts'
 import type { QueueLink } from '../queue-link.ts'
+import { interopKey } from './layout-state.ts'
+import { type JobContent, putOldEnd } from './old-end.ts'
 
 /** What the old layout has of one id. */
 export interface OldEntry {
@@ -47,7 +48,7 @@ interface Tries {
 
 /** The writes of so many jobs fit into one transaction. */
 export const entriesMax = 16
-const resultsMs = 3_600_000
+const raiseMax = 10_000
 
 /**
  * A queue as version 0.1.0 stores it:
@@ -81,14 +82,24 @@ export class OldRecords {
     return (await readWholeRange(this.link.store, { ...this.range(kind), keysOnly })).kvs
   }
 
-  async read(ids: readonly string[]): Promise<OldEntry[]> {
-    const assignments = new Map((await this.all('active')).map((kv) => [lastSegment(kv.key), kv]))
+  async read(ids: readonly string[], knownRevision = 0): Promise<OldEntry[]> {
+    const { kvs, revision } = await readWholeRange(this.link.store, this.range('active'))
+    const assignments = new Map(kvs.map((kv) => [lastSegment(kv.key), kv]))
     const entryOf = async (id: string): Promise<OldEntry> => {
       const keys = ['jobs', 'tries', 'dead', 'done', 'upgrade'].map((kind) => this.key(`${kind}/${id}`))
       const [open, tries, dead, done, standIn] = await this.#reads.read(keys)
       return { id, open, tries, ended: dead ?? done, standIn, assignment: assignments.get(id) }
     }
-    return await Promise.all(ids.map(entryOf))
+    const entries = await Promise.all(ids.map(entryOf))
+    const torn = entries.filter((entry) => assignedAt(entry) > Math.max(revision, knownRevision))
+    const again =
+      torn.length === 0
+        ? []
+        : await this.read(
+            torn.map(({ id }) => id),
+            Math.max(...torn.map(assignedAt)),
+          )
+    return entries.map((entry) => again[torn.indexOf(entry)] ?? entry)
   }
 
   unchanged({ id, open, tries, ended }: OldEntry): Compare[] {
@@ -101,26 +112,74 @@ export class OldRecords {
   }
 
   /** Writes that replace the entry by this job, or by nothing. Old processes ignore `isMoved`. */
-  replace(
-    entry: OldEntry,
-    job: Pick<StoredJob, 'state' | 'body' | 'note' | 'attempts' | 'atMs' | 'uniqueUntilMs'> | undefined,
-    isMoved?: true,
-  ): Operation[] {
-    const { id, open, tries, ended, standIn } = entry
-    const known = [open, tries, ended, standIn].flatMap((kv) => kv?.key ?? [])
-    if (job === undefined) return known.map(deleteKey)
-    const put = (kind: string, value: Uint8Array): Operation[] => {
-      const key = this.key(`${kind}/${id}`)
-      return [...known.filter((each) => each !== key).map(deleteKey), { op: 'put', key, value }]
-    }
-    const { state, body, attempts, atMs, uniqueUntilMs } = job
-    const { failure, result } = noteOf(job)
-    if (state === 'dead') return put('dead', encodeRecord({ ...failure, atMs, attempts, isMoved }, body))
-    if (state !== 'completed' && state !== 'cancelled')
-      return put('jobs', isMoved ? encodeRecord({ ...headerIn(body), isMoved }) : Buffer.from(body))
-    const header = { status: state, atMs, untilMs: atMs + resultsMs, uniqueUntilMs, isMoved }
-    return put('done', encodeRecord(header, resultJson('result', result)))
+  replace(entry: OldEntry, job: JobContent | undefined, isMoved?: true): Operation[] {
+    if (job === undefined) return inPlaceOf(entry, [])
+    if (hasEnded(job)) return inPlaceOf(entry, [putOldEnd(this.link.keys, entry.id, job, isMoved)])
+    const value = isMoved ? encodeRecord({ ...headerIn(job.body), isMoved }) : Buffer.from(job.body)
+    return inPlaceOf(entry, [{ op: 'put', key: this.key(`jobs/${entry.id}`), value }])
   }
+
+  /** Writes an open job with its attempts and its assignment. `nowMs` is by the engine's clock. */
+  restore(entry: OldEntry, job: StoredJob, nowMs: number): Operation[] {
+    const { id, state, worker, body } = job
+    const { failure: last, losses } = noteOf(job)
+    const attempts = job.attempts - Number(state === 'active')
+    const isRetry = attempts > 0 || last !== undefined
+    const delayMs = state === 'delayed' ? Math.max(0, job.atMs - nowMs) : 0
+    const tries = { attempts, notBeforeMs: this.link.world.clock.wallMs() + delayMs, delayMs, losses, last }
+    const puts: Operation[] = [{ op: 'put', key: this.key(`jobs/${id}`), value: Buffer.from(body) }]
+    if (isRetry) puts.push({ op: 'put', key: this.key(`tries/${id}`), value: encodeRecord(tries) })
+    if (state === 'active')
+      puts.push(putJson(this.key(`active/${worker}/${id}`), { attempt: job.attempts, isRetry }))
+    return inPlaceOf({ ...entry, standIn: undefined }, puts)
+  }
+
+  /** An old worker's fencing token is a revision, and the tokens of PostgreSQL and Redis run ahead of those. False: they are too far ahead to catch up. */
+  async raiseRevision(token: number, knownRevision: number): Promise<boolean> {
+    if (token <= knownRevision) return true
+    const { store, keys, world } = this.link
+    const key = interopKey(keys)
+    let { revision } = await store.range({ key })
+    if (token - revision > raiseMax) return false
+    while (revision < token) {
+      const writes = Array.from({ length: Math.min(token - revision, 100) }, () =>
+        store.txn({ then: [putJson(key, world.clock.wallMs())] }),
+      )
+      revision = Math.max(...(await Promise.all(writes)).map((reply) => reply.revision))
+    }
+    return true
+  }
+}
+
+/** These keys are written together with an assignment, or with its end. */
+function assignedAt({ standIn, tries }: OldEntry): number {
+  return Math.max(standIn?.modRevision ?? 0, tries?.modRevision ?? 0)
+}
+
+function inPlaceOf({ open, tries, ended, standIn }: OldEntry, puts: readonly Operation[]): Operation[] {
+  const known = [open, tries, ended, standIn].flatMap((kv) => kv?.key ?? [])
+  return [...known.filter((key) => puts.every((put) => put.key !== key)).map(deleteKey), ...puts]
+}
+
+/** The new layout has the job, and the entry is only a copy for old producers. */
+export function isMoved({ open, ended }: OldEntry): boolean {
+  const record = open ?? ended
+  return record !== undefined && headerOf<{ isMoved?: true }>(record.value).isMoved === true
+}
+
+/** Splits jobs into transactions that keep their order, since the jobs of one transaction run by id. */
+export function ascendingRuns<Item>(
+  items: readonly Item[],
+  idOf: (item: Item) => string,
+  most: number,
+): Item[][] {
+  const runs: Item[][] = []
+  for (const item of items) {
+    const run = runs.at(-1)
+    if (run !== undefined && run.length < most && idOf(run.at(-1) as Item) < idOf(item)) run.push(item)
+    else runs.push([item])
+  }
+  return runs
 }
 
 export function isReplaceable(job: StoredJob, nowMs: number): boolean {
@@ -173,7 +232,7 @@ export function jobOf(
 }
 
 function addedAs(record: Uint8Array): Pick<StoredJob, 'body' | 'key' | 'priority' | 'uniqueUntilMs'> {
-  const body = textFromBytes(record)
+  const body = textFromBytes(record).trimStart()
   const { key = '', priority = 0, uniqueUntilMs = 0 } = headerIn(body)
   return { body, key: encodeURIComponent(key), priority, uniqueUntilMs }
 }

@@ -1,6 +1,7 @@
 import {
   deleteKey,
   isAbsent,
+  isPresent,
   putJson,
   readKeys,
   recordIn,
@@ -8,18 +9,25 @@ import {
 } from '../../../core/block/key-operations.ts'
 import { byCreation } from '../../../core/block/range-pages.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
-import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { JobCommand, QueueLimits } from '../../../core/contracts/job-store.ts'
+import type { Compare } from '../../../core/contracts/store.ts'
+import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
 import { Chore } from '../claims/chore.ts'
+import { moveInboxBefore, stepBytesMax } from '../inbox.ts'
 import { resultInNote } from '../job-end.ts'
+import { headerOf, type JobHeader } from '../job-record.ts'
 import { lastSegment } from '../queue-keys.ts'
+import type { QueueLink } from '../queue-link.ts'
+import { interopKey, isIntact, presenceMs } from './layout-state.ts'
 import { endsKeptMs, nextMove } from './move-plan.ts'
-import { entriesMax, type OldRecords, workerOf } from './old-records.ts'
+import { applyOldPause } from './old-pause.ts'
+import { isFromOldProducer } from './old-producer.ts'
+import { entriesMax, isMoved, type OldEntry, type OldRecords, workerOf } from './old-records.ts'
 
 const lookMs = 250
-const stepBytesMax = 256 * 1024
 
 /** Moves a queue out of the old layout. Every step is atomic and conditional, so any process can continue after a crash, and several can run at once. */
 export class QueueMove {
@@ -27,7 +35,11 @@ export class QueueMove {
   readonly #due = new Set<string>()
   readonly #awaiting = { 'old-worker': new Set<string>(), end: new Set<string>(), expiry: new Set<string>() }
   readonly #results = new Map<string, string>()
-  #isSealed = false
+  /** Old workers had these before the move. Unlike lent jobs, they are not active in the new layout. */
+  readonly #uncounted = new Set<string>()
+  /** Of the seal under which this move runs. */
+  #sealRevision: number | undefined
+  #announcedAtMs = -Infinity
   #isLimited = false
 
   constructor(old: OldRecords) {
@@ -36,23 +48,38 @@ export class QueueMove {
 
   /** Jobs that old workers still have count against a concurrency limit, and the new layout cannot see them. */
   get holdsClaims(): boolean {
-    return this.#isLimited && this.#awaiting['old-worker'].size > 0
+    return this.#isLimited && this.#uncounted.size > 0
   }
 
   /** Ended jobs go first, so that their dependents find them. */
   async moveAll(): Promise<void> {
     const old = this.#old
-    await this.#seal()
+    const sealRevision = (this.#sealRevision = await this.#seal())
+    await applyOldPause(old.link)
     const found = await Promise.all(
       ['done', 'dead', 'jobs', 'upgrade', 'active'].map((kind) => old.all(kind, true)),
     )
     // A job may have ended between these reads.
     for (const kind of ['done', 'dead']) found.push(await old.all(kind, true))
-    await this.#moveEach([...new Set(found.flatMap(byCreation).map(({ key }) => lastSegment(key)))])
+    const ids = found.flatMap(byCreation).map(({ key }) => lastSegment(key))
+    await this.moveEach([...new Set([...ids, ...this.#uncounted])])
     await old.link.store.txn({
-      compare: [isAbsent(old.key('upgraded'))],
+      compare: [isAbsent(old.key('upgraded')), writtenAt(old.key('upgrade'), sealRevision)],
       then: [putJson(old.key('upgraded'), true)],
     })
+  }
+
+  /** Moves what was added since the queue moved, and the ends of old workers. Moving a job rewrites its key, so only first versions are new. */
+  async moveNews(sealRevision: number): Promise<void> {
+    const old = this.#old
+    this.#sealRevision = sealRevision
+    const [jobs, standIns] = await Promise.all([
+      old.all('jobs', true),
+      old.all('upgrade', true),
+      applyOldPause(old.link),
+    ])
+    const kvs = [...standIns, ...byCreation(jobs.filter(({ version }) => version === 1))]
+    await this.moveEach([...new Set(kvs.map(({ key }) => lastSegment(key)))])
   }
 
   /** A worker's part: it moves what old producers still add, and copies the ends back. */
@@ -60,20 +87,25 @@ export class QueueMove {
     const { link } = this.#old
     let [mayHaveMissed, isAwaiting] = [true, false]
     const chore: Chore = new Chore(link, signal, async () => {
-      const isWhole = mayHaveMissed || !this.#isSealed
+      const isWhole = mayHaveMissed || !isAwaiting
       const due = [...this.#due]
       mayHaveMissed = false
       this.#due.clear()
       try {
-        if (isWhole && !(await hasOldKeys())) return
+        if ((isWhole && !(await hasOldKeys())) || signal.aborted) return
         if (!isAwaiting) this.#await(signal, chore)
         isAwaiting = true
-        await (isWhole ? this.moveAll() : this.#moveEach(due))
+        await (isWhole ? this.moveAll() : this.moveEach(due))
         wake()
       } catch (error) {
         mayHaveMissed = true
         throw error
       }
+    })
+    const pausing = new Chore(link, signal, () => applyOldPause(link))
+    void this.#repeat(signal, lookMs, async () => {
+      for await (const _ of link.store.watch({ key: this.#old.key('paused'), signal }))
+        (isAwaiting ? pausing : chore).request()
     })
     await this.#repeat(signal, lookMs, async () => {
       for await (const batch of link.store.watch({ ...this.#old.range('jobs'), signal })) {
@@ -120,38 +152,33 @@ export class QueueMove {
     }
   }
 
-  /** Takes the dispatcher's role for good, so that old workers get no more jobs. Its key must be created anew to break the holder's fence. */
-  async #seal(): Promise<void> {
+  /** Takes the dispatcher's role without a lease. Its key must be created again to break the holder's fence. Resolves with the seal's revision. */
+  async #seal(): Promise<number> {
     const old = this.#old
-    const { store, queue, keys, world } = old.link
-    const [role, paused, begun] = [old.key('dispatcher'), old.key('paused'), old.key('upgrade')]
-    while (!this.#isSealed) {
-      const [pausedKey, begunKey] = await readKeys(store, [paused, begun])
-      if (begunKey !== undefined) break
-      await store.txn({ compare: [isAbsent(begun)], then: [deleteKey(role)] })
-      const { refused } = await old.link.run({
-        commands: [{ queue, type: 'configure', isPaused: pausedKey && true }],
-        txn: {
-          compare: [isAbsent(begun), isAbsent(role), writtenAt(paused, pausedKey?.modRevision ?? 0)],
-          then: [
-            putJson(role, true),
-            putJson(begun, true),
-            deleteKey(paused),
-            { op: 'delete', ...old.range('rates') },
-          ],
-        },
+    const { store, keys, world } = old.link
+    const [roleKey, sealKey] = [old.key('dispatcher'), old.key('upgrade')]
+    for (;;) {
+      const [role, seal] = await readKeys(store, [roleKey, sealKey])
+      const isTaken = role?.lease === 0
+      if (seal !== undefined && isIntact(seal) && isTaken) return seal.modRevision
+      // An old dispatcher's key is empty.
+      const isHeld = role?.value.length === 0
+      const compare = [writtenAt(roleKey, role?.modRevision ?? 0), writtenAt(sealKey, seal?.modRevision ?? 0)]
+      if (isHeld) await store.txn({ compare, then: [deleteKey(roleKey)] })
+      const sealing = isIntact(seal)
+        ? []
+        : [putJson(sealKey, world.clock.wallMs()), deleteKey(old.key('upgraded'))]
+      const { succeeded } = await store.txn({
+        compare: isHeld ? compare.with(0, isAbsent(roleKey)) : compare,
+        then: [putJson(roleKey, true), ...sealing],
       })
-      if (refused === undefined)
-        world.logger.log(
-          'info',
-          'a queue moves to the new layout: workers of version 0.1.0 get no more of its jobs',
-          { queue: keys.name },
-        )
+      if (succeeded && seal === undefined)
+        world.logger.log('info', 'a queue is moving from the layout of version 0.1.0', { queue: keys.name })
     }
-    this.#isSealed = true
   }
 
-  async #moveEach(ids: readonly string[]): Promise<void> {
+  /** Rejects with `conflict` if the queue has begun to return. */
+  async moveEach(ids: readonly string[]): Promise<void> {
     const most = Math.min(entriesMax, this.#old.link.stepJobsMax)
     for (let at = 0; at < ids.length; ) at += await this.#moveSome(ids.slice(at, at + most))
   }
@@ -160,11 +187,16 @@ export class QueueMove {
   async #moveSome(ids: readonly string[]): Promise<number> {
     const old = this.#old
     const { link } = old
-    const [entries = []] = inChunks(
+    const [read = []] = inChunks(
       await old.read(ids),
       ({ open, ended }) => (open ?? ended)?.value.length ?? 0,
       { bytesMax: stepBytesMax },
     )
+    const [entries, sealed] = await Promise.all([
+      this.#beforeInbox(read),
+      this.#sameSeal(),
+      this.#announce(read),
+    ])
     // Before the read of the jobs, so that no end goes unnoticed.
     for (const { id } of entries) this.#awaiting.end.add(id)
     const [workers, currents, { nowMs }] = await Promise.all([
@@ -179,6 +211,8 @@ export class QueueMove {
         entry.open !== undefined && entry.assignment !== undefined && live.has(workerOf(entry.assignment))
       return {
         entry,
+        isHeld,
+        isLent: currents[i]?.state === 'active',
         ...nextMove({ old, entry, current: currents[i], isHeld, result: this.#results.get(entry.id), nowMs }),
       }
     })
@@ -189,20 +223,79 @@ export class QueueMove {
       { queue: link.queue, type: 'change', changes: moves.flatMap(({ change }) => change ?? []) },
       { queue: link.queue, type: 'add', jobs: moves.flatMap(({ add }) => add ?? []) },
     ]
-    const compare = moves.flatMap(({ entry }) => [
-      ...old.unchanged(entry),
-      writtenAt(old.key(`upgrade/${entry.id}`), entry.standIn?.modRevision ?? 0),
-    ])
+    const compare = moves.flatMap(({ entry, isHeld, then }) =>
+      then.length > 0 ? this.#unchanged(entry, isHeld) : [],
+    )
     const then = moves.flatMap((move) => move.then)
-    if (then.length > 0 && (await link.run({ commands, txn: { compare, then } })).refused !== undefined)
+    if (
+      then.length > 0 &&
+      (await link.run({ commands, txn: { compare: [sealed, ...compare], then } })).refused !== undefined
+    )
       return 0
-    for (const { entry, awaits } of moves) {
+    for (const { entry, awaits, isLent } of moves) {
+      if (awaits === 'old-worker' && !isLent) this.#uncounted.add(entry.id)
+      else this.#uncounted.delete(entry.id)
       for (const set of Object.values(this.#awaiting)) set.delete(entry.id)
       if (awaits !== undefined) this.#awaiting[awaits].add(entry.id)
       if (awaits !== 'end') this.#results.delete(entry.id)
     }
     return moves.length
   }
+
+  #unchanged(entry: OldEntry, isHeld: boolean): Compare[] {
+    return [
+      ...this.#old.unchanged(entry),
+      writtenAt(this.#old.key(`upgrade/${entry.id}`), entry.standIn?.modRevision ?? 0),
+      // A worker that drains gives back the jobs that it has not begun.
+      ...(entry.assignment && !isHeld ? [isPresent(entry.assignment.key)] : []),
+    ]
+  }
+
+  async #sameSeal(): Promise<Compare> {
+    const [seal] = await readKeys(this.#old.link.store, [this.#old.key('upgrade')])
+    if (
+      seal === undefined ||
+      !isIntact(seal) ||
+      seal.modRevision !== (this.#sealRevision ??= seal.modRevision)
+    )
+      throw layoutChanged(this.#old.link)
+    return writtenAt(seal.key, seal.modRevision)
+  }
+
+  /** Jobs from the inbox and from old producers enter the queue in commit order. Resolves with the entries that come before all that is left in the inbox. */
+  async #beforeInbox(entries: readonly OldEntry[]): Promise<readonly OldEntry[]> {
+    const revisions = entries.map((entry) => (isNew(entry) ? (entry.open?.createRevision ?? 0) : 0))
+    const first = revisions.find((revision) => revision > 0)
+    const next = first === undefined ? Infinity : await moveInboxBefore(this.#old.link, first)
+    const cut = revisions.findIndex((revision) => revision > next)
+    return cut === -1 ? entries : entries.slice(0, cut)
+  }
+
+  /** Tells new producers that an old one is active. */
+  async #announce(entries: readonly OldEntry[]): Promise<void> {
+    const { store, keys, world } = this.#old.link
+    const nowMs = world.clock.wallMs()
+    if (Math.abs(nowMs - this.#announcedAtMs) < presenceMs / 4) return
+    const records = entries.filter(isNew).flatMap(({ open }) => open ?? [])
+    if (
+      !records.some(
+        ({ value }) => isFromOldProducer(value) && headerOf<JobHeader>(value).atMs > nowMs - presenceMs,
+      )
+    )
+      return
+    await store.txn({ then: [putJson(interopKey(keys), nowMs)] }).catch((error: unknown) => {
+      if (!isStoreFull(error)) throw error
+    })
+    this.#announcedAtMs = nowMs
+  }
+}
+
+export function layoutChanged({ keys }: QueueLink): Error {
+  return refusal('conflict', `queue ${keys.name} keeps changing between the layouts of two versions`)
+}
+
+function isNew(entry: OldEntry): boolean {
+  return entry.open !== undefined && entry.standIn === undefined && !isMoved(entry)
 }
 
 function limitsActiveJobs({ concurrency, perKey }: QueueLimits): boolean {

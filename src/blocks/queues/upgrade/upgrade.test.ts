@@ -22,7 +22,7 @@ async function oldWorker(store: Store, settings: object) {
   const { lease } = await store.grantLease({ ttlMs: 600_000 })
   const { revision: token } = await store.txn({
     then: [
-      putJson(at('dispatcher'), '', lease),
+      { op: 'put', key: at('dispatcher'), value: new Uint8Array(), lease },
       putJson(at('workers/w'), { settings }, lease),
       record('jobs/held', { key: 'k' }),
       putJson(at('active/w/held'), { attempt: 1 }),

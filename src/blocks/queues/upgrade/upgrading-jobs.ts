@@ -1,5 +1,7 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
+import { warnOfEarlierRelease } from '../../../core/contracts/compatibility.ts'
 import { isAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
 import type {
   JobCommand,
@@ -12,12 +14,20 @@ import type { SqlJobStore, SqlJobs } from '../../../core/contracts/sql-jobs.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
+import { emptyInbox, openJobsIn } from '../inbox.ts'
 import type { QueueLink } from '../queue-link.ts'
+import { hasOldProcesses, layoutOf, type LayoutState } from './layout-state.ts'
+import { applyOldPause } from './old-pause.ts'
 import { fitsOldLayout, OldQueue } from './old-queue.ts'
 import { OldRecords } from './old-records.ts'
-import { QueueMove } from './queue-move.ts'
+import { layoutChanged, QueueMove } from './queue-move.ts'
+import { QueueReturn } from './queue-return.ts'
 
 const rememberedMax = 10_000
+const passesMax = 30
+/** Without old workers, a larger backlog stays in the new layout. */
+const mergedMax = 10_000
 
 /**
  * Hides the layout of version 0.1.0. A queue stays in it, and its old workers go on, until the first new worker starts. Then it is moved. A queue that is known to
@@ -25,6 +35,9 @@ const rememberedMax = 10_000
  */
 export class UpgradingJobs implements SqlJobStore {
   readonly sql: SqlJobs
+  /** The producers' next checks for old workers. */
+  readonly patrols = new Set<Timer>()
+  isClosed = false
   readonly #jobs: JobStore
   readonly #linkTo: (queue: string) => QueueLink
   readonly #current = new Set<string>()
@@ -44,7 +57,11 @@ export class UpgradingJobs implements SqlJobStore {
 
   readonly queues: JobStore['queues'] = (call) => this.#jobs.queues(call)
   readonly isAbsent: JobStore['isAbsent'] = (queue, id) => this.#jobs.isAbsent(queue, id)
-  readonly close: JobStore['close'] = () => this.#jobs.close()
+  readonly close: JobStore['close'] = () => {
+    this.isClosed = true
+    for (const timer of this.patrols) timer.cancel()
+    return this.#jobs.close()
+  }
   readonly get: JobStore['get'] = (queue, ids, call) =>
     this.#read(
       queue,
@@ -78,7 +95,7 @@ export class UpgradingJobs implements SqlJobStore {
 
   async *events(...[queue, options]: Parameters<JobStore['events']>): ReturnType<JobStore['events']> {
     if (await this.#isOld(queue))
-      for await (const gap of new OldQueue(this.#records(queue)).gaps(options.signal)) {
+      for await (const gap of new OldQueue(this.oldRecords(queue)).gaps(options.signal)) {
         yield gap
         if (!(await this.#isOld(queue))) break
       }
@@ -87,12 +104,14 @@ export class UpgradingJobs implements SqlJobStore {
 
   readonly listen: JobStore['listen'] = (queue, hear) => {
     const stopped = sharedAbortController()
-    const move = this.#moves.get(queue) ?? new QueueMove(this.#records(queue))
+    const move = this.#moves.get(queue) ?? new QueueMove(this.oldRecords(queue))
     const hasOldKeys = async (): Promise<boolean> => {
-      const { hasJobs } = await this.#look(queue)
-      if (hasJobs) this.#moves.set(queue, move)
+      const { hasOldData, isSealed } = await layoutOf(this.#linkTo(queue))
+      if (hasOldData) this.#moves.set(queue, move)
       else this.#moves.delete(queue)
-      return hasJobs
+      // An old process may have resumed the queue while it had no worker.
+      if (isSealed) await applyOldPause(this.#linkTo(queue))
+      return hasOldData
     }
     void detached(() => move.follow(stopped.signal, hasOldKeys, () => hear('work')))
     stopped.signal.addEventListener('abort', this.#jobs.listen(queue, hear))
@@ -104,16 +123,113 @@ export class UpgradingJobs implements SqlJobStore {
     await this.#isOld(queue, call, true)
   }
 
+  /** The next call finds out again which layout the queue is in. */
+  forget(queue: string): void {
+    this.#current.delete(queue)
+  }
+
+  isInNewLayout(queue: string): boolean {
+    return this.#current.has(queue)
+  }
+
+  /** Whether this process has found data of version 0.1.0 in the queue. */
+  hasMoved(queue: string): boolean {
+    return this.#moves.has(queue)
+  }
+
+  /** Afterwards, reads show every job that was added under `jobs/`. */
+  catchUp(queue: string, call: CallOptions = {}): Promise<void> {
+    const old = this.oldRecords(queue)
+    const { store, world } = old.link
+    return this.#untilDone(queue, call, async (state) => {
+      const { seal, interop } = state
+      if (seal !== undefined && state.isMoved) await new QueueMove(old).moveNews(seal.modRevision)
+      else if (seal !== undefined || state.hasNewWorkers || openJobsIn(await old.link.status()) === 0) {
+        this.forget(queue)
+        await this.#isOld(queue)
+      }
+      if (interop !== undefined && !hasOldProcesses(state, world.clock.wallMs()))
+        await store.txn({
+          compare: [writtenAt(interop.key, interop.modRevision)],
+          then: [deleteKey(interop.key)],
+        })
+      return true
+    })
+  }
+
+  /** Returns the queue to the old layout if it has only old workers, or if it has no worker and jobs in both layouts. */
+  handBack(queue: string): Promise<void> {
+    const old = this.oldRecords(queue)
+    let [isMerging, sorts] = [false, 0]
+    return this.#untilDone(queue, {}, async (state) => {
+      const back = new QueueReturn(old, state.seal)
+      if (state.hasNewWorkers) {
+        // The worker may have joined too early to see this.
+        if (state.isReturning) await new QueueMove(old).moveAll()
+        return true
+      }
+      if (state.isReturning) await back.finish()
+      else if (state.seal !== undefined) {
+        if (!state.hasOldWorkers && !isMerging) return true
+        if (state.isMoved) await new QueueMove(old).moveNews(state.seal.modRevision)
+        else await new QueueMove(old).moveAll()
+        await emptyInbox(old.link)
+        await back.begin(++sorts > passesMax / 4)
+      } else {
+        if (!state.hasOldWorkers && state.oldJobs === 0) return true
+        const strays = state.hasOldWorkers || isMerging ? 0 : openJobsIn(await old.link.status())
+        if (strays === 0) {
+          await back.appendStrays()
+          this.forget(queue)
+          return true
+        }
+        // These came before the jobs of the old layout, so they cannot be appended.
+        await new QueueMove(old).moveAll()
+        isMerging = strays <= mergedMax
+      }
+      return false
+    })
+  }
+
+  /** Repeats `pass` on the queue's latest state until it resolves with true. */
+  async #untilDone(
+    queue: string,
+    call: CallOptions,
+    pass: (state: LayoutState) => Promise<boolean>,
+  ): Promise<void> {
+    const link = this.#linkTo(queue)
+    for (let passes = 0; passes < passesMax; passes++) {
+      try {
+        if (await untilAborted(pass(await layoutOf(link, call)), call.signal)) return
+      } catch (error) {
+        if (!isAlthingError(error, 'conflict')) throw error
+      }
+    }
+    throw layoutChanged(link)
+  }
+
   async #isOld(queue: string, call: CallOptions = {}, mustMove = false): Promise<boolean> {
     if (this.#current.has(queue)) return false
+    let isOld = false
     try {
-      const { hasJobs, hasOldWorkers, hasStandIns, hasBegun, isDone } = await this.#look(queue, call)
-      if (isDone ? mustMove && hasStandIns : hasJobs || hasOldWorkers) {
-        if (!hasBegun && !mustMove) return true
-        const move = this.#moves.get(queue) ?? new QueueMove(this.#records(queue))
+      await this.#untilDone(queue, call, async (state) => {
+        const mayStay = !mustMove && !state.hasNewWorkers
+        if (state.isReturning && mayStay) {
+          await new QueueReturn(this.oldRecords(queue), state.seal).finish()
+          return false
+        }
+        const hasWork = state.isMoved
+          ? mustMove && state.hasStandIns
+          : state.hasOldData || state.hasOldWorkers || state.seal !== undefined
+        isOld = hasWork && mayStay && !state.isSealed
+        if (hasWork && state.seal === undefined) warnOfOldQueue(this.#linkTo(queue), state, !isOld)
+        if (!hasWork || isOld) return true
+        const move = this.#moves.get(queue) ?? new QueueMove(this.oldRecords(queue))
         this.#moves.set(queue, move)
-        await untilAborted(move.moveAll(), call.signal)
-      }
+        await move.moveAll()
+        return true
+      })
+      if (isOld) return true
     } catch (error) {
       // The jobs that have moved must run to make room for the rest. A worker moves those as it goes.
       if (!isStoreFull(error)) throw isAlthingError(error) ? withOutcome(error, 'none') : error
@@ -123,27 +239,7 @@ export class UpgradingJobs implements SqlJobStore {
     return false
   }
 
-  async #look(queue: string, call?: CallOptions) {
-    const old = this.#records(queue)
-    const ranges = ['jobs', 'done', 'dead', 'upgrade', 'workers', 'members'].map((kind) => old.range(kind))
-    const reads = [...ranges, ...['paused', 'upgrade', 'upgraded'].map((name) => ({ key: old.key(name) }))]
-    const { replies } = await old.link.store.txn(
-      { then: reads.map((read) => ({ op: 'range', ...read, countOnly: true })) },
-      call,
-    )
-    const [jobs, done, dead, hasStandIns, hasOldWorkers, members, paused, begun, isDone] = replies.map(
-      (reply) => reply.op === 'range' && reply.count > 0,
-    )
-    return {
-      hasJobs: [jobs, done, dead, hasStandIns, paused].includes(true),
-      hasOldWorkers,
-      hasStandIns,
-      hasBegun: begun || members,
-      isDone,
-    }
-  }
-
-  #records(queue: string): OldRecords {
+  oldRecords(queue: string): OldRecords {
     return new OldRecords(this.#linkTo(queue))
   }
 
@@ -155,7 +251,7 @@ export class UpgradingJobs implements SqlJobStore {
     fromNew: () => Promise<T>,
   ): Promise<T> {
     if (!(await this.#isOld(queue, call))) return await fromNew()
-    const answer = await untilAborted(fromOld(new OldQueue(this.#records(queue))), call?.signal)
+    const answer = await untilAborted(fromOld(new OldQueue(this.oldRecords(queue))), call?.signal)
     return (await this.#isOld(queue, call)) ? answer : await fromNew()
   }
 
@@ -181,7 +277,7 @@ export class UpgradingJobs implements SqlJobStore {
 
   /** The old layout orders jobs by their transactions, so each gets its own unless the step is atomic. */
   async #runOnOld(queue: string, step: JobStep, call?: CallOptions): Promise<JobStepReply> {
-    const old = new OldQueue(this.#records(queue))
+    const old = new OldQueue(this.oldRecords(queue))
     const commit = async (part: JobStep): Promise<JobStepReply> => {
       do {
         const reply = await old.run(part, call)
@@ -213,6 +309,16 @@ export class UpgradingJobs implements SqlJobStore {
         : command
     return { ...step, commands: step.commands.map(limited) }
   }
+}
+
+function warnOfOldQueue({ store, world, keys }: QueueLink, state: LayoutState, willMove: boolean): void {
+  // With roles, the jobs may be those of an upgraded producer that can write nowhere else.
+  if (state.hasOldWorkers || store.hasRole !== true)
+    warnOfEarlierRelease(world, 'this store has a queue that Althing 0.1 wrote')
+  if (willMove && state.hasOldWorkers && !state.hasNewWorkers)
+    world.logger.log('warn', 'this queue now needs an upgraded worker, but has only 0.1.0 workers', {
+      queue: keys.name,
+    })
 }
 
 function singly(command: JobCommand): JobCommand[] {

@@ -15,6 +15,7 @@ import { Uuids } from '../../ids/uuids.ts'
 import { inboxWrites } from '../../queues/inbox.ts'
 import { type Addition, additionOf } from '../../queues/job-addition.ts'
 import { retryAfter } from '../../queues/job-errors.ts'
+import { JobIntake } from '../../queues/job-intake.ts'
 import { headerFrom } from '../../queues/job-options.ts'
 import { jobBody } from '../../queues/job-record.ts'
 import type { Queue } from '../../queues/queue.ts'
@@ -100,6 +101,7 @@ export class QueuedSagaJobs implements SagaJobs {
 
   /** The settings count only where this service works on the queue. */
   queue(name: string): Queue<string> {
+    this.#link(name).excludesOldWorkers = true
     const queue = this.#opened.get(name) ?? this.#queues.open<string>(name, sagaQueue)
     this.#opened.set(name, queue)
     return queue
@@ -113,6 +115,8 @@ export class QueuedSagaJobs implements SagaJobs {
     const { store, world } = this.#options
     const { path, delayMs } = wake
     const link = this.#link(wake.queue)
+    link.excludesOldWorkers = true
+    JobIntake.of(link).interop.used()
     const atMs = world.clock.wallMs()
     const header = headerFrom(
       { key: path.length > 256 ? digestOf(path) : path, delay: delayMs || undefined },

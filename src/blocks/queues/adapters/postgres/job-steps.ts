@@ -12,6 +12,7 @@ import { checkRequest } from '../../../../cluster/store/request-limits.ts'
 import { refusalError } from '../../../../engines/polling/refusals.ts'
 import { hexOf, txnJson } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
+import { guardedRange } from '../guarded-range.ts'
 import { limits } from '../../../../engines/postgres/server-settings.ts'
 import { type ClaimColumns, type JobJson, jobOf, jobsOfColumns } from './job-json.ts'
 import { jobKey, queueOfKey } from './sql/store-keys.ts'
@@ -70,7 +71,8 @@ export class SentStep {
   }
 
   json(queues: readonly string[]): object {
-    const bounds = this.#step.unlessKeysIn && boundsOf(this.#step.unlessKeysIn)
+    const range = guardedRange(this.#step)
+    const bounds = range && boundsOf(range)
     const parts = this.#parts.flat()
     // An atomic step adds every job, so none may be numbered with the id of another.
     const named = this.#isAtomic ? parts.filter((part) => /^\d+$/m.test(idsOf(part).join('\n'))) : []

@@ -2,6 +2,7 @@
 import type { JobChange, JobCommand, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
+import { guardedRange } from '../guarded-range.ts'
 import { isPlainJob } from '../plain-job.ts'
 import { heldEndState, jobsPerPart } from './job-steps.ts'
 
@@ -17,7 +18,8 @@ export function plainValues(steps: readonly JobStep[]): unknown[] | undefined {
     return commands[0] as JobCommand & { type: Type }
   }
   const ends = take('change')?.changes
-  const range = steps[at]?.unlessKeysIn
+  const adding = steps[at]
+  const range = adding && guardedRange(adding)
   const jobs = take('add')?.jobs
   const claim = take('claim')
   if (at < steps.length || (ends && !heldEndState(ends)) || (jobs && !arePlain(jobs))) return undefined

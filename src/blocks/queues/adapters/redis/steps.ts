@@ -10,6 +10,7 @@ import { boundArgs, bytesOf, flag, txnArgs } from '../../../../engines/redis/com
 import type { RedisArgument } from '../../../../engines/redis/library.ts'
 import type { Place } from '../../../../engines/redis/place.ts'
 import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
+import { guardedRange } from '../guarded-range.ts'
 import { isPlainJob } from '../plain-job.ts'
 import type { RawStepReply } from './replies.ts'
 import { runScript } from './scripts/run.ts'
@@ -44,7 +45,8 @@ export function stepBatches(
 
 /** The commands as JSON; the share of the reserve and flags; the range; the transaction. Or why the step cannot be sent. */
 export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgument[] | AlthingError {
-  const { commands, isAtomic = false, unlessKeysIn } = step
+  const { commands, isAtomic = false } = step
+  const unlessKeysIn = guardedRange(step)
   const txn = step.txn && ({ ...step.txn, type: 'txn', else: [] } as const)
   const json = JSON.stringify(commands.map(sentForm))
   try {

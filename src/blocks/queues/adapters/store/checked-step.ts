@@ -26,15 +26,16 @@ const commandTypes = ['add', 'change', 'claim', 'trim', 'configure', 'emit', 'dr
 const givenStates: readonly unknown[] = [undefined, ...storedStates.filter((state) => state !== 'active')]
 
 /** A node runs the steps of any client, so nothing may reach the keys that they cannot hold. */
-export function checkedStep({ commands, isAtomic, txn, unlessKeysIn }: JobStep): CheckedStep {
+export function checkedStep({ commands, isAtomic, txn, unlessKeysIn, orKeysIn }: JobStep): CheckedStep {
   try {
     if (txn !== undefined) validateMutation({ type: 'txn', compare: txn.compare, then: txn.then, else: [] })
     if (unlessKeysIn !== undefined) validateKeyRange(unlessKeysIn, 'unlessKeysIn')
+    if (orKeysIn !== undefined) validateKeyRange(orKeysIn, 'orKeysIn')
     const isWhole = isAtomic === true || txn !== undefined
     if (isWhole && commands.some(({ type }) => type === 'claim'))
       throw invalidArgument('type', 'claim', 'another in an atomic step')
     const jobs = commands.reduce((sum, command) => sum + checkCommand(command), 0)
-    if (jobs <= atomicJobsMax || !isWhole) return { commands, isAtomic, txn, unlessKeysIn }
+    if (jobs <= atomicJobsMax || !isWhole) return { commands, isAtomic, txn, unlessKeysIn, orKeysIn }
     throw refusal('too-large', `an atomic step has ${jobs} jobs, but at most ${atomicJobsMax} are allowed`, {
       limit: atomicJobsMax,
     })

@@ -140,9 +140,10 @@ export class CommitPlan {
   }
 
   /** The store judges compares before a transaction, and lets it write a key once. So a step waits for the commit of the keys that it names. */
-  #mayJoin({ txn, unlessKeysIn }: JobStep): boolean {
+  #mayJoin({ txn, unlessKeysIn, orKeysIn }: JobStep): boolean {
     if (!this.#fits(Math.max(txn?.then.length ?? 0, txn?.compare.length ?? 0), 0)) return false
     if (unlessKeysIn !== undefined && this.#writes(unlessKeysIn)) return false
+    if (orKeysIn !== undefined && this.#writes(orKeysIn)) return false
     return txn === undefined || ![...txn.compare, ...txn.then].some((range) => this.#writes(range))
   }
 
@@ -153,11 +154,14 @@ export class CommitPlan {
     return this.#then.some((other) => covers(other, key) || covers(range, other.key))
   }
 
+  #hasKeys(range: KeyRange | undefined): boolean {
+    return range !== undefined && this.#view.scan(range.key, rangeEnd(range), 1).length > 0
+  }
+
   #step(step: JobStep, progress: Progress): JobStepReply | undefined {
-    const { commands, txn, unlessKeysIn: range } = step
+    const { commands, txn, unlessKeysIn, orKeysIn } = step
     const isBegun = progress.commands.length + progress.jobs.length > 0
-    if (!isBegun && range !== undefined && this.#view.scan(range.key, rangeEnd(range), 1).length > 0)
-      return { refused: 'keys' }
+    if (!isBegun && (this.#hasKeys(unlessKeysIn) || this.#hasKeys(orKeysIn))) return { refused: 'keys' }
     const named = step.isAtomic === true || txn !== undefined ? new Map<string, Set<string>>() : undefined
     // All checks run, so that a remote view learns of all their keys at once.
     const holds = txn?.compare.map((compare) => evaluateCompares(this.#view, [compare]))

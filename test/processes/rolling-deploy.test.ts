@@ -1,0 +1,190 @@
+import { afterAll, afterEach, describe, expect, test } from 'vitest'
+import { prefixRange } from '../../src/core/base/bytes.ts'
+import { recordIn } from '../../src/core/block/key-operations.ts'
+import { byCreation, readWholeRange } from '../../src/core/block/range-pages.ts'
+import { open } from 'althing'
+import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
+import { waitFor } from '../levels/wait-for.ts'
+import { built, Child, fixture, killAllChildren } from './support/child.ts'
+import { eventually, Hopeless } from './support/eventually.ts'
+import { NodeCluster } from './support/node-cluster.ts'
+import { cachedRelease } from './support/previous-release.ts'
+import { removeScratchFolders } from './support/scratch-folder.ts'
+
+afterEach(killAllChildren)
+afterAll(removeScratchFolders)
+
+const releases = [
+  { version: '0.1', commit: '9de544b' },
+  { version: '0.2', commit: 'e6541b5' },
+]
+const engines = [
+  { name: 'Redis', unavailable: redisUnavailable(), start: () => RedisServer.start() },
+  { name: 'PostgreSQL', unavailable: postgresUnavailable(), start: () => PostgresServer.start() },
+  { name: 'a cluster', start: (script: string) => NodeCluster.startInsecure(3, { script }) },
+]
+const lanes = (kind: string, length: number): string[] => Array.from({ length }, (_, i) => `${kind}${i}`)
+const [jobKeys, actors, workflows] = [lanes('job', 8), lanes('actor', 4), lanes('flow', 3)]
+const upTo = (length = 0): number[] => Array.from({ length }, (_, n) => n)
+/** Jobs of one key that may be in the queue. */
+const backlog = 5
+const outages = new Set(['unavailable', 'timeout', 'overloaded', 'closed'])
+
+interface Instance {
+  readonly child: Child
+  readonly port: number
+}
+
+/** Instances behind a load balancer. Each lane sends numbered requests one after another, each to the next instance. */
+class Deployment {
+  /** Acknowledged requests, by lane. */
+  readonly counts = new Map<string, number>()
+  readonly #url: string
+  readonly #instances = new Set<Instance>()
+  readonly #lanes: Promise<void>[] = []
+  #failure: unknown
+  #isOver = false
+  #turn = 0
+
+  constructor(url: string) {
+    this.#url = url
+  }
+
+  async start(entry: string, label: string): Promise<Instance> {
+    const child = Child.script(fixture('deployed-service'), [entry, this.#url, label], {
+      env: { ALTHING_COMPATIBILITY: '0.2' },
+    })
+    const instance = { child, port: Number((await child.event({ event: 'ready' }))['port']) }
+    this.#instances.add(instance)
+    return instance
+  }
+
+  async stop(instance: Instance, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    const { child } = instance
+    this.#instances.delete(instance)
+    expect(child.isRunning, child.errors).toBe(true)
+    child.signal(signal)
+    await child.ending()
+  }
+
+  /** Retries through outages. Any other error fails the test. */
+  async call(operation: string, key: string, n = 0): Promise<unknown> {
+    const path = `/${operation}/${key}/${n}`
+    const answer = await eventually(path, async () => {
+      const { port } = [...this.#instances][this.#turn++ % this.#instances.size] as Instance
+      const body = (await (await fetch(`http://127.0.0.1:${port}${path}`)).json()) as {
+        result?: unknown
+        code?: string
+      }
+      if (body.code === undefined) return body
+      throw new (outages.has(body.code) ? Error : Hopeless)(`${path}: ${JSON.stringify(body)}`)
+    })
+    return answer.result
+  }
+
+  load(keys: readonly string[], send: (key: string, n: number) => Promise<unknown>): void {
+    const run = async (key: string): Promise<void> => {
+      for (let n = 0; !this.#isOver; n++) {
+        this.counts.set(key, n)
+        await send(key, n)
+        this.counts.set(key, n + 1)
+      }
+    }
+    this.#lanes.push(...keys.map((key) => run(key).catch((error: unknown) => void (this.#failure ??= error))))
+  }
+
+  /** Waits until every lane has got further, so each mix of versions carries every kind of work. */
+  async serve(): Promise<void> {
+    for (const [key, before] of new Map(this.counts))
+      await eventually(`${key} makes progress`, () => {
+        if (this.#failure !== undefined) throw new Hopeless('a request failed', { cause: this.#failure })
+        return (this.counts.get(key) ?? 0) >= before + (workflows.includes(key) ? 3 : 3 * backlog)
+      })
+  }
+
+  async stopLoad(): Promise<void> {
+    this.#isOver = true
+    await Promise.all(this.#lanes)
+    expect(this.#failure).toBeUndefined()
+  }
+}
+
+function startLoad(service: Deployment): void {
+  service.load(jobKeys, async (key, n) => {
+    await service.call(n % 3 === 0 ? 'commit' : 'add', key, n)
+    if (n % 4 === 0) await service.call('add', key, n)
+    if (n >= backlog) await service.call('ran', key, n - backlog)
+  })
+  service.load(actors, async (key, n) => {
+    await service.call('relay', key, n)
+    if (n % 4 === 0) await service.call('relay', key, n)
+  })
+  service.load(workflows, async (key, n) => {
+    for (const operation of ['start', 'start', 'pay']) await service.call(operation, key, n)
+    expect(await service.call('result', key, n)).toBe(n)
+  })
+}
+
+/** Resolves with the label of the instance that ran each job. */
+async function checkEffects(service: Deployment, url: string): Promise<string[]> {
+  const { counts } = service
+  for (const key of workflows)
+    expect(await service.call('read', key)).toEqual(upTo(2 * (counts.get(key) ?? 0)))
+  for (const key of actors) {
+    expect(await service.call('read', key)).toEqual(upTo(counts.get(key)))
+    await waitFor(async () =>
+      expect(await service.call('read', `told-${key}`)).toEqual(upTo(counts.get(key))),
+    )
+  }
+  await using althing = await open(url, { timeout: '30s', compatibility: '0.2' })
+  await althing.queues.open('orders').drained()
+  const labels: string[] = []
+  for (const key of jobKeys) {
+    const { kvs } = await readWholeRange(althing.raw, prefixRange(`effects/${key}/`))
+    expect(byCreation(kvs).map((kv) => [kv.key, kv.version])).toEqual(
+      upTo(counts.get(key)).map((n) => [`effects/${key}/${n}`, 1]),
+    )
+    labels.push(...kvs.map((kv) => recordIn<string>(kv)))
+  }
+  return labels
+}
+
+describe.for(releases)('a rolling deploy from $version', ({ commit }) => {
+  test.for(engines)(
+    'on $name loses, doubles and reorders nothing',
+    { tags: 'long' },
+    async (engine, { skip, annotate, onTestFinished }) => {
+      if (engine.unavailable !== undefined) return skip(engine.unavailable)
+      const release = await cachedRelease(commit)
+      if ('missing' in release) return skip(release.missing)
+      const server = await engine.start(release.command)
+      onTestFinished(() => server.stop())
+      const service = new Deployment(server.url)
+      const old = [await service.start(release.entry, 'old'), await service.start(release.entry, 'old')]
+      startLoad(service)
+      await service.serve()
+      for (const round of [0, 1, 2]) {
+        await service.start(built('src/index.js'), 'new')
+        await service.serve()
+        // An autoscaler starts one more old instance in the middle of the deploy.
+        if (round === 0) old.push(await service.start(release.entry, 'late'))
+        if (server instanceof NodeCluster) {
+          const node = server.member(round + 1)
+          await node.stop()
+          node.start()
+          await node.ready()
+          await service.serve()
+        }
+        await service.stop(old[round] as Instance, round === 1 ? 'SIGKILL' : 'SIGTERM')
+        await service.serve()
+      }
+      await service.stopLoad()
+      const labels = await checkEffects(service, server.url)
+      expect(new Set(labels)).toEqual(new Set(['old', 'late', 'new']))
+      const sum = (keys: readonly string[]): number =>
+        keys.reduce((total, key) => total + (service.counts.get(key) ?? 0), 0)
+      await annotate(`${labels.length} jobs, ${sum(workflows)} workflows, ${sum(actors)} actor calls`)
+    },
+  )
+})
