@@ -23,10 +23,23 @@ const node = async (script?: string) => ({
 const engines = [
   { name: 'Redis', unavailable: redisUnavailable(), start: () => RedisServer.start() },
   { name: 'PostgreSQL', unavailable: postgresUnavailable(), start: () => PostgresServer.start() },
+  {
+    name: 'PostgreSQL without its job tables',
+    unavailable: postgresUnavailable(),
+    start: () => PostgresServer.start(),
+    mayMigrate: false,
+  },
   { name: 'a cluster', start: () => node() },
   { name: 'an old node', start: node },
 ]
 const settings = { perKey: { concurrency: 1 }, backoff: { first: '5ms' } } as const
+
+/** For a role that may use the schema of 0.1, but not change it. */
+async function limitedUrl(server: PostgresServer): Promise<string> {
+  await server.query(`create role app login password 'app'; grant usage on schema althing to app;
+    grant select, insert, update, delete on all tables in schema althing to app`)
+  return Object.assign(new URL(server.url), { username: 'app', password: 'app' }).href
+}
 
 /** Producers and workers of both releases on one queue. Each key has one producer, which numbers its jobs. */
 class Traffic {
@@ -75,25 +88,33 @@ test.for(engines)(
     onTestFinished(() => server.stop())
     const traffic = new Traffic()
     await using first = await old.open(server.url)
-    await using upgraded = await open(server.url)
+    const url = engine.mayMigrate === false ? await limitedUrl(server as PostgresServer) : server.url
+    await using upgraded = await open(url)
     traffic.work(first, 'old')
     const producers = ['a', 'b'].map((key) => traffic.produce(first, key))
     await waitFor(() => expect(traffic.completed.old).toBeGreaterThan(2))
     producers.push(...['c', 'd'].map((key) => traffic.produce(upgraded, key)))
     await waitFor(() => expect(traffic.completed.old).toBeGreaterThan(30))
 
-    await using worker = await open(server.url)
+    await using worker = await open(url)
     traffic.work(worker, 'new')
-    traffic.work(upgraded, 'new')
+    const last = traffic.work(upgraded, 'new')
     await waitFor(() => expect(traffic.completed.new).toBeGreaterThan(30))
     await using restarted = await old.open(server.url)
     traffic.work(restarted, 'old')
     producers.push(traffic.produce(restarted, 'e'))
     await waitFor(() => expect(traffic.completed.new).toBeGreaterThan(150))
+    // A rollback leaves only the old workers.
+    await Promise.all([worker.drain(), last.drain()])
+    const { old: before } = traffic.completed
+    await waitFor(() => expect(traffic.completed.old).toBeGreaterThan(before + 20))
     traffic.isOver = true
     await Promise.all(producers)
     await Promise.all([first, upgraded].map(({ queues }) => queues.open('orders').drained()))
     expect(traffic.problems).toEqual([])
+    expect((await upgraded.raw.range({ key: '/althing/queue-home' })).count).toBe(
+      Number(engine.mayMigrate === false),
+    )
   },
 )
 
@@ -112,4 +133,23 @@ test('every job has its effect once while the nodes are killed and upgraded', { 
   }
   const report = await jobStorm(cluster.url, { jobs: 1_000, kills: 1, places: 2, killServer })
   expect({ ...report, upgraded }).toMatchObject({ lost: [], doubled: [], dead: 0, upgraded: 3 })
+})
+
+test("a 0.1 client shares the caches of a Redis store that was created with compatibility '0.1'", async ({
+  skip,
+  onTestFinished,
+}) => {
+  const release = await oldRelease()
+  if ('missing' in release) return skip(release.missing)
+  skip(redisUnavailable() !== undefined, redisUnavailable())
+  const old = (await import(pathToFileURL(release.entry).href)) as { readonly open: typeof open }
+  const server = await RedisServer.start()
+  onTestFinished(() => server.stop())
+  await using upgraded = await open(server.url, { compatibility: '0.1' })
+  await using joined = await old.open(server.url)
+  const [ours, theirs] = [upgraded.caches.open('prices'), joined.caches.open('prices')]
+  await ours.set('lamp', 30)
+  expect(await theirs.get('lamp')).toBe(30)
+  await theirs.delete('lamp')
+  await waitFor(async () => expect(await ours.get('lamp')).toBeUndefined())
 })

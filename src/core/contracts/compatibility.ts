@@ -53,6 +53,10 @@ export const differences = {
     '0.1': 'On NATS, a server that syncs makes any stream count as durable.',
     '0.2': 'A stream in memory or with `persist_mode: async` needs `accept`.',
   },
+  'plain-keys': {
+    '0.1': 'A new Redis store keeps caches, limits and sessions where 0.1 clients share them.',
+    '0.2': 'It keeps them in plain keys, unless you set `plainKeys=false`.',
+  },
   'jobs-max': {
     '0.1': "A queue's `jobsMax` defaults to 10,000.",
     '0.2': 'It has no default.',

@@ -1,3 +1,4 @@
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Log } from '../../core/contracts/log.ts'
@@ -41,7 +42,7 @@ export async function connectRedis(
   const { factory, settings, clusterError } = server
   const spread = settings.mode === 'cluster' && clusterError === undefined ? clusterPartitions : 1
   const founding = {
-    partitions: plainKeys === false ? 0 : spread,
+    partitions: (plainKeys ?? !keeps(world, 'plain-keys')) ? spread : 0,
     isGuarded: evictedKeys(settings) === 'all',
   }
   const mayBeginAnew = !capabilitiesOf(settings, server).fencing
