@@ -1,11 +1,11 @@
 // Instances that die, stop and hang, as the others see them; the store, the nodes that check and the instances are real processes.
-import { type Althing, open } from 'althing'
+import type { Althing } from 'althing'
 import type { LiveSet } from 'althing/coordination'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { slack } from '../engines/slack.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, pause } from './support/eventually.ts'
-import { NodeCluster, timeout, world } from './support/node-cluster.ts'
+import { NodeCluster, timeout } from './support/node-cluster.ts'
 import { removeScratchFolders } from './support/scratch-folder.ts'
 
 let cluster: NodeCluster
@@ -13,8 +13,8 @@ let other: Althing
 let live: LiveSet
 
 beforeAll(async () => {
-  cluster = await NodeCluster.startInsecure(3)
-  other = await open(cluster.url, { world, timeout })
+  cluster = await NodeCluster.start(3, { blocks: ['discovery'] })
+  other = await cluster.open({ timeout })
   live = other.discovery.watch('api')
   await live.ready
 })
@@ -26,7 +26,9 @@ afterAll(async () => {
 })
 
 async function instance(id: string): Promise<Child> {
-  const child = Child.script(fixture('service-instance'), [cluster.url, id, String(slack)])
+  const child = Child.script(fixture('service-instance'), [cluster.url, id, String(slack)], {
+    env: cluster.env,
+  })
   await child.event({ event: 'registered' })
   await eventually(`${id} is healthy`, () => stateOf(id) === 'healthy' || undefined)
   return child

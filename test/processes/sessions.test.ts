@@ -1,5 +1,5 @@
 // WebSocket sessions while the processes that have them are drained and killed, behind a real gateway.
-import { type Althing, open } from 'althing'
+import type { Althing } from 'althing'
 import { SessionSocket } from 'althing/client'
 import { createGateway, type Gateway } from 'althing/traffic'
 import { NodeHttpProxyHost } from 'althing/world'
@@ -14,8 +14,8 @@ let althing: Althing
 let gateway: Gateway
 
 beforeAll(async () => {
-  cluster = await NodeCluster.startInsecure(3)
-  althing = await open(cluster.url)
+  cluster = await NodeCluster.start(3, { blocks: ['sessions', 'discovery'] })
+  althing = await cluster.open()
   gateway = await createGateway(
     { world: althing.world, http: new NodeHttpProxyHost(), directory: althing.discovery },
     { service: 'talk', listen: '127.0.0.1:0' },
@@ -29,7 +29,7 @@ afterAll(async () => {
 })
 
 async function startWorker(): Promise<Child> {
-  const worker = Child.script(fixture('session-worker'), [cluster.url])
+  const worker = Child.script(fixture('session-worker'), [cluster.url], { env: cluster.env })
   await worker.event({ event: 'ready' })
   return worker
 }

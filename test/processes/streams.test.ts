@@ -1,5 +1,4 @@
 import { readdirSync } from 'node:fs'
-import { open } from 'althing'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { allBranches, checkStreamResults, closingMs } from '../../src/blocks/streams/sim/stream-results.ts'
 import {
@@ -19,12 +18,13 @@ afterAll(async () => {
 })
 
 test('a stream job gives the results of a batch computation, while its processes are killed and join', async () => {
-  const cluster = await NodeCluster.startInsecure(3)
+  const cluster = await NodeCluster.start(3, { blocks: ['streams', 'topics'] })
   onTestFinished(() => cluster.stop())
-  await using althing = await open(cluster.url)
+  await using althing = await cluster.open()
   const topics = clickTopics(althing.topics)
   const folder = scratchFolder('checkpoints')
-  const start = (): Child => Child.script(fixture('stream-worker'), [cluster.url, folder])
+  const start = (): Child =>
+    Child.script(fixture('stream-worker'), [cluster.url, folder], { env: cluster.env })
   const workers = [start(), start()]
   const instances = async () => {
     const ended = workers.find(({ isRunning }) => !isRunning)

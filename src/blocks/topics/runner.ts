@@ -2,6 +2,7 @@ import { handlerContext } from '../../core/block/handler-context.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { failureText } from '../../core/base/failure-text.ts'
+import { isPermanent, loopFailed } from '../../core/contracts/background-failure.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { TopicAccess } from './topic-access.ts'
@@ -65,8 +66,10 @@ export class Runner {
         if (signal.aborted) return
         const text = failureText(error)
         const isRepeated = this.#failure !== undefined && failureText(this.#failure) === text
-        if (!isRepeated) logUserError(world, 'warn', `${what} failed; retrying`, error, subject)
         this.#failure = error
+        const message = `${what} failed; retrying`
+        if (isPermanent(error)) await loopFailed(world, signal, message, error, subject)
+        else if (!isRepeated) logUserError(world, 'warn', message, error, subject)
       }
       await pause(world, backoff.nextMs(), signal)
     }

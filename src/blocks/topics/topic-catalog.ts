@@ -72,7 +72,10 @@ export class TopicCatalog {
     }
     if (found === undefined) {
       this.forget(name)
-      throw refusal('not-found', `there is no topic '${name}'`, { topic: name })
+      // A cluster lists only the topics that the caller may use.
+      throw refusal('not-found', `there is no topic '${name}', or the caller has no permission for it`, {
+        topic: name,
+      })
     }
     if (!this.#known.has(name)) this.#warnOfOtherSettings(found, wanted)
     this.#known.set(name, found)
