@@ -179,11 +179,7 @@ export class KafkaCluster {
 }
 
 function unknownLeader({ topic, partition }: Partition): AlthingError {
-  return new AlthingError(
-    'unavailable',
-    `no broker of Kafka is known to lead partition ${partition} of '${topic}'`,
-    {
-      outcome: 'none',
-    },
-  )
+  return new AlthingError('unavailable', `partition ${partition} of '${topic}' has no known Kafka leader`, {
+    outcome: 'none',
+  })
 }

@@ -101,7 +101,7 @@ class RedisTopics implements LogServer {
         ? refusal('conflict', `${nameOf(to)} is at offset ${first}, past ${original?.offset}`)
         : refusal(
             'stale-token',
-            `the producer has appended to ${nameOf(to)} with epoch ${first} and sequence ${second}`,
+            `the append is stale: this producer already wrote to ${nameOf(to)} with epoch ${first} and sequence ${second}`,
           )
     return numberOf((await this.#at(to, topicScripts.append, args, refusals, call))[0])
   }
@@ -201,5 +201,5 @@ function numberOf(digits: unknown): number {
 }
 
 function unexpected(word: string): AlthingError {
-  return refusal('internal', `a script of the topics answers '${word}'`)
+  return refusal('internal', `a Redis topic script returned the unexpected reply '${word}'`)
 }
