@@ -48,6 +48,7 @@ export type PostgresClientClass = new (config: PostgresConfig) => PostgresConnec
 interface Library {
   readonly Pool: new (config: PostgresConfig) => PostgresPool
   readonly Client: PostgresClientClass
+  readonly defaults: PostgresConfig
 }
 
 /** Rejects with `not-found` and how to install the package. */
@@ -84,4 +85,14 @@ function parseBytes(text: string): Buffer {
     escaped === '\\' ? '\\' : String.fromCharCode(Number.parseInt(escaped, 8)),
   )
   return Buffer.from(unescaped, 'latin1')
+}
+
+/** A copy that survives spreading and cloning. `pg` makes `password` and `ssl.key` non-enumerable, in the caller's objects. */
+export function withHiddenFields(config: PostgresConfig): PostgresConfig {
+  const copy = { ...config }
+  for (const name of ['password', 'key']) if (name in config) copy[name] = config[name]
+  const { ssl } = config
+  return typeof ssl === 'object' && ssl !== null
+    ? { ...copy, ssl: withHiddenFields(ssl as PostgresConfig) }
+    : copy
 }

@@ -5,6 +5,8 @@ import type { MigrationSeries } from './migrations.ts'
 import type { Place } from './place.ts'
 
 const insufficientPrivilege = '42501'
+/** The name of a table or index, a type or a function is taken. */
+const duplicates: readonly unknown[] = ['42P07', '42710', '42723']
 
 /**
  * Brings the tables to the version of this program: each migration that is missing in one transaction, under an advisory lock, so that any number of programs may start at the same time. Without
@@ -18,6 +20,8 @@ export async function migrate(
 ): Promise<void> {
   const newest = migrations.length
   const applied = `${place.schema}.${table}`
+  if (await isForeign(client, applied))
+    throw nameTaken(place, `the table ${table} belongs to another program`)
   const before = await versionOf(client, applied)
   if (before === newest) return
   if (before > newest) throw tooNew(place, table, before, newest)
@@ -48,8 +52,9 @@ export async function migrate(
     await run(client, 'commit')
   } catch (error) {
     await run(client, 'rollback').catch(() => {})
-    if (before < oldestUsable || (error as { readonly code?: string }).code !== insufficientPrivilege)
-      throw error
+    const { code, message } = error as Error & { readonly code?: string }
+    if (duplicates.includes(code)) throw nameTaken(place, message)
+    if (before < oldestUsable || code !== insufficientPrivilege) throw error
   }
 }
 
@@ -61,6 +66,17 @@ async function versionOf(client: PostgresClient, applied: string): Promise<numbe
   return Number(row?.version)
 }
 
+/** Many applications have a table named `migrations` too. */
+async function isForeign(client: PostgresClient, applied: string): Promise<boolean> {
+  const [row] = await run(
+    client,
+    `select count(*) as columns, count(*) filter (
+  where attname in ('name', 'applied_at') or attname = 'version' and atttypid = 'int'::regtype
+) as ours from pg_attribute where attrelid = to_regclass('${applied}')`,
+  )
+  return row?.columns !== 0 && row?.ours !== 3
+}
+
 async function run(
   client: PostgresClient,
   text: string,
@@ -68,6 +84,14 @@ async function run(
   const { rows } = await client.query({ text, types })
   // Several statements in one text have a list of results.
   return rows ?? []
+}
+
+function nameTaken({ name }: Place, reason: string): AlthingError {
+  return refusal(
+    'conflict',
+    `cannot create Althing's tables in the schema ${name}: ${reason}. Give Althing a schema of its own, with the URL parameter or option \`schema\``,
+    { field: 'schema', schema: name },
+  )
 }
 
 function tooNew({ name }: Place, table: string, version: number, newest: number): AlthingError {

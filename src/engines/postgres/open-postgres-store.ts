@@ -1,16 +1,16 @@
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import { settledWithin } from '../../core/contracts/waiting.ts'
+import { settledWithin, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import { closedError } from '../../cluster/store/command-store.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
 import { Calls } from '../polling/calls.ts'
 import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
-import { renewalOf } from '../renewal.ts'
 import { untilReady } from '../until-ready.ts'
-import { outliveBrokenConnections } from './kept-connections.ts'
+import { outliveBrokenConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { migrate } from './migrate.ts'
 import { type MigrationSeries, storeSchema } from './migrations.ts'
@@ -20,14 +20,17 @@ import type { Place } from './place.ts'
 import { PostgresCommands } from './postgres-commands.ts'
 import { PostgresConnection } from './postgres-connection.ts'
 import { isOfPooler, postgresError, standbyError } from './postgres-errors.ts'
-import { type RenewalEngine, renewalEntry } from './renewal-thread.ts'
+import { postgresRenewal } from './renewal-thread.ts'
 import { asynchronousStandby, capabilitiesOf, replicationQuery, settingsQuery } from './server-settings.ts'
+import { warnOfSettings } from './setting-warnings.ts'
 
 export type { PostgresStoreOptions }
 /** A store in PostgreSQL; see `docs/engines/postgres.md`. */
 export type PostgresStore = RenewingStore
 
 const endMsMax = 500
+/** An application's pool is often busy while it starts, so opening waits longer than a call. */
+const poolWaitTimeouts = 12
 
 /** The queues share these with their store. */
 export interface PostgresAccess {
@@ -49,7 +52,9 @@ export async function connectPostgres(
   options: PostgresStoreOptions,
   adapters: EngineAdapters,
 ): Promise<PostgresStore> {
-  return await pastPooler(options, (checked) => openOn(world, checked, adapters))
+  const store = await pastPooler(options, (checked) => openOn(world, checked, adapters))
+  warnOfSettings(world.logger, options)
+  return store
 }
 
 async function openOn(
@@ -66,7 +71,7 @@ async function openOn(
   const { source, place, timeoutMs, usesNames, history, mayMigrate } = checked
   const onPrimary = <T>(work: Work<T>): Promise<T> =>
     untilReady(world, timeoutMs, postgresError, () =>
-      closing.signal.aborted ? Promise.reject(closedError()) : withClient(pool, checked, work),
+      closing.signal.aborted ? Promise.reject(closedError()) : withClient(world, pool, checked, work),
     )
   let prepared: Row | undefined
   const prepare: PostgresAccess['prepare'] = async (series, text) =>
@@ -86,8 +91,7 @@ async function openOn(
     if (!capabilities.linearizable) world.logger.log('warn', message, { advice })
     const calls = new Calls(world, connection, timeoutMs)
     const commands = new PostgresCommands(calls, place, connection.timeline)
-    const engine = { source, place, timeoutMs, usesNames }
-    const renewal = 'config' in source ? renewalOf(renewalEntry, engine as RenewalEngine) : {}
+    const renewal = 'config' in source ? await postgresRenewal({ source, place, timeoutMs, usesNames }) : {}
     const openJobs = (): Promise<JobStore> =>
       postgresJobs?.({ world, store, connection, place, timeoutMs, closing: closing.signal, prepare }) ??
       noAdapter('queues')
@@ -151,7 +155,7 @@ type Work<T> = (client: PostgresClient, settings: Row, place: Place) => Promise<
 export function withPrimary<T>(world: World, options: PostgresStoreOptions, work: Work<T>): Promise<T> {
   return pastPooler(options, async (checked) => {
     const { pool, release } = await poolOf(world, checked)
-    const attempt = (): Promise<T> => withClient(pool, checked, work)
+    const attempt = (): Promise<T> => withClient(world, pool, checked, work)
     try {
       return await untilReady(world, checked.timeoutMs, postgresError, attempt)
     } finally {
@@ -160,8 +164,31 @@ export function withPrimary<T>(world: World, options: PostgresStoreOptions, work
   })
 }
 
-async function withClient<T>(pool: PostgresPool, checked: CheckedOptions, work: Work<T>): Promise<T> {
-  const client = await pool.connect()
+/** By default, an exhausted pool of the application keeps a caller waiting forever. */
+async function connectWithin(world: World, pool: PostgresPool, limitMs: number): Promise<PostgresClient> {
+  const connecting = pool.connect()
+  const limit = new WaitLimit().endAfter(world, limitMs, () =>
+    refusal('overloaded', noConnection(pool, limitMs)),
+  )
+  try {
+    return await untilAborted(connecting, limit.signal, ({ reason }) => reason)
+  } catch (error) {
+    connecting.then((late) => late.release()).catch(() => {})
+    throw error
+  } finally {
+    limit.dispose()
+  }
+}
+
+async function withClient<T>(
+  world: World,
+  pool: PostgresPool,
+  checked: CheckedOptions,
+  work: Work<T>,
+): Promise<T> {
+  const client = await ('pool' in checked.source
+    ? connectWithin(world, pool, checked.timeoutMs * poolWaitTimeouts)
+    : pool.connect())
   let problem: unknown
   const broken = (): void => {}
   client.on('error', broken)

@@ -1,8 +1,10 @@
+import type { RenewalSource } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { Calls } from '../polling/calls.ts'
 import { LeaseCalls } from '../polling/lease-calls.ts'
-import { renewalThread } from '../renewal.ts'
+import { renewalThread, renewalOf } from '../renewal.ts'
 import { outliveBrokenConnections } from './kept-connections.ts'
+import { loadPostgresLibrary, type PostgresConfig, withHiddenFields } from './library.ts'
 import { openPool, type PostgresSource } from './open-pool.ts'
 import type { Place } from './place.ts'
 import { PostgresCommands } from './postgres-commands.ts'
@@ -11,6 +13,8 @@ import { PostgresConnection } from './postgres-connection.ts'
 /** What the thread is told of its engine. */
 export interface RenewalEngine {
   readonly source: PostgresSource
+  /** Of `pg`: a thread loads its own copy of the package. */
+  readonly defaults: PostgresConfig
   readonly place: Place
   readonly timeoutMs: number
   readonly usesNames: boolean
@@ -21,6 +25,7 @@ const connectionsMax = 3
 
 async function connectLeaseStore(world: World, engine: RenewalEngine): Promise<LeaseCalls> {
   const { source, place, timeoutMs, usesNames } = engine
+  Object.assign((await loadPostgresLibrary()).defaults, engine.defaults)
   const pool = await openPool({ ...source, config: { ...source.config, max: connectionsMax } })
   outliveBrokenConnections(pool, () => {})
   const connection = new PostgresConnection({ world, pool, place, usesNames })
@@ -29,3 +34,16 @@ async function connectLeaseStore(world: World, engine: RenewalEngine): Promise<L
 }
 
 export const { renewLeases, renewalEntry } = renewalThread(import.meta.url, connectLeaseStore)
+
+/** Lets the thread connect exactly as the application does. */
+export async function postgresRenewal(
+  engine: Omit<RenewalEngine, 'defaults'>,
+): Promise<{ readonly renewal?: RenewalSource }> {
+  const { defaults } = await loadPostgresLibrary()
+  const names = ['host', 'port', 'database', 'user', 'password', 'ssl', 'sslnegotiation', 'options']
+  return renewalOf(renewalEntry, {
+    ...engine,
+    source: { ...engine.source, config: withHiddenFields(engine.source.config) },
+    defaults: withHiddenFields(Object.fromEntries(names.map((name) => [name, defaults[name]]))),
+  } satisfies RenewalEngine)
+}

@@ -1,0 +1,122 @@
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { open } from '../../src/blocks/althing.ts'
+import { openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
+import { postgres } from '../../src/blocks/transactions/index.ts'
+import type { World } from '../../src/core/contracts/world.ts'
+import type { PostgresPool } from '../../src/engines/postgres/library.ts'
+import { PostgresServer, postgresUnavailable, query } from '../engines/servers/postgres-server.ts'
+import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
+import { warnedWorld } from '../engines/warned-world.ts'
+
+/** Shortens the waits of 30 seconds or more that a caller awaits. */
+function impatient(world: World): World {
+  const timers: World['timers'] = {
+    after: (ms, run, isAwaited) =>
+      world.timers.after(isAwaited === true && ms >= 30_000 ? 1_000 : ms, run, isAwaited),
+    immediate: (run) => world.timers.immediate(run),
+  }
+  return { ...world, timers }
+}
+
+describe.skipIf(postgresUnavailable() !== undefined)("an application's PostgreSQL", () => {
+  let server: PostgresServer
+  let databases = 0
+  beforeAll(async () => {
+    server = await PostgresServer.start()
+  })
+  afterAll(() => server.stop())
+
+  async function database(setUp = 'select'): Promise<string> {
+    const url = `postgres://postgres@${server.address}/app${++databases}`
+    await server.query(`create database app${databases}`)
+    await query(url, setUp)
+    return url
+  }
+
+  async function addJob(url: string): Promise<string> {
+    const { world, warnings } = warnedWorld()
+    await using althing = await open(url, { world })
+    await althing.queues.open('mails').add(1)
+    return warnings()
+  }
+
+  test.each(['sessions', 'jobs', 'migrations'])(
+    'a table named %s is left alone, and the refusal names schema',
+    async (table) => {
+      const url = await database(`create table ${table} as select 2 as version`)
+      await expect(addJob(`${url}?schema=public`)).rejects.toMatchObject({
+        code: 'conflict',
+        message: expect.stringMatching(`${table}.*\`schema\``),
+      })
+      expect(await query(url, `select * from ${table}`)).toEqual([{ version: 2 }])
+    },
+  )
+
+  test("Prisma's URL keeps its meaning, and parameters without effect are named", async () => {
+    const url = await database()
+    const warnings = await addJob(`${url}?schema=public&connection_limit=5&sslpassword=hunter2`)
+    expect(warnings).toMatch(/schema=public.*connection_limit.*connectionsMax.*sslpassword/s)
+    expect(warnings).not.toContain('hunter2')
+    expect(await query(url, 'select from public.jobs')).toHaveLength(1)
+    expect(await addJob(`${url}?schema=own&sslmode=disable`)).toBe('')
+  })
+
+  test.each(['fsync', 'full_page_writes'])(
+    'with %s off, queues warn and locks name the setting',
+    async (name) => {
+      await server.set(name, 'off')
+      onTestFinished(() => server.set(name, 'on'))
+      expect(await addJob(server.url)).toContain(`set ${name} = on in`)
+      await using althing = await open(server.url)
+      expect(() => althing.locks).toThrow(`set ${name} = on in`)
+    },
+  )
+
+  test('a worker says why it takes no jobs, and resumes after the repair', async () => {
+    const url = await database()
+    const { world, warnings } = warnedWorld()
+    await using althing = await open(url, { world })
+    // Claims without a limit take a shorter path.
+    const mails = althing.queues.open('mails', { concurrency: 1 })
+    await mails.add(1)
+    await query(url, 'alter function althing.claim_jobs rename to gone')
+    const done: unknown[] = []
+    mails.process(({ data }) => void done.push(data))
+    await expect.poll(warnings).toMatch(/cannot take jobs.*claim_jobs/)
+    await query(url, 'alter function althing.gone rename to claim_jobs')
+    await expect.poll(() => done).toEqual([1])
+  })
+
+  test('an exhausted pool is named by calls and by open, and no connection leaks', async () => {
+    const own = new pg.Pool({ connectionString: server.url, max: 3 })
+    const pool = own as unknown as PostgresPool
+    const { world } = warnedWorld()
+    const store = await openPostgresStore(world, { pool, timeoutMs: 2_000 })
+    const taken = await Promise.all([own.connect(), own.connect(), own.connect()])
+    await expect.poll(() => store.range({ key: 'a' }).catch(String)).toContain('(max: 3)')
+    await expect(openPostgresStore(world, { pool, timeoutMs: 20 })).rejects.toThrow('(max: 3)')
+    for (const client of taken) client.release()
+    expect(await store.range({ key: 'a' })).toMatchObject({ count: 0 })
+    await store.close()
+    await own.end()
+  })
+
+  test('a relay replaces a connection that has gone silent', async () => {
+    const proxy = await TcpProxy.start(server.address)
+    const pool = new pg.Pool({
+      connectionString: server.url.replace(server.address, proxy.address),
+      max: 1,
+    }).on('error', () => {})
+    onTestFinished(() => pool.end().then(() => proxy.close()))
+    const { world, warnings } = warnedWorld()
+    await using althing = await open('memory:', { world: impatient(world) })
+    const outbox = await althing.transactions.outbox('mails', postgres(pool))
+    await postgres(pool).transaction((db) => outbox.add(db, { topic: 't', data: 1 }))
+    proxy.leaveHalfOpen()
+    const sent: unknown[] = []
+    outbox.relay({ to: { send: ({ data }) => sent.push(data) } })
+    await expect.poll(() => sent).toContain(1)
+    expect(warnings()).toMatch(/outbox.*no answer/)
+  })
+})
