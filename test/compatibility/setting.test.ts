@@ -4,6 +4,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import { simulated } from '../../src/blocks/streams/job-fixture.test-support.ts'
 import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
 import { type Difference, differences } from '../../src/core/contracts/compatibility.ts'
+import { replaceFile } from '../../src/core/contracts/replace-file.ts'
 import { pause } from '../../src/core/contracts/waiting.ts'
 import { Althing, open, textCodec } from '../../src/index.ts'
 import { aggregates } from 'althing/streams'
@@ -103,6 +104,18 @@ const programs: Partial<Record<Difference, Program>> = {
         lock.txn({ then: [{ op: 'put', key: 'k\xe9', value: Uint8Array.of(1) }] }),
       )
       return (await raw.range({ key: 'k', end: 'l' })).kvs.map(({ key }) => key)
+    },
+  ],
+  'invalid-bytes': [
+    'done',
+    'threw',
+    async ({ compute, world }) => {
+      await replaceFile(world.disk, 'access.log', Buffer.from('404 /café\n', 'latin1'))
+      const codes = {
+        map: (line: string, emit: (key: string, count: number) => void) => emit(line.slice(0, 3), 1),
+      }
+      await compute.work({ tasks: { codes } })
+      return await outcomeOf(compute.mapReduce('codes', { input: { files: ['access.log'] } }))
     },
   ],
   'max-ahead': [

@@ -41,6 +41,7 @@ export async function migrate(
 )`,
     )
     const version = await versionOf(client, applied)
+    if (version === 0) await run(client, releaseMark(applied))
     for (const migration of migrations) {
       if (migration.version <= version) continue
       await run(client, migration.sql(place.schema, place.channel))
@@ -56,6 +57,26 @@ export async function migrate(
     if (duplicates.includes(code)) throw nameTaken(place, message)
     if (before < oldestUsable || code !== insufficientPrivilege) throw error
   }
+}
+
+const releaseMark = (table: string): string =>
+  `comment on table ${table} is 'Opened by a release of Althing after 0.2'`
+
+/** Whether 0.1 may have been the last release to use the schema. True only once, if this role may change the schema. */
+export async function adoptEarlierSchema(
+  client: PostgresClient,
+  { schema }: Place,
+  mayMigrate: boolean,
+): Promise<boolean> {
+  const table = `${schema}.migrations`
+  const [found] = await run(
+    client,
+    `select pg_has_role(relowner, 'usage') as owned from pg_class
+where oid = to_regclass('${table}') and obj_description(oid, 'pg_class') is null and to_regclass('${schema}.job_migrations') is null`,
+  )
+  // Without the mark, the next open only warns again.
+  if (mayMigrate && found?.owned === true) await run(client, releaseMark(table)).catch(() => {})
+  return found !== undefined
 }
 
 /** 0: there are no tables yet. */

@@ -1,3 +1,4 @@
+import { warnOfEarlierRelease } from '../../core/contracts/compatibility.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
@@ -12,7 +13,7 @@ import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
 import { untilReady } from '../until-ready.ts'
 import { outliveBrokenConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
-import { migrate } from './migrate.ts'
+import { adoptEarlierSchema, migrate } from './migrate.ts'
 import { type MigrationSeries, storeSchema } from './migrations.ts'
 import { openPool } from './open-pool.ts'
 import { type CheckedOptions, checkOptions, type PostgresStoreOptions } from './options.ts'
@@ -83,7 +84,7 @@ async function openOn(
     const connection = new PostgresConnection({ world, pool, place, usesNames, release })
     const { capabilities, host } = await onPrimary(async (client, settings) => {
       const found = capabilitiesOf(settings)
-      await migrate(client, place, storeSchema, mayMigrate)
+      await prepareSchema(world, client, checked)
       await connection.timeline.adopt(client)
       return { capabilities: found, host: client.host }
     })
@@ -116,6 +117,16 @@ async function openOn(
     await release()
     throw error
   }
+}
+
+async function prepareSchema(
+  world: World,
+  client: PostgresClient,
+  { place, mayMigrate }: CheckedOptions,
+): Promise<void> {
+  await migrate(client, place, storeSchema, mayMigrate)
+  if (await adoptEarlierSchema(client, place, mayMigrate))
+    warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')
 }
 
 /** Where a pooler before the server refuses connections that bring settings: again without them. */
