@@ -5,7 +5,6 @@ import { connect as connectHttp2 } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import type { TLSSocket } from 'node:tls'
-import { open } from 'althing'
 import { afterAll, expect, test } from 'vitest'
 import { hasOpenssl, TestAuthority } from '../../src/world/certificates.test-support.ts'
 import { Child, killAllChildren } from './support/child.ts'
@@ -25,19 +24,20 @@ test.runIf(hasOpenssl)(
     const authority = new TestAuthority(folder)
     const { certFile, keyFile } = authority.issue('shop')
     const ca = readFileSync(authority.caFile, 'utf8')
-    const cluster = await NodeCluster.startInsecure(1)
+    const cluster = await NodeCluster.start(1, { blocks: ['gateway', 'discovery:shop'] })
     const worker = createServer((request, response) => response.end(`shop got ${request.url}`))
     await new Promise<void>((resolve) => worker.listen(0, '127.0.0.1', resolve))
-    const althing = await open(cluster.url)
+    const althing = await cluster.open()
     const address = `127.0.0.1:${(worker.address() as AddressInfo).port}`
     await althing.discovery.register({ service: 'shop', address })
 
     const routes = join(folder, 'rules.json')
     writeFileSync(routes, JSON.stringify([{ service: 'shop', path: '/shop' }]))
     const files = ['--cert', certFile, '--key', keyFile]
-    const gateway = Child.command([
-      ...['gateway', '--url', cluster.url, '--routes', routes, '--listen', '127.0.0.1:0', ...files],
-    ])
+    const gateway = Child.command(
+      [...['gateway', '--url', cluster.url, '--routes', routes, '--listen', '127.0.0.1:0', ...files]],
+      { env: cluster.env },
+    )
     const started = await gateway.event({ event: 'listening' })
     const ask = (path: string) => askOnce(`https://${String(started['address'])}`, path, ca)
 

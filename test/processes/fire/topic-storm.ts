@@ -28,8 +28,10 @@ export interface TopicStormReport {
 class Party {
   readonly #lives: Child[] = []
   readonly #args: readonly string[]
+  readonly #env: NodeCluster['env']
 
-  constructor(url: string, roles: string, rate = 0) {
+  constructor({ url, env }: Pick<NodeCluster, 'url' | 'env'>, roles: string, rate = 0) {
+    this.#env = env
     this.#args = [url, roles, String(rate)]
     this.start()
   }
@@ -51,7 +53,7 @@ class Party {
   }
 
   start(): void {
-    this.#lives.push(Child.script(fixture('topic-party'), this.#args))
+    this.#lives.push(Child.script(fixture('topic-party'), this.#args, { env: this.#env }))
   }
 
   async restart(): Promise<void> {
@@ -65,10 +67,10 @@ type Faults = Readonly<Record<string, () => Promise<unknown>>>
 /** On three nodes. */
 export async function topicStorm(options: TopicStormOptions): Promise<TopicStormReport> {
   const args = ['--snapshot-entries', '500']
-  const cluster = await NodeCluster.startInsecure(3, { args })
-  const producers = [1, 2].map(() => new Party(cluster.url, 'producer', options.rate / 2))
-  const consumers = [1, 2].map(() => new Party(cluster.url, 'consumer'))
-  const althing = await open(cluster.url)
+  const cluster = await NodeCluster.start(3, { blocks: ['topics'], prefixes: ['billed/'] }, { args })
+  const producers = [1, 2].map(() => new Party(cluster, 'producer', options.rate / 2))
+  const consumers = [1, 2].map(() => new Party(cluster, 'consumer'))
+  const althing = await cluster.open()
   const atLeader = (harm: (node: ClusterMember) => Promise<void>) => async () => {
     const orders = althing.topics.topic('orders', { create: false })
     const { leader } = pick((await eventually('the leaders', () => orders.describe())).partitions)
@@ -104,7 +106,7 @@ export async function topicStorm(options: TopicStormOptions): Promise<TopicStorm
 /** On `file:`: one process is all of it. */
 export async function embeddedTopicStorm(options: TopicStormOptions): Promise<TopicStormReport> {
   const url = `file:${scratchFolder('topics')}`
-  const party = new Party(url, 'producer,consumer', options.rate)
+  const party = new Party({ url, env: {} }, 'producer,consumer', options.rate)
   let althing: Althing | undefined
   try {
     return await storm(options, [party], [party], { 'process killed': () => party.restart() }, async () => {
