@@ -131,27 +131,31 @@ test('the two files on the page of tasks run as they stand', async () => {
 onLinux(
   'each result counts once when workers and the scheduler are killed, and no process or file is left',
   async () => {
-    const { url } = await NodeCluster.startInsecure(3)
-    await using althing = await open(url, { timeout })
+    const cluster = await NodeCluster.start(3, { blocks: ['compute'], prefixes: ['/effects/'] })
+    const { url } = cluster
+    await using althing = await cluster.open({ timeout })
     const { compute, raw } = althing
     const [folder, scratch] = [scratchFolder('text'), scratchFolder('scratch')]
     const start = async () => {
-      const worker = Child.command([
-        'compute',
-        'work',
-        tasks,
-        '--url',
-        url,
-        '--json',
-        '--cpu',
-        '4',
-        '--ttl',
-        '5s',
-        '--folders',
-        folder,
-        '--scratch',
-        scratch,
-      ])
+      const worker = Child.command(
+        [
+          'compute',
+          'work',
+          tasks,
+          '--url',
+          url,
+          '--json',
+          '--cpu',
+          '4',
+          '--ttl',
+          '5s',
+          '--folders',
+          folder,
+          '--scratch',
+          scratch,
+        ],
+        { env: cluster.env },
+      )
       await worker.event({ event: 'joined' })
       return worker
     }
@@ -185,7 +189,9 @@ onLinux(
     expect((await under('/effects')).kvs.map(({ version }) => version)).toEqual(submitted.map(() => 1))
     const expected = Object.entries({ be: 100_000, not: 50_000, or: 50_000, to: 100_000 })
     expect(await counts.toArray()).toEqual(expected)
-    const command = Child.command(['compute', 'map-reduce', 'wordCount', text, '--url', url])
+    const command = Child.command(['compute', 'map-reduce', 'wordCount', text, '--url', url], {
+      env: cluster.env,
+    })
     expect([(await command.ending()).code, command.lines]).toEqual([
       0,
       expected.map((pair) => JSON.stringify(pair)),
