@@ -1,4 +1,4 @@
-/** Althing: distributed-systems building blocks, each guarantee stated and proven. Start with {@link open}. */
+/** Althing: distributed-systems building blocks for TypeScript. Start with {@link open}. */
 export type { Duration } from './core/base/duration.ts'
 export * from './core/contracts/blobs.ts'
 export type * from './core/contracts/block-admin.ts'

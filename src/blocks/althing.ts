@@ -33,32 +33,38 @@ import { NodeHttpClient } from '../world/http-client.ts'
 import { simulatedPlace } from '../world/simulated-place.ts'
 import { declaredAdapters } from './declared-adapters.ts'
 
+/** Options for {@link open}. */
 export interface OpenOptions extends EngineOptions {
-  /** A loop that hangs for longer loses its locks and registrations (default '30s'). */
+  /**
+   * If the event loop is blocked for longer than this, the process loses its locks and registrations. Default
+   * `'30s'`.
+   */
   readonly maxStall?: Duration
   /**
-   * Guarantees that the engine lacks (`store.capabilities`) and that locks, elections and discovery shall do without. Default none: what lacks one refuses to start.
-   * What is accepted, and lacking, is told in the store for as long as this is open (`althing doctor` shows it), and logged as a warning.
+   * Guarantees that you choose to do without if the engine lacks them (see `store.capabilities`). By default,
+   * a block that needs a missing guarantee refuses to start. Each one that you do without is logged as a
+   * warning and shown by `althing doctor`.
    */
   readonly accept?: readonly Guarantee[]
   /**
-   * Master keys for the secrets of configurations: a file with a line `ID:BASE64` for each, the one that seals first, or the keys themselves. Default: those of `ALTHING_CONFIG_KEYS`
-   * (the lines) or `ALTHING_CONFIG_KEYS_FILE`, else none.
+   * The master keys that encrypt configuration secrets, or the path of a file with one `ID:BASE64` line per
+   * key. The first key encrypts, and all decrypt. Default: `ALTHING_CONFIG_KEYS` or
+   * `ALTHING_CONFIG_KEYS_FILE`, if set.
    */
   readonly configKeys?: string | readonly MasterKey[]
   /**
-   * Where `topics` are kept: a URL that begins with `kafka://`, `redis://`, `nats://` or `althing://`, or that URL with a login of its own.
-   * Default: with the store, which etcd and PostgreSQL cannot do.
+   * Where topics are stored: a `kafka://`, `redis://`, `nats://` or `althing://` URL, optionally with its own
+   * credentials. Default: the store's engine. etcd and PostgreSQL cannot store topics.
    */
   readonly log?: string | LogPlace
   /**
-   * Where the bytes of `files` are kept: a URL that {@link openBlobs} takes, or that URL with a login of its own. Default: with the store, which only `memory:`, `file:` and
-   * `althing://` can do.
+   * Where file contents are stored: a URL for {@link openBlobs}, optionally with its own credentials.
+   * Default: the store's engine, which must then be `memory:`, `file:` or `althing://`.
    */
   readonly blobs?: string | BlobPlace
-  /** Traces what this program does, for the console and for any OpenTelemetry back end. Default: it does not. */
+  /** Records traces for the console or an OpenTelemetry backend. Default false. */
   readonly traces?: boolean | TraceOptions
-  /** Sends what is logged with `althing.logs` where traces go, under the same names. Default false. */
+  /** Exports the lines of `althing.logs` to the same destination as traces. Default false. */
   readonly logs?: boolean
 }
 
@@ -91,19 +97,29 @@ interface Observers {
 }
 
 /**
- * Opens an engine by its URL:
+ * Connects to an engine, and returns the store and all blocks. The URL selects the engine:
+ * - `memory:` runs in this process and persists nothing.
+ * - `file:./data` (or `file:///var/lib/app`, `file:~/data`) runs in this process, and syncs every write to
+ *   disk. With the `world` option, the path is on that world's disk.
+ * - `althing://host:port,host:port` connects to a cluster. Add `/name` for one replication group, or
+ *   `?shards=name` for a sharded store.
+ * - `etcd://host:port,host:port` needs etcd 3.4 or later and the package `@grpc/grpc-js`.
+ * - `postgres://user:password@host:port/database` needs PostgreSQL 13 or later and the package `pg`.
+ *   `?schema=name` replaces the default schema, `althing`.
+ * - `redis://user:password@host:port/database` (or `rediss:`, `valkey:`, `valkeys:`) needs Redis 7 or Valkey
+ *   and the package `ioredis`. `?prefix=name` replaces the default prefix, `althing`.
+ * - `nats://user:password@host:port,host:port/name` needs JetStream 2.9 or later and the packages
+ *   `@nats-io/transport-node` and `@nats-io/jetstream`. `?replicas=3` replicates its streams.
+ * @throws `invalid-argument` for a bad URL, `unavailable` if no server answers, `not-found` if a package is
+ * missing, `conflict` if the folder is in use, `unauthenticated`, `incompatible-peer` or `corrupt`.
  *
- * - `memory:` this process, nothing kept;
- * - `file:./data` (or `file:///var/lib/app`, `file:~/data` in the home folder) this process, every acknowledged write on the disk; where a world is given, in a folder of its disk;
- * - `althing://host:port,host:port` a cluster; with `/name` the store of one of its groups; with `?shards=name` a sharded store;
- * - `etcd://host:port,host:port` an etcd, 3.4 or later; needs the package `@grpc/grpc-js`;
- * - `postgres://user:password@host:port/database` a PostgreSQL, 13 or later, with `?schema=name` where the store's is not `althing`; needs the package `pg`;
- * - `redis://user:password@host:port/database` (`rediss:` with TLS, `valkey:`, `valkeys:`) a Redis 7 or Valkey, with `?prefix=NAME` where the store is not named `althing`; needs the package `ioredis`;
- * - `nats://user:password@host:port,host:port/name` NATS with JetStream, 2.9 or later, with `?replicas=3` for streams on three servers; needs the packages `@nats-io/transport-node` and
- *   `@nats-io/jetstream`.
- *
- * Rejects with `invalid-argument` (the URL), `unavailable` (no node answers), `unauthenticated`, `not-found` (a package that the engine needs), `incompatible-peer`,
- * `corrupt` or `conflict` (the folder).
+ * @example
+ * ```ts
+ * import { open } from 'althing'
+ * const althing = await open('file:./data')
+ * await althing.store.put('greeting', 'hello')
+ * await althing.close()
+ * ```
  */
 export async function open(url: string, options: OpenOptions = {}): Promise<Althing> {
   const kind = engineKindOf(url)
@@ -125,14 +141,19 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
 }
 
 /**
- * Opens blobs by their URL, without a store:
+ * Opens blob storage on its own, without a store. It rejects with the same errors as {@link open}.
+ * - `memory:` runs in this process and persists nothing.
+ * - `file:./data` uses the blobs of the store in that folder.
+ * - `althing://host:port,host:port` uses the nodes of a cluster.
+ * - `s3://bucket/prefix` needs the package `@aws-sdk/client-s3`. It takes `?region=NAME`, and `endpoint=URL`
+ *   for servers other than Amazon's.
  *
- * - `memory:` this process, nothing kept;
- * - `file:./data` a folder, the same blobs as those of the store there;
- * - `althing://host:port,host:port` the nodes of a cluster;
- * - `s3://bucket/prefix`, with `?region=NAME` and, for other servers than Amazon's, `endpoint=URL`; needs the package `@aws-sdk/client-s3`.
- *
- * Rejects as {@link open} does.
+ * @example
+ * ```ts
+ * import { openBlobs } from 'althing'
+ * const blobs = await openBlobs('file:./data')
+ * await blobs.put('hello.txt', new TextEncoder().encode('hello'))
+ * ```
  */
 export async function openBlobs(url: string, options: EngineOptions = {}): Promise<Blobs> {
   const { openOwnBlobs } = await lateModule(() => import('./files/adapters/paired-blobs.ts'))
@@ -177,12 +198,13 @@ export interface Althing extends Blocks {}
 
 /** A store and the blocks above it, for one application process. Close it when done. */
 export class Althing {
-  /** JSON values under text keys. */
+  /** The key-value store, with string keys and JSON values. */
   readonly store: TypedStore
-  /** The engine itself: byte keys, byte values. */
+  /** The low-level store, whose keys and values are bytes. */
   readonly raw: Store
+  /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: World
-  /** For the program's own lines. */
+  /** A logger for your application's own messages. */
   readonly logs: ProgramLog
   readonly #parts: BlockParts
   /** The blocks used so far, in the order of their first use. */
@@ -245,6 +267,11 @@ export class Althing {
     this.#tracing = options.startTracer?.(this.#parts)
   }
 
+  /** Durable workflows: define one with `workflows.saga()`. This is the same service as `transactions`. */
+  get workflows(): Blocks['transactions'] {
+    return this.transactions
+  }
+
   #block(name: BlockName): { close(): Promise<void> } {
     const made = this.#made.get(name) ?? this.#make(blocks[name])
     this.#made.set(name, made)
@@ -264,18 +291,30 @@ export class Althing {
     return made
   }
 
-  /** Since {@link leave} or {@link drain}. `/readyz` of the middleware then says 503. */
+  /** True once {@link leave} or {@link drain} was called. The middleware's `/readyz` then returns 503. */
   get isLeaving(): boolean {
     return this.#isLeaving
   }
 
-  /** Tells balancers to send nothing new: `/readyz` says 503, and registrations become `draining`. All work goes on. */
+  /**
+   * Tells load balancers to stop sending requests: `/readyz` returns 503, and service registrations become
+   * `draining`. All work continues.
+   */
   async leave(): Promise<void> {
     this.#isLeaving = true
     await this.#drain(this.#made.get('discovery'))
   }
 
-  /** Takes no more jobs, messages, runs, tasks or sessions, and resolves when those at work are done. They can still use every block. `shutdown` calls it. */
+  /**
+   * Stops taking jobs, messages, cron runs, tasks and sessions, and waits for those in flight, which can
+   * still use every block. `shutdown` calls this for you.
+   *
+   * @example
+   * ```ts
+   * await althing.drain()
+   * await althing.close()
+   * ```
+   */
   async drain(): Promise<void> {
     const others = [...this.#made].filter(([name]) => name !== 'discovery')
     // Jobs do not wait for a store that cannot take the note.
@@ -289,7 +328,10 @@ export class Althing {
       await keepingAlive(this.world, Service.drain(block))
   }
 
-  /** Gives up what is held (locks, leaderships, registrations), then closes the engine. Idempotent. */
+  /**
+   * Releases all locks, leaderships and registrations, then closes the engine. Call {@link drain} first to
+   * let running jobs finish. Idempotent.
+   */
   close(): Promise<void> {
     this.#closing ??= keepingAlive(this.world, this.#close())
     return this.#closing

@@ -8,7 +8,7 @@ type Intersection<Union> = (Union extends unknown ? (each: Union) => void : neve
   ? All
   : never
 
-/** One field of every block's declaration, merged. */
+/** Merges one field of all block declarations into a single type. */
 export type Declared<Field extends KeysOfAny<AnyBlock>> = Intersection<
   Extract<AnyBlock, Record<Field, unknown>>[Field]
 >

@@ -13,8 +13,9 @@ import { withReserve } from '../cluster/store/store-admission.ts'
 import { declaredAdapters } from './declared-adapters.ts'
 
 /**
- * One member of a cluster: its share of the log on its disk, its copies of groups, and the socket that peers and clients come to. Rejects with
- * `corrupt`, `conflict`, `disk-failed`, `invalid-argument`, `missing-guarantee`, `not-member` (it was removed), or `unavailable` (address taken) before it has taken any part.
+ * Starts a cluster node, which stores its replicas on disk and listens for peers and clients.
+ * @throws `not-member` if it was removed, `unavailable` if its address is in use, `corrupt`, `conflict`,
+ * `disk-failed`, `invalid-argument` or `missing-guarantee`.
  */
 export async function openClusterNode(options: ClusterNodeOptions): Promise<ClusterNode> {
   validateOptions(options)

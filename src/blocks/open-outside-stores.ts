@@ -12,8 +12,9 @@ import { type RedisStore, connectRedis } from '../engines/redis/open-redis-store
 import type { RedisStoreOptions } from '../engines/redis/options.ts'
 
 /**
- * Opens a store in a database of Redis 7 or Valkey: makes it where there is none, and finds out what the server guarantees. Rejects with `invalid-argument`, `not-found` (the package `ioredis`, the
- * database), `unavailable`, `unauthenticated`, `permission-denied`, and `incompatible-peer` for a server or a store that it cannot work with.
+ * Opens a store in Redis 7 or Valkey, creates it if needed, and detects the server's guarantees.
+ * @throws `not-found` if `ioredis` or the database is missing, `incompatible-peer` for an unsupported server
+ * or store, `invalid-argument`, `unavailable`, `unauthenticated` or `permission-denied`.
  */
 export function openRedisStore(world: World, options: RedisStoreOptions): Promise<RedisStore> {
   return connectRedis(world, options, declaredAdapters())
@@ -29,14 +30,18 @@ export function openNatsStore(world: World, options: NatsStoreOptions): Promise<
 }
 
 /**
- * Opens a store in a PostgreSQL database: makes or brings up to date its tables, and finds out what the server guarantees. Rejects with `invalid-argument`, `not-found` (the package `pg`,
- * the database), `unavailable`, `unauthenticated`, `permission-denied`, and `incompatible-peer` for a server or tables that it cannot work with.
+ * Opens a store in PostgreSQL, creates or migrates its tables, and detects the server's guarantees.
+ * @throws `not-found` if `pg` or the database is missing, `incompatible-peer` for an unsupported server or
+ * schema, `invalid-argument`, `unavailable`, `unauthenticated` or `permission-denied`.
  */
 export function openPostgresStore(world: World, options: PostgresStoreOptions): Promise<PostgresStore> {
   return connectPostgres(world, options, declaredAdapters())
 }
 
-/** Makes the tables, those of the queues too, or brings them up to date: for a role that may, where the application's may not. Rejects as {@link openPostgresStore}. */
+/**
+ * Creates or migrates the tables of the store and the queues. Run it with a privileged role if the
+ * application's role cannot change the schema. It rejects like {@link openPostgresStore}.
+ */
 export async function migratePostgres(world: World, options: PostgresStoreOptions): Promise<void> {
   const { postgresJobs: open, ...others } = declaredAdapters()
   const postgresJobs: typeof open = open && ((access) => open({ ...access, needsTables: true }))

@@ -20,17 +20,21 @@ import type {
 } from './actor-types.ts'
 import type { Caller } from './calling/caller.ts'
 
+/** The guarantees that this block requires of the engine. */
 export const actorRequirements: Requirements = {
   recipe: 'actor',
   needs: ['linearizable', 'fencing', 'lease-survives-failover', 'watch-resume'],
 }
 
 export interface ActorServiceOptions extends ServiceOptions {
-  /** Shown for this process's hosts. */
+  /** The name under which operators see this process. */
   readonly program?: string
 }
 
-/** Durable objects that are called by id, sleep when idle, and have one active copy each. */
+/**
+ * Virtual actors: durable objects that you call by id. Each is active in one process at a time, and is
+ * unloaded when idle.
+ */
 export class ActorService extends Service {
   readonly #program: string
 
@@ -40,7 +44,26 @@ export class ActorService extends Service {
     traceMethods('actors', OpenActors)
   }
 
-  /** Defines the actors of one name. Every process that calls or hosts them gives the same definition. Throws `invalid-argument`. */
+  /**
+   * Defines an actor type. Every process that calls or hosts it must pass the same definition, and at least
+   * one must call `host()`.
+   * @throws `invalid-argument` if the name or an option is invalid.
+   *
+   * @example
+   * ```ts
+   * const counters = althing.actors.open('counter', {
+   *   state: { count: 0 },
+   *   methods: {
+   *     add(self, amount: number) {
+   *       self.set('count', self.state.count + amount)
+   *       return self.state.count
+   *     },
+   *   },
+   * })
+   * await counters.host()
+   * console.log(await counters.call('visits', 'add', 1))
+   * ```
+   */
   open<
     State extends object,
     Memory = undefined,
@@ -60,7 +83,7 @@ export class ActorService extends Service {
     return actors as Actors<Methods>
   }
 
-  /** Every kind that has been used, with its hosts, in the order of the names. */
+  /** Lists every actor type that has been used, with its hosts, sorted by name. */
   async overview(options: CallOptions = {}): Promise<ActorKindOverview[]> {
     assertKnownOptions(options, ['signal', 'timeoutMs'])
     return await this.whileOpen(options.signal, async (signal) => {

@@ -1,43 +1,76 @@
 import type { Duration } from '../../core/base/duration.ts'
 
-/** What a method sees of its actor. It is valid until the method ends. */
+/** The first argument of an actor's method. It is valid only until the method ends. */
 export interface Actor<State extends object, Memory = undefined> {
+  /** The id that the actor was called with. */
   readonly id: string
-  /** Grows whenever the actor moves to another host. Send it along with effects outside the store. */
+  /**
+   * A fencing token that increases whenever the actor moves to another host. Send it with writes to other
+   * systems.
+   */
   readonly token: number
-  /** The stored parts, with this call's changes. The values are frozen: only {@link Actor.set} stores anything. */
+  /** The durable state, including this call's changes. It is frozen: change it with {@link Actor.set}. */
   readonly state: Readonly<State>
-  /** Lives while the actor is awake. It is not stored, and not rolled back. */
+  /**
+   * The value that `wake` returned. It lasts while the actor is loaded, and is neither stored nor rolled
+   * back.
+   */
   readonly memory: Memory
-  /** Fires if the method is given up while it runs, because the actor moves. Its changes are discarded, and the call runs again elsewhere. */
+  /**
+   * Fires if the actor moves while the method runs. The method's changes are then discarded, and the call
+   * runs again on another host.
+   */
   readonly lost: AbortSignal
-  /** Replaces one part; `undefined` deletes it. All changes of a call are stored together, or none if it throws. */
+  /**
+   * Replaces one field of the state; `undefined` deletes it. A call's changes are stored atomically, and
+   * discarded if the method throws.
+   */
   set<Part extends keyof State>(part: Part, value: State[Part]): void
-  /** Calls an actor of the same kind once this call's changes are stored: once, even if a host dies. Nobody gets the result. */
+  /**
+   * Sends a one-way call to an actor of the same type, after this call's changes are stored. It takes effect
+   * once, even if a host crashes.
+   */
   tell(id: string, method: string, input?: unknown): void
 }
 
-/** Input and result are JSON. An actor runs one method at a time. */
+/** A method of an actor. Its input and result must be JSON. An actor runs one method at a time. */
 // oxlint-disable-next-line typescript/no-explicit-any -- each method declares its own input, which `unknown` would not allow.
 export type ActorMethod<State extends object, Memory> = (self: Actor<State, Memory>, input: any) => unknown
 
 export type ActorMethods<State extends object, Memory> = Readonly<Record<string, ActorMethod<State, Memory>>>
 
+/** The definition of an actor type. */
 export interface ActorsOptions<State extends object, Memory, Methods extends ActorMethods<State, Memory>> {
-  /** Names every part, with its value while nothing is stored. Each part is one key, so a change writes only its part. */
+  /**
+   * Every field of the state, with its initial value. Each field is stored under its own key, so a change
+   * writes only that field.
+   */
   readonly state: State
+  /** The methods, by name. Each receives the actor and the caller's input. */
   readonly methods: Methods
-  /** Runs when an actor wakes, before its first method. The result is its `memory`. */
+  /** Runs when an actor is loaded, before its first method. The result becomes `self.memory`. */
   readonly wake?: (self: Pick<Actor<State>, 'id' | 'state' | 'token'>) => Memory | Promise<Memory>
   /** Runs when an actor leaves this process, for any reason. */
   readonly sleep?: (self: Pick<Actor<State, Memory>, 'id' | 'state' | 'memory'>) => void
-  /** A part lies at `PREFIX PART/ID` as JSON, where others may read and watch it. Default `/actors/NAME/`. */
+  /**
+   * The key prefix of the state. Each field is stored as JSON at `<prefix><field>/<id>`, where other clients
+   * can read and watch it. Default `/actors/<name>/`.
+   */
   readonly prefix?: string
-  /** How long the `key` of a call is remembered, at a read and a record for each such call. Default: a minute, and a day for the keys of sagas. */
+  /**
+   * How long a call's idempotency `key` is remembered. Setting it costs a read and a stored record for each
+   * call with a key. Default: one minute, or one day for keys of saga steps.
+   */
   readonly keepKeysFor?: Duration
-  /** Watchers see every value of these parts, at one write for each. Of other parts, values in quick succession may be stored as the last one. */
+  /**
+   * State fields whose every value is written, so that watchers miss none. Rapid changes to other fields may
+   * be merged into one write.
+   */
   readonly watched?: readonly (keyof State & string)[]
-  /** Actors move between hosts in this many groups. Fixed at the first use of a name. Default 64. */
+  /**
+   * The number of groups in which actors are assigned to hosts. It is fixed when the name is first used.
+   * Default 64.
+   */
   readonly partitions?: number
 }
 
@@ -48,56 +81,84 @@ export interface ActorHostOptions {
   readonly advertise?: string
   /** The actors of a lost or frozen host wake elsewhere within about this time; those of a killed process usually at once. Default '5s'. */
   readonly ttl?: Duration
-  /** An actor without a call for so long goes to sleep. Default '1m'. */
+  /** An actor is unloaded after this long without a call. Default `'1m'`. */
   readonly idle?: Duration
-  /** Beyond this number, the actors that were used least recently go to sleep. Default 100,000. */
+  /**
+   * The maximum number of loaded actors. Beyond it, the least recently used are unloaded. Default 100,000.
+   */
   readonly awakeMax?: number
-  /** Under load, a write waits up to this long for others, and a wake half as long. More costs less processor time. Default '8ms', at most '1s'. */
+  /**
+   * How long a write may wait to be batched under load; loading an actor waits half as long. Higher values
+   * save CPU time. Default `'8ms'`, at most `'1s'`.
+   */
   readonly linger?: Duration
   /** Closes the host. */
   readonly signal?: AbortSignal
 }
 
 export interface ActorCallOptions {
-  /** A repeated call with the same key, within `keepKeysFor`, gets the first result and changes nothing. Default: one for each call. */
+  /**
+   * An idempotency key. A repeated call with this key, within `keepKeysFor`, returns the first result and
+   * changes nothing. Default: a new key for each call.
+   */
   readonly key?: string
-  /** The call is tried again for so long, while its actor moves. Default 15,000, at most 60,000. */
+  /** How long the call is retried while its actor moves, in milliseconds. Default 15,000, at most 60,000. */
   readonly timeoutMs?: number
+  /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
 }
 
-/** This process's share of the actors of one name. */
+/** Runs a share of one type's actors in this process. */
 export interface ActorHost extends AsyncDisposable {
+  /** The `host:port` at which other processes reach this host. */
   readonly address: string
+  /** The number of actors that are loaded in memory. */
   readonly awake: number
+  /** The number of partitions that this host owns. */
   readonly partitions: number
-  /** Finishes the calls under way, and hands all actors to the other hosts. Idempotent. */
+  /** Finishes the calls in flight, and hands all actors over to the other hosts. Idempotent. */
   close(): Promise<void>
 }
 
-/** All actors of one name. Every id names an actor, which needs no memory while it sleeps. */
+/** All actors of one type. You never create an actor: call any id, and it starts from the initial state. */
 export interface Actors<Methods extends Readonly<Record<string, (self: never, input: never) => unknown>>>
   extends AsyncDisposable {
   readonly name: string
-  /** Resolves once all that the method changed or saw is stored. Rejects with what the method threw. */
+  /**
+   * Calls a method of the actor with this id. Resolves with its result once all state that it changed or read
+   * is stored. Rejects with the method's error.
+   *
+   * @example
+   * ```ts
+   * const carts = althing.actors.open('cart', {
+   *   state: { items: [] as string[] },
+   *   methods: { add: (self, item: string) => self.set('items', [...self.state.items, item]) },
+   * })
+   * await carts.host()
+   * await carts.call('ada', 'add', 'book', { key: 'request-17' })
+   * ```
+   */
   call<Name extends keyof Methods & string>(
     id: string,
     method: Name,
     input?: Parameters<Methods[Name]>[1],
     options?: ActorCallOptions,
   ): Promise<Awaited<ReturnType<Methods[Name]>>>
-  /** Runs a share of the actors in this process. Without it, this process only calls. */
+  /** Starts hosting a share of the actors in this process. Calls wait until some process hosts them. */
   host(options?: ActorHostOptions): Promise<ActorHost>
+  /** Stops calling and hosting these actors in this process. Their state stays in the store. */
   close(): Promise<void>
 }
 
 export interface ActorHostOverview {
-  /** A process gets a new id with each lease. */
+  /** The host's id. It changes whenever the process gets a new lease. */
   readonly id: string
   readonly program: string
+  /** The `host:port` at which other processes reach this host. */
   readonly address: string
+  /** The number of partitions that this host owns. */
   readonly partitions: number
-  /** Up to a few seconds old. */
+  /** The number of loaded actors. It may be a few seconds out of date. */
   readonly awake: number
 }
 
@@ -107,9 +168,10 @@ export interface ActorKindOverview {
   readonly partitions: number
   /** Partitions without a host. Calls to their actors wait. */
   readonly unowned: number
+  /** The number of actors that are loaded in memory. */
   readonly awake: number
-  /** Tells that are stored and not yet carried out. */
+  /** The number of `tell` messages that are stored and not yet delivered. */
   readonly tells: number
-  /** The oldest first. */
+  /** The hosts, oldest first. */
   readonly hosts: readonly ActorHostOverview[]
 }

@@ -5,7 +5,7 @@ import { actorRequirements, ActorService } from './actor-service.ts'
 
 export const actors = {
   services: {
-    /** Durable objects that are called by id, with one active copy each. */
+    /** Virtual actors: durable objects that you call by id, each active in one process at a time. */
     actors: {
       needs: () => actorRequirements,
       create: (parts) => new ActorService(parts),

@@ -4,6 +4,7 @@ import { busRequirements, BusService } from './bus.ts'
 
 export const bus = {
   services: {
+    /** Publish/subscribe and request/reply messaging. */
     bus: {
       needs: () => busRequirements,
       create: (parts) => new BusService(parts),

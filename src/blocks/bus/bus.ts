@@ -32,10 +32,11 @@ import { StoredBroadcast } from './stored-broadcast.ts'
 import { SubjectTree, wordsOf } from './subject-tree.ts'
 import { Subscription } from './subscription.ts'
 
+/** The guarantees that this block requires of the engine. */
 export const busRequirements: Requirements = { recipe: 'bus', needs: [] }
 
 export interface BusOptions extends ServiceOptions {
-  /** Shown to operators where this program replies. */
+  /** The name under which operators see this process. */
   readonly program?: string
 }
 

@@ -5,6 +5,7 @@ import { cacheRequirements, CacheService } from './cache-service.ts'
 
 export const cache = {
   services: {
+    /** Two-level caches with stampede protection. */
     caches: {
       needs: () => cacheRequirements,
       create: (parts) => new CacheService(parts),

@@ -18,10 +18,11 @@ import { SharedEntries, type SharedLevel } from './shared-entries.ts'
 import { TwoLevelCache } from './two-level-cache.ts'
 import { WriteBehind } from './write-behind.ts'
 
+/** The guarantees that this block requires of the engine. */
 export const cacheRequirements: Requirements = { recipe: 'cache', needs: ['linearizable'] }
 
 export interface CacheServiceOptions extends ServiceOptions {
-  /** Shown to operators. */
+  /** The name under which operators see this process. */
   readonly program?: string
   /** After the death of a process its loads go to others within this time. Default '10s'. */
   readonly ttl?: Duration

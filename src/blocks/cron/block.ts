@@ -4,6 +4,7 @@ import { cronRequirements, CronService } from './cron.ts'
 
 export const cron = {
   services: {
+    /** Scheduled tasks, each run by one of your instances. */
     cron: {
       needs: () => cronRequirements,
       create: (parts) => new CronService({ ...parts, instance: parts.program }),

@@ -77,7 +77,7 @@ export interface CronRun extends KeyRight {
   readonly kind: CronRunKind
   /** The time for which it was scheduled, in milliseconds since 1970. */
   readonly scheduledMs: number
-  /** 1 for the first. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
   /** How many missed occurrences this run stands for, beside its own time where that was not missed. */
   readonly missed: number

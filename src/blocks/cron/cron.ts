@@ -19,6 +19,7 @@ import { AgreedClock, beaconClock } from './instance-clocks.ts'
 
 const minRecheckMs = 1_000
 
+/** The guarantees that this block requires of the engine. */
 export const cronRequirements: Requirements = {
   recipe: 'cron',
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],

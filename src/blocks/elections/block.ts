@@ -5,6 +5,7 @@ import { electionRequirements, ElectionService } from './election.ts'
 
 export const elections = {
   services: {
+    /** Leader election among processes. */
     elections: {
       needs: () => electionRequirements,
       create: (parts) => new ElectionService(parts),

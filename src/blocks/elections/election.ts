@@ -11,6 +11,7 @@ import { LeadershipHandle } from './leadership.ts'
 import { leaseTtlMs, randomId, shortText } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 
+/** The guarantees that this block requires of the engine. */
 export const electionRequirements: Requirements = {
   recipe: 'election',
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],

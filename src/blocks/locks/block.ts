@@ -5,7 +5,7 @@ import { lockRequirements, LockService } from './lock.ts'
 
 export const locks = {
   services: {
-    /** Throws `missing-guarantee` where the engine lacks what locks need, unless that is accepted (`accept`); so do the others. */
+    /** Distributed locks. Throws `missing-guarantee` if the engine lacks a guarantee that is not in `accept`. */
     locks: {
       needs: () => lockRequirements,
       create: (parts) => new LockService(parts),

@@ -28,6 +28,7 @@ import {
   type WithArguments,
 } from './turn-taker.ts'
 
+/** The guarantees that this block requires of the engine. */
 export const lockRequirements: Requirements = {
   recipe: 'lock',
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],

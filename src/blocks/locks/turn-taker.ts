@@ -27,6 +27,7 @@ export interface TurnOptions {
   readonly ttl?: Duration
   /** Default 1 minute; then `timeout`. */
   readonly waitTimeout?: Duration
+  /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
   /** Who holds, for `explain`. 1..256 characters. */
   readonly owner?: string

@@ -12,6 +12,7 @@ import { queueReserve } from './queue-reserve.ts'
 
 export const queues = {
   services: {
+    /** Durable job queues. */
     queues: {
       needs: () => queueRequirements,
       create: (parts) => new QueueService(parts),

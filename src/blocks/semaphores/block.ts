@@ -5,6 +5,7 @@ import { semaphoreRequirements, SemaphoreService } from './semaphore.ts'
 
 export const semaphores = {
   services: {
+    /** Distributed semaphores, which limit concurrency across processes. */
     semaphores: {
       needs: () => semaphoreRequirements,
       create: (parts) => new SemaphoreService(parts),

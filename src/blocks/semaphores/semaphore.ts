@@ -26,6 +26,7 @@ import type {
   SemaphoreExplanation,
 } from './semaphore-types.ts'
 
+/** The guarantees that this block requires of the engine. */
 export const semaphoreRequirements: Requirements = {
   recipe: 'semaphore',
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],

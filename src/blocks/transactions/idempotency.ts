@@ -18,19 +18,24 @@ import { jsonText } from './json-text.ts'
 import { transactionsPrefix, valueIn } from './sagas/saga-record.ts'
 
 export interface OnceOptions {
+  /** The idempotency key. Calls with the same key are duplicates. */
   readonly key: string
-  /** Whose key it is. Callers never get each other's answers. */
+  /** Scopes the key to a caller, such as a user id, so that callers never get each other's results. */
   readonly caller?: string
-  /** What is asked for, as JSON. The same key with another request fails with `conflict`. */
+  /** The request, as JSON. Reusing the key with a different request fails with `conflict`. */
   readonly request?: unknown
   /** How long the answer is kept at least. Default `'1d'`. */
   readonly keepFor?: Duration
   /** How long a duplicate waits for the first call. Then it fails with `timeout`. Default `'30s'`. */
   readonly waitTimeout?: Duration
+  /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
 }
 
-/** Its signal fires if this process loses the key, so that another may run the work. */
+/**
+ * The function that `once` runs. Its signal fires if this process loses its claim on the key; another process
+ * may then run it.
+ */
 export type OnceWork<Result> = (context: { readonly signal: AbortSignal }) => Result | Promise<Result>
 
 export interface IdempotencyParts {

@@ -25,6 +25,7 @@ export type {
   Winner,
 } from './sagas/saga.ts'
 export type { SagaOptions } from './sagas/saga-driver.ts'
+export type { TypedSaga, TypedSagaHandle } from './sagas/typed-signals.ts'
 export type { SagaHandle, SignalOptions, StartOptions } from './sagas/saga-handle.ts'
 export type { SagaStatus, StepStatus } from './sagas/saga-status.ts'
 export type { SagaPage, SagaQuery } from './sagas/search.ts'
@@ -47,7 +48,10 @@ export {
   TransactionService,
 } from './transaction-service.ts'
 
-/** A party behind a URL, in any language. In Node.js, `answerCoordinator` is the other end. */
+/**
+ * Creates a participant that is called over HTTP, and can be written in any language. In Node.js, serve it
+ * with `answerCoordinator`.
+ */
 export function httpParticipant<Payload = unknown>(
   url: string,
   options: { readonly headers?: Readonly<Record<string, string>>; readonly fetch?: Fetch } = {},
@@ -57,7 +61,10 @@ export function httpParticipant<Payload = unknown>(
 
 const logger = new NodeLogger('warn')
 
-/** The other end: give it the parsed body of the request, after you have checked who calls. */
+/**
+ * Handles a request from an `httpParticipant`, and returns the status and body to send. Authenticate the
+ * caller first, and pass the parsed request body.
+ */
 export function answerCoordinator(participant: Participant<never>, body: unknown): Promise<ParticipantReply> {
   return replyOf(simulatedPlace()?.world ?? { logger }, participant, body)
 }

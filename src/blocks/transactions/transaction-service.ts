@@ -32,7 +32,6 @@ import { decidedBranches, type StoreChanges, StoreLedger } from './commit/store-
 import { IdempotentCall, type OnceOptions, type OnceWork, storedAnswers } from './idempotency.ts'
 import { checkOrder, choreographed, type OwnStep, type StepResults } from './sagas/choreography.ts'
 import { endedHistories } from './sagas/history.ts'
-import type { Saga } from './sagas/saga.ts'
 import { SagaDriver, type SagaOptions, type SagaPlace } from './sagas/saga-driver.ts'
 import { type HandleParts, SagaHandle } from './sagas/saga-handle.ts'
 import { QueuedSagaJobs, type SagaJobs } from './sagas/saga-jobs.ts'
@@ -47,6 +46,7 @@ import {
 } from './sagas/saga-record.ts'
 import type { SagaDefinition } from './sagas/saga-run.ts'
 import { type SagaPage, type SagaQuery, searchSagas } from './sagas/search.ts'
+import type { SagaFor, SagaHandleFor } from './sagas/typed-signals.ts'
 import { readUnfinished, type Unfinished } from './sagas/unfinished.ts'
 import type { Inbox, InboxOptions } from './sql/inbox.ts'
 import type { Outbox, Running } from './sql/outbox.ts'
@@ -54,18 +54,24 @@ import type { OutboxSink } from './sql/relay.ts'
 import type { SqlDatabase } from './sql/sql-database.ts'
 import { SqlTable, type TableOptions } from './sql/sql-table.ts'
 
-/** A decision that the store forgets leaves the parties in doubt for ever. */
+/**
+ * The guarantees that transactions require of the engine. They include `durable`, because a lost decision
+ * would block participants forever.
+ */
 export const transactionRequirements: Requirements = {
   recipe: 'transactions',
   needs: [...queueRequirements.needs, 'durable'],
 }
 
 export interface CoordinatorOptions extends Pick<SagaOptions, 'concurrency'> {
-  /** False: this process starts transactions, and leaves driving them to others. Default true. */
+  /**
+   * Whether this process runs transactions. If false, it only starts them for other processes to run. Default
+   * true.
+   */
   readonly drives?: boolean
-  /** Default `'2pc'`. Transactions under way keep theirs. */
+  /** The commit protocol. Transactions in flight keep the one they started with. Default `'2pc'`. */
   readonly protocol?: CommitProtocol
-  /** For each call of a party. Default `'10s'`. */
+  /** The time limit for each call to a participant. Default `'10s'`. */
   readonly timeout?: Duration
 }
 
@@ -81,7 +87,7 @@ export class TransactionService extends Service {
   readonly #parts: HandleParts
   readonly #ttlMs: number
 
-  /** `jobs` is for the test kit. */
+  /** Creates the service. Only the test kit passes `jobs`. */
   constructor(options: QueueServiceOptions, jobs?: SagaJobs) {
     super('transactions', transactionRequirements, options, [SagaHandle])
     const { store, world } = this
@@ -107,18 +113,39 @@ export class TransactionService extends Service {
     }
   }
 
-  /** Defines a saga, and drives those of its name in this process. Without `body` it only starts and steers them. */
-  saga<Input = unknown, Result = unknown>(
+  /**
+   * Defines a durable workflow (saga), and starts a worker for it in this process. If a step fails for good
+   * and `body` does not catch the error, the steps are compensated. `body` must be deterministic: see
+   * {@link Saga}. Omit it to get a handle without a worker.
+   * To type signals, pass a map from their names to their payloads as `Signals`.
+   * @throws `invalid-argument` if the name or an option is invalid.
+   *
+   * @example
+   * ```ts
+   * const signups = althing.workflows.saga('signup', async (saga, email: string) => {
+   *   await saga.step('create', () => althing.store.put(`users/${email}`, {}), {
+   *     compensate: () => althing.store.delete(`users/${email}`),
+   *   })
+   *   await saga.step('welcome', () => console.log(`welcome, ${email}`))
+   *   return email
+   * })
+   * await signups.run('ada@example.com', { id: 'signup-ada' })
+   * ```
+   */
+  saga<Input = unknown, Result = unknown, Signals = unknown>(
     name: string,
-    body?: (saga: Saga, input: Input) => Promise<Result>,
+    body?: (saga: SagaFor<Signals>, input: Input) => Promise<Result>,
     options: SagaOptions = {},
-  ): SagaHandle<Input, Result> {
+  ): SagaHandleFor<Input, Result, Signals> {
     const handle = new SagaHandle<Input, Result>(this.#parts, name, { kind: 'saga', queue: queueOf(name) })
     if (body !== undefined) this.#drive({ name }, body as SagaDefinition['body'], options, true)
-    return handle
+    return handle as SagaHandleFor<Input, Result, Signals>
   }
 
-  /** A saga that travels from service to service as a message. All name the same `order`; each gives only its own `steps`. */
+  /**
+   * Defines a saga whose steps run in different services. Every service passes the same `order`, and only its
+   * own `steps`.
+   */
   choreography<Input = unknown>(
     name: string,
     order: readonly string[],
@@ -141,7 +168,10 @@ export class TransactionService extends Service {
     return handle
   }
 
-  /** Changes several parties together. Any process with a coordinator of this name finishes what another has left. */
+  /**
+   * Defines a distributed transaction across several participants. If a process crashes, any other with a
+   * coordinator of this name finishes its transactions.
+   */
   coordinator<Parties extends Participants>(
     name: string,
     participants: Parties,
@@ -166,7 +196,10 @@ export class TransactionService extends Service {
     return handle
   }
 
-  /** Lets one party of a three-phase commit decide with the others when the coordinator is silent for `patience`. Unsafe in a partition. */
+  /**
+   * Lets the participants of a three-phase commit decide by themselves if the coordinator is silent for
+   * `patience` (default `'30s'`). This is unsafe during a network partition.
+   */
   standIn(party: string, participants: Participants, patience: Duration = '30s'): Running {
     checkParticipants(participants, '3pc')
     if (participants[party]?.undecided === undefined)
@@ -177,13 +210,13 @@ export class TransactionService extends Service {
     )
   }
 
-  /** A party whose data are in this store. */
+  /** Creates a participant whose data is in this store. */
   storeParticipant<Payload>(work: BranchWork<StoreChanges, Payload>): Participant<Payload> {
     this.#keepSwept(decidedBranches)
     return ledgerParticipant(new StoreLedger(this.store, this.world), work)
   }
 
-  /** A party that adds its payload to a queue of this store, once, when the transaction commits. */
+  /** Creates a participant that adds its payload to a queue exactly once, when the transaction commits. */
   queueParticipant<Payload>(queue: Pick<Queue<Payload>, 'writes'>): Participant<Payload> {
     return this.storeParticipant<Payload>({
       // Data that the queue would refuse must be a no, not a commit that fails.
@@ -192,7 +225,10 @@ export class TransactionService extends Service {
     })
   }
 
-  /** A party in PostgreSQL, MySQL or SQLite, with a fence row in table `althing_branches`. */
+  /**
+   * Creates a participant in PostgreSQL, MySQL or SQLite. It tracks its transactions in the table
+   * `althing_branches`.
+   */
   async sqlParticipant<Connection, Payload>(
     database: SqlDatabase<Connection>,
     work: BranchWork<Connection, Payload>,
@@ -205,7 +241,10 @@ export class TransactionService extends Service {
     return participant
   }
 
-  /** A party on PostgreSQL's `PREPARE TRANSACTION`, for `2pc` and `tcc`. `work` does the whole change. */
+  /**
+   * Creates a participant that uses PostgreSQL's `PREPARE TRANSACTION`, for `2pc` and `tcc`. `work` makes the
+   * whole change.
+   */
   async preparedParticipant<Connection, Payload>(
     database: SqlDatabase<Connection>,
     work: (connection: Connection, payload: Payload) => unknown,
@@ -215,7 +254,10 @@ export class TransactionService extends Service {
     return await preparedParticipant(this.#table(database, 'branches', options), work)
   }
 
-  /** `name` tells it from the outboxes of other databases. The table is `althing_outbox` by default. */
+  /**
+   * Opens a transactional outbox, whose messages are sent only if your SQL transaction commits. Use a
+   * different `name` for each database. The default table is `althing_outbox`.
+   */
   async outbox<Connection>(
     name: string,
     database: SqlDatabase<Connection>,
@@ -246,7 +288,10 @@ export class TransactionService extends Service {
     })
   }
 
-  /** The table is `althing_inbox` by default. */
+  /**
+   * Opens an inbox, which deduplicates incoming messages in your SQL database. The default table is
+   * `althing_inbox`.
+   */
   async inbox<Connection>(
     database: SqlDatabase<Connection>,
     options: InboxOptions = {},
@@ -264,7 +309,17 @@ export class TransactionService extends Service {
     return inbox
   }
 
-  /** Runs the work once for a key of this operation, and gives every duplicate the same answer, as JSON. Failures are not stored. */
+  /**
+   * Runs `work` under an idempotency key, and returns its stored JSON result to every duplicate call. After a
+   * failure or a crash, the next call runs it again.
+   * @throws `conflict` if the key was used with a different `request`, or `timeout` after `waitTimeout`.
+   *
+   * @example
+   * ```ts
+   * declare function createOrder(): Promise<string>
+   * console.log(await althing.transactions.once('create-order', { key: 'request-17' }, createOrder))
+   * ```
+   */
   async once<Result>(operation: string, options: OnceOptions, work: OnceWork<Result>): Promise<Result> {
     assertKnownOptions(options, ['key', 'caller', 'request', 'keepFor', 'waitTimeout', 'signal'])
     this.#keepSwept(storedAnswers)
@@ -289,7 +344,7 @@ export class TransactionService extends Service {
     }
   }
 
-  /** The saga that has this record half done, if any. */
+  /** Returns the saga that holds this semantic lock (see `saga.lock`), if any. */
   async lockedBy(
     lock: string,
     options?: CallOptions,
@@ -305,7 +360,10 @@ export class TransactionService extends Service {
     return isAbsent(keys.locks + keySegment('lock', lock))
   }
 
-  /** Counts all that have not ended, and shows those that most need a look (`limit`, default 100). */
+  /**
+   * Counts unfinished sagas and transactions, and lists up to `limit` (default 100), parked and failing ones
+   * first.
+   */
   async unfinished({
     limit = 100,
     ...options
@@ -320,7 +378,7 @@ export class TransactionService extends Service {
     return await searchSagas(this.#parts, query)
   }
 
-  /** Takes no more sagas, and resolves when those in this process have ended or wait. */
+  /** Stops taking sagas, and resolves once those running in this process have ended or are waiting. */
   async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     await untilAborted(this.#driver.drain(), signal)
   }

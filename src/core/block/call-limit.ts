@@ -7,6 +7,7 @@ import type { World } from '../contracts/world.ts'
 export interface WaitOptions {
   /** Default 1 minute; then `timeout`. */
   readonly waitTimeout?: Duration
+  /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
 }
 

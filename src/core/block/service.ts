@@ -12,6 +12,7 @@ import { followRange } from './range-follower.ts'
 
 export interface ServiceOptions {
   readonly store: Store
+  /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: World
   /** Default: one of its own, closed with the service. Share one among the services of a process. */
   readonly keeper?: LeaseKeeper

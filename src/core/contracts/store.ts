@@ -148,6 +148,7 @@ export interface StoreCapabilities {
 export type LeaseId = number
 
 export interface CallOptions {
+  /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
   readonly timeoutMs?: number
 }
@@ -229,6 +230,7 @@ export interface KeyRange {
 export interface RangeRequest extends KeyRange {
   /** Default 0: no bound on the number (the reply's bytes are bounded all the same, see {@link storeLimits}). */
   readonly limit?: number
+  /** The sort order of the keys. Default `'ascending'`. */
   readonly order?: 'ascending' | 'descending'
   /** Values are left out (empty). */
   readonly keysOnly?: boolean
@@ -241,13 +243,13 @@ export interface RangeRequest extends KeyRange {
 export interface KeyValue {
   readonly key: ByteString
   readonly value: Uint8Array
-  /** Revision at which the key was made (since it last did not exist). */
+  /** The revision at which the key was most recently created. */
   readonly createRevision: number
-  /** Revision of its last change. */
+  /** The revision of the key's last change. */
   readonly modRevision: number
-  /** 1 at creation, one more with each put. */
+  /** The number of writes since the key was created, starting at 1. */
   readonly version: number
-  /** 0 when the key hangs on no lease. */
+  /** The lease that the key is attached to, or 0 for none. */
   readonly lease: LeaseId
 }
 
@@ -257,7 +259,7 @@ export interface RangeReply {
   readonly kvs: readonly KeyValue[]
   /** Number of keys in the range, whatever the limit. */
   readonly count: number
-  /** `limit`, or the bound on a reply's bytes, cut the list. */
+  /** True if more keys match than were returned. */
   readonly more: boolean
 }
 
@@ -333,12 +335,13 @@ export interface LeaseStatus extends LeaseGrant {
 }
 
 export interface WatchRequest extends KeyRange {
-  /** The first revision wanted. Default: the one after the newest at the moment the watch is set. */
+  /** The first revision to report. Default: only changes made after the watch starts. */
   readonly fromRevision?: number
-  /** Events carry the key as it was before. */
+  /** Includes the previous value with each change. Default false. */
   readonly previous?: boolean
   /** Report the newest revision too when nothing happens (`kind: 'progress'`), about every `progressMs`. Default: never. */
   readonly progressMs?: number
+  /** Ends the watch. */
   readonly signal?: AbortSignal
 }
 

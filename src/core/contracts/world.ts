@@ -104,6 +104,7 @@ export interface ConnectOptions {
    * overtaken on its own. The Node world gives TCP's stream for both; the simulated world makes use of the licence.
    */
   readonly delivery?: 'stream' | 'datagram'
+  /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
   /** Default 5000. */
   readonly timeoutMs?: number
@@ -213,6 +214,7 @@ export interface Probes {
 
 export interface ProbeOptions {
   readonly timeoutMs: number
+  /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
 }
 

@@ -6,11 +6,14 @@ import { storedJson } from '../contracts/values.ts'
 /** Turns values into bytes and back. */
 export interface Codec<Value> {
   encode(value: Value): Uint8Array
-  /** Throws on bytes that are no value of the type. */
+  /** Decodes a stored value, and throws if the bytes are invalid. */
   decode(bytes: Uint8Array): Value
 }
 
-/** JSON. A whole number beyond 2^53 is a `bigint`, so ids keep all their digits. What JSON would lose is refused: a `Map`, `NaN`. */
+/**
+ * Encodes values as JSON. Integers beyond 2^53 are read as `bigint`. Values that JSON cannot represent, such
+ * as a `Map` or `NaN`, are rejected.
+ */
 export const jsonCodec: Codec<unknown> = {
   encode: (value) => {
     const text = storedJson('value', value)
@@ -21,8 +24,8 @@ export const jsonCodec: Codec<unknown> = {
 }
 
 /**
- * The default: {@link jsonCodec}, but bytes that are no JSON are read as text. So a program also reads what others wrote as plain text
- * (`althing put greeting hello`).
+ * The default codec. It works like {@link jsonCodec}, but reads invalid JSON as a string, such as the value
+ * of `althing put greeting hello`.
  */
 export const plainCodec: Codec<unknown> = {
   encode: jsonCodec.encode,
@@ -36,6 +39,7 @@ export const plainCodec: Codec<unknown> = {
   },
 }
 
+/** Encodes strings as UTF-8. */
 export const textCodec: Codec<string> = {
   encode: (value: unknown) => {
     if (['number', 'bigint', 'boolean'].includes(typeof value)) return bytesFromText(String(value))
@@ -47,6 +51,7 @@ export const textCodec: Codec<string> = {
   decode: textFromBytes,
 }
 
+/** Stores bytes unchanged. */
 export const bytesCodec: Codec<Uint8Array> = {
   encode: (value) => {
     if (!(value instanceof Uint8Array)) throw invalidArgument('value', value, 'a Uint8Array')

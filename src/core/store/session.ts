@@ -9,17 +9,20 @@ const tokenCharsMax = 16_384
 export class Session implements StoreSession {
   readonly #counters = new Map<string, number>()
 
-  /** Without a token, or with an empty one, it has seen nothing. Throws `invalid-argument` for a text that is no token. */
+  /**
+   * Restores a session from its token, or starts an empty one. Throws `invalid-argument` if the token is
+   * malformed.
+   */
   constructor(token?: string | null) {
     if (token !== undefined && token !== null && token !== '') this.add(token)
   }
 
-  /** Needs no escaping in a cookie, a header or a URL. It holds no keys and no values. */
+  /** The serialized session. It is safe in a cookie, header or URL, and contains no keys or values. */
   get token(): string {
     return ['1', ...[...this.#counters].map(([name, value]) => `${name}-${value.toString(36)}`)].join('~')
   }
 
-  /** From now on it has seen all that the session with this token had seen. */
+  /** Merges another session's token into this session, so that reads reflect what either has seen. */
   add(token: string): void {
     const isToken = typeof token === 'string' && token.length <= tokenCharsMax && tokenForm.test(token)
     const counters = (isToken ? token.split('~').slice(1) : []).map((counter) => {

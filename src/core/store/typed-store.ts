@@ -38,42 +38,51 @@ const putOptionNames = ['lease', ...deleteOptionNames]
 
 type StoreWriteOptions = ReplicaOptions & WriteOptions
 
-/** A key and its value as the application sees them. See `KeyValue` for the revisions. */
+/** A key with its decoded value and revisions. */
 export interface Item<Value> {
   readonly key: string
   readonly value: Value
+  /** The revision at which the key was most recently created. */
   readonly createRevision: number
+  /** The revision of the key's last change. */
   readonly modRevision: number
+  /** The number of writes since the key was created, starting at 1. */
   readonly version: number
-  /** 0: none. */
+  /** The lease that the key is attached to, or 0 for none. */
   readonly lease: LeaseId
 }
 
 export interface PutOptions extends StoreWriteOptions {
-  /** The key is deleted with this lease. */
+  /** Attaches the key to a lease. The key is deleted when the lease ends. */
   readonly lease?: LeaseId
-  /** Only if the key's mod revision is this (0: only if it does not exist); otherwise `conflict`. */
+  /**
+   * Writes only if the key's `modRevision` equals this, and otherwise fails with `conflict`. Pass 0 to
+   * require that the key does not exist.
+   */
   readonly ifRevision?: number
 }
 
 export interface DeleteOptions extends StoreWriteOptions {
-  /** Only if the key's mod revision is this; otherwise `conflict`. */
+  /** Deletes only if the key's `modRevision` equals this, and otherwise fails with `conflict`. */
   readonly ifRevision?: number
 }
 
 export interface ListOptions extends ReadOptions {
+  /** The maximum number of items to return. */
   readonly limit?: number
+  /** The sort order of the keys. Default `'ascending'`. */
   readonly order?: 'ascending' | 'descending'
-  /** As of this revision. */
+  /** Reads the keys as they were at this revision. Default: the latest. */
   readonly revision?: number
-  /** First key wanted (included), to go on where a page ended: in descending order the greatest. */
+  /** The key to start at (inclusive), for pagination. In descending order, it is the greatest key. */
   readonly from?: string
 }
 
 export interface List<Value> {
   readonly items: readonly Item<Value>[]
-  /** Number of keys with the prefix, from `from` on in the order of the list, whatever the limit. */
+  /** The number of matching keys, starting at `from` and ignoring `limit`. */
   readonly count: number
+  /** True if more keys match than were returned. */
   readonly more: boolean
   readonly revision: number
 }
@@ -95,10 +104,11 @@ export type Change<Value> =
     }
 
 export interface WatchOptions {
-  /** The first revision wanted; default: the one after the newest. */
+  /** The first revision to report. Default: only changes made after the watch starts. */
   readonly fromRevision?: number
-  /** Changes carry the item as it was before. */
+  /** Includes the previous value with each change. Default false. */
   readonly previous?: boolean
+  /** Ends the watch. */
   readonly signal?: AbortSignal
 }
 
@@ -111,15 +121,19 @@ export interface Condition {
 }
 
 /**
- * The store with text keys and typed values. Guarantees are those of the `Store` below it: linearizable reads and writes, unless asked otherwise.
- * Every failure is an `AlthingError`; a value that the codec cannot read is `corrupt` and names the key.
+ * A key-value store with string keys and typed values. Reads and writes are linearizable by default. Calls
+ * reject with an `AlthingError`, whose code is `corrupt` if a value cannot be decoded.
  */
 export class TypedStore<Value = unknown> {
+  /** The low-level store, whose keys and values are bytes. */
   readonly raw: Store
   readonly #codec: Codec<Value>
   readonly #clock: Clock | undefined
 
-  /** With `clock`, {@link update} keeps its time limit over all its attempts; without, each of its calls has the limit to itself. */
+  /**
+   * Wraps a raw store. With `clock`, the timeout of {@link update} covers all its attempts rather than each
+   * request.
+   */
   constructor(raw: Store, codec: Codec<Value> = plainCodec as Codec<Value>, clock?: Clock) {
     this.raw = raw
     this.#codec = codec
@@ -127,11 +141,32 @@ export class TypedStore<Value = unknown> {
     traceMethods('store', TypedStore)
   }
 
-  /** The same store, seen through another codec. */
+  /**
+   * Returns a view of this store that uses another codec.
+   *
+   * @example
+   * ```ts
+   * import { textCodec } from 'althing'
+   * await althing.store.as(textCodec).put('greeting', 'hello')
+   * ```
+   */
   as<Other>(codec: Codec<Other>): TypedStore<Other> {
     return new TypedStore(this.raw, codec, this.#clock)
   }
 
+  /**
+   * Reads a key. Returns its value and revisions, or `undefined` if it does not exist. Pass `revision` to
+   * read a past value.
+   *
+   * @example
+   * ```ts
+   * const item = await althing.store.get<{ name: string }>('users/1')
+   * console.log(item?.value.name)
+   * ```
+   */
+  get(key: string, options?: ReadOptions & { readonly revision?: number }): Promise<Item<Value> | undefined>
+  /** Reads a key whose value you know to be a `T`, or returns `undefined`. The type is not checked at run time. */
+  get<T extends Value>(key: string, options?: ReadOptions & { readonly revision?: number }): Promise<Item<T> | undefined>
   async get(
     key: string,
     options: ReadOptions & { readonly revision?: number } = {},
@@ -156,7 +191,15 @@ export class TypedStore<Value = unknown> {
     return { ...found, values: found.values.map((value) => this.#item({ ...blank, value }).value) }
   }
 
-  /** Items whose key starts with `prefix`, ordered bytewise. */
+  /**
+   * Lists the items whose keys start with `prefix`, in byte order.
+   *
+   * @example
+   * ```ts
+   * const { items } = await althing.store.list('users/', { limit: 100 })
+   * for (const { key, value } of items) console.log(key, value)
+   * ```
+   */
   async list(prefix: string, options: ListOptions = {}): Promise<List<Value>> {
     const { limit, order, revision, from, ...read } = options
     const range = listRange(prefix, order, from)
@@ -173,7 +216,16 @@ export class TypedStore<Value = unknown> {
     }
   }
 
-  /** Returns the new mod revision. */
+  /**
+   * Writes a value, and returns the key's new `modRevision`.
+   * @throws `conflict` if `ifRevision` does not match, or `too-large` if the key or value exceeds the limit.
+   *
+   * @example
+   * ```ts
+   * const revision = await althing.store.put('users/1', { name: 'Ada' })
+   * await althing.store.put('users/1', { name: 'Ada L.' }, { ifRevision: revision })
+   * ```
+   */
   put(key: string, value: Value, options: PutOptions = {}): Promise<number> {
     warnOfUnknownOptions(options, putOptionNames)
     return this.#put(key, value, options)
@@ -200,7 +252,15 @@ export class TypedStore<Value = unknown> {
     }
   }
 
-  /** Returns whether there was such a key. */
+  /**
+   * Deletes a key, and returns whether it existed.
+   * @throws `conflict` if `ifRevision` does not match.
+   *
+   * @example
+   * ```ts
+   * await althing.store.delete('users/1')
+   * ```
+   */
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
     warnOfUnknownOptions(options, deleteOptionNames)
     const { ifRevision, ...call } = options
@@ -229,9 +289,15 @@ export class TypedStore<Value = unknown> {
   }
 
   /**
-   * Reads the item, lets `change` make a new value of it (`undefined` deletes it), and writes that if nobody was faster; otherwise again. `change` may
-   * be called several times. A key on a lease stays on it. Throws `conflict` after 100 attempts, and `timeout` when `timeoutMs` (default 5000) have passed over all of them; the outcome of
-   * both is `none`.
+   * Atomically replaces a value with the result of `change`; `undefined` deletes the key. If another write
+   * comes first, `change` runs again. The key keeps its lease.
+   * @throws `conflict` after 100 attempts, or `timeout` once the attempts have used up `timeoutMs` (default
+   * 5,000).
+   *
+   * @example
+   * ```ts
+   * await althing.store.update('visits', (count) => Number(count ?? 0) + 1)
+   * ```
    */
   async update(
     key: string,
@@ -271,21 +337,55 @@ export class TypedStore<Value = unknown> {
     }
   }
 
-  /** Starts a transaction: `if` conditions, `then` and `else` operations, `commit`. */
+  /**
+   * Builds an atomic transaction from conditions and operations. Call `commit()` to run it.
+   *
+   * @example
+   * ```ts
+   * const { succeeded } = await althing.store.transaction().ifAbsent('owner').thenPut('owner', 'ada').commit()
+   * console.log(succeeded)
+   * ```
+   */
   transaction(): Transaction<Value> {
     return new Transaction(this.raw, this.#codec)
   }
 
-  /** Changes of one key, in order, each once. The watch is set when the loop begins, and ends when the signal fires, the store is closed or the loop is left. */
+  /**
+   * Yields each change of a key, in order. The watch starts when iteration begins. It ends when the signal
+   * fires, the store closes or you leave the loop.
+   *
+   * @example
+   * ```ts
+   * for await (const change of althing.store.watch('mode', { signal })) {
+   *   if (change.type === 'put') console.log(change.item.value)
+   * }
+   * ```
+   */
   watch(key: string, options: WatchOptions = {}): AsyncIterable<Change<Value>> {
     return this.#watch({ key: storedKeyFrom(key) }, options)
   }
 
-  /** Changes of all keys with the prefix. */
+  /**
+   * Like {@link watch}, for all keys that start with `prefix`.
+   *
+   * @example
+   * ```ts
+   * for await (const change of althing.store.watchPrefix('users/', { signal })) console.log(change.type)
+   * ```
+   */
   watchPrefix(prefix: string, options: WatchOptions = {}): AsyncIterable<Change<Value>> {
     return this.#watch(prefixRange(prefix), options)
   }
 
+  /**
+   * Creates a lease that expires after `ttl` and then deletes its keys. It is not renewed automatically.
+   *
+   * @example
+   * ```ts
+   * const lease = await althing.store.grantLease('10m')
+   * await althing.store.put('codes/ada', 4711, { lease })
+   * ```
+   */
   async grantLease(ttl: Duration, options: CallOptions = {}): Promise<LeaseId> {
     const ttlMs = durationArgument('ttl', ttl)
     return (await this.raw.grantLease({ ttlMs }, options)).lease
@@ -334,8 +434,13 @@ export class Transaction<Value> {
     return transaction.#store
   }
 
-  /** All conditions must hold for `then` to be done. */
+  /**
+   * Adds a condition. The `then` operations run if all conditions hold, and the `else` operations otherwise.
+   */
   if(key: string, target: 'value', op: CompareOp, value: Value): this
+  /**
+   * Adds a condition. The `then` operations run if all conditions hold, and the `else` operations otherwise.
+   */
   if(
     key: string,
     target: 'version' | 'createRevision' | 'modRevision' | 'lease',
@@ -354,34 +459,41 @@ export class Transaction<Value> {
     return this
   }
 
+  /** Adds the condition that the key does not exist. */
   ifAbsent(key: string): this {
     return this.if(key, 'createRevision', '=', 0)
   }
 
+  /** Adds the condition that the key exists. */
   ifExists(key: string): this {
     return this.if(key, 'createRevision', '>', 0)
   }
 
+  /** Writes a value if all conditions hold. */
   thenPut(key: string, value: Value, lease: LeaseId = 0): this {
     this.then.push({ op: 'put', key: keyFrom(key), value: encodeValue(this.#codec, key, value), lease })
     return this
   }
 
+  /** Deletes a key if all conditions hold. */
   thenDelete(key: string): this {
     this.then.push({ op: 'delete', key: storedKeyFrom(key) })
     return this
   }
 
+  /** Reads a key if all conditions hold. */
   thenGet(key: string): this {
     this.then.push({ op: 'range', key: storedKeyFrom(key) })
     return this
   }
 
+  /** Writes a value if a condition fails. */
   elsePut(key: string, value: Value): this {
     this.else.push({ op: 'put', key: keyFrom(key), value: encodeValue(this.#codec, key, value) })
     return this
   }
 
+  /** Reads a key if a condition fails. */
   elseGet(key: string): this {
     this.else.push({ op: 'range', key: storedKeyFrom(key) })
     return this
@@ -405,7 +517,10 @@ export class Transaction<Value> {
     return { compare: this.compare, then: this.then, else: this.else }
   }
 
-  /** Returns which branch was taken and, for each `get` of it in order, the item (or `undefined`). */
+  /**
+   * Runs the transaction. `succeeded` says whether all conditions held, and `items` has the result of each
+   * read, in order.
+   */
   async commit(options: StoreWriteOptions = {}): Promise<{
     readonly succeeded: boolean
     readonly revision: number

@@ -10,6 +10,7 @@ import { PageCache, type PageStatistics } from './page-cache.ts'
 import { memoryStorage, type SharedPage, sharedStorage } from './page-storage.ts'
 
 export interface HttpCacheOptions {
+  /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: Pick<World, 'clock' | 'random' | 'timers' | 'logger'>
   /** A cache of `althing.caches`, which all processes share. Default: the memory of this process. */
   readonly cache?: Cache<SharedPage>

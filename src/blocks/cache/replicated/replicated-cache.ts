@@ -24,6 +24,7 @@ import { type Decision, Replica } from './replica.ts'
 import { decodeReplicaFrame, encodeReplicaFrame, type ReplicaMessage } from './replica-message.ts'
 
 export interface ReplicatedCacheDependencies {
+  /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'network' | 'logger'>
   /** The processes that share the cache: each that opens one of this name. */
   readonly members: Membership

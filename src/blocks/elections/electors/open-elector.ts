@@ -21,6 +21,7 @@ import { SavedState } from './saved-state.ts'
 
 export interface MemberElectorOptions {
   readonly algorithm: 'bully' | 'ring' | 'raft'
+  /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: World
   /** Nodes of another election that call the same address are turned away. */
   readonly election: string

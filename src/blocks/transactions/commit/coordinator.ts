@@ -14,7 +14,7 @@ export type CommitProtocol = (typeof commitProtocols)[number]
 
 export type Participants = Readonly<Record<string, Participant<never>>>
 
-/** What each party is asked to do. Those that are left out take no part. */
+/** The payload for each participant, by name. Omitted participants take no part in the transaction. */
 export type Payloads<Parties> = {
   readonly [Name in keyof Parties]?: Parties[Name] extends Participant<infer Payload> ? Payload : never
 }

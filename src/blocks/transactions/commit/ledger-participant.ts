@@ -2,12 +2,16 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { type BranchCall, type BranchState, branchStep } from '../../../protocols/commit/branch-rules.ts'
 import { type Branch, type Participant, refusedCall } from './participant.ts'
 
-/** A party's own work. Each function runs in a local transaction together with the fence, so its writes happen at most once for a branch. */
+/**
+ * A participant's business logic. Each function runs in a local transaction that also records the call, so
+ * its writes apply at most once per branch.
+ */
 export interface BranchWork<Local, Payload> {
-  /** Checks and reserves. Throwing votes no. */
+  /** Validates the payload and reserves resources. Throw to vote no. */
   prepare?(local: Local, payload: Payload): unknown
+  /** Applies the change, after all participants have voted yes. */
   commit?(local: Local, payload: Payload): unknown
-  /** Frees what `prepare` has reserved. Runs only if that has. */
+  /** Releases the resources that `prepare` reserved. It runs only if `prepare` succeeded. */
   abort?(local: Local, payload: Payload): unknown
   /** Undoes `prepare` and `commit`. Needed for protocol `saga` only. */
   compensate?(local: Local, payload: Payload): unknown

@@ -2,9 +2,9 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import { reject } from '../../queues/job-errors.ts'
 import type { BranchCall, BranchState } from '../../../protocols/commit/branch-rules.ts'
 
-/** One party's part of one transaction. */
+/** One participant's share of a distributed transaction. */
 export interface Branch {
-  /** `TRANSACTION.PARTY`, at most 100 characters. Never used again. */
+  /** A unique id of the form `<transaction>.<participant>`, with at most 100 characters. */
   readonly id: string
   /** Grows whenever another coordinator takes over. */
   readonly attempt: number
@@ -14,23 +14,27 @@ export interface Branch {
 }
 
 /**
- * One party of a transaction, under any protocol. Calls may come twice, late and out of order: `abort` before `prepare` must succeed, and that `prepare` must then
- * fail. The ready-made participants see to this. Throwing `reject(reason)` is a final no; other errors may be retried.
+ * A participant in a distributed transaction. Calls may be duplicated, delayed or reordered: an `abort`
+ * before `prepare` must succeed, and the late `prepare` must then fail. The built-in participants handle
+ * this. Throw `reject(reason)` to vote no; other errors may be retried.
  */
 export interface Participant<Payload = unknown> {
-  /** TCC's try. Once it resolves, `commit` must be able to succeed, also after a crash. */
+  /**
+   * Prepares the change ("try" in TCC). Once it resolves, `commit` must be able to succeed, even after a
+   * crash.
+   */
   prepare(branch: Branch, payload: Payload): Promise<void>
-  /** TCC's confirm. */
+  /** Commits the prepared change ("confirm" in TCC). */
   commit(branch: Branch): Promise<void>
-  /** TCC's cancel. */
+  /** Discards the prepared change ("cancel" in TCC). */
   abort(branch: Branch): Promise<void>
   /** For protocol `saga`: as `abort`, but also undoes a commit. */
   compensate?(branch: Branch): Promise<void>
   /** For `3pc`: notes that all have voted yes. */
   precommit?(branch: Branch): Promise<void>
-  /** For `3pc`. */
+  /** Returns the branch's current state. Only `3pc` needs it. */
   state?(branch: Branch): Promise<BranchState>
-  /** For a stand-in of `3pc`: up to a thousand branches that await their decision. */
+  /** Lists up to 1,000 branches that await a decision. Only `standIn` needs it. */
   undecided?(): Promise<readonly Branch[]>
 }
 

@@ -33,6 +33,7 @@ export class StoreChanges {
     this.#store = store
   }
 
+  /** Reads a value, or `undefined` if the key does not exist. */
   async get<Value = unknown>(name: string): Promise<Value | undefined> {
     const key = keyFrom(name)
     if (!this.#values.has(key)) {
@@ -44,10 +45,12 @@ export class StoreChanges {
     return bytes && (plainCodec.decode(bytes) as Value)
   }
 
+  /** Writes a value when the transaction commits. */
   put(name: string, value: unknown): void {
     this.add({ then: [{ op: 'put', key: keyFrom(name), value: plainCodec.encode(value) }] })
   }
 
+  /** Deletes a key when the transaction commits. */
   delete(name: string): void {
     this.add({ then: [deleteKey(keyFrom(name))] })
   }
@@ -64,7 +67,7 @@ export class StoreChanges {
     }
   }
 
-  /** All of it, as one transaction. */
+  /** All conditions and writes so far, as one transaction request. */
   get request(): { readonly compare: readonly Compare[]; readonly then: readonly Operation[] } {
     return { compare: this.#compare, then: [...this.#writes.values()] }
   }

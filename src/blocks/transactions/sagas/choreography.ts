@@ -10,8 +10,9 @@ export type StepResults = Readonly<Record<string, unknown>>
 
 /** One service's part in a choreography. */
 export interface ChoreographedStep<Input> extends Omit<StepOptions, 'compensate'> {
+  /** Performs the step. It runs at least once. */
   run(input: Input, context: StepContext & { readonly results: StepResults }): unknown
-  /** `results` lacks this step's own if it failed or was interrupted. */
+  /** Undoes the step. `results` has no entry for this step if it failed or was interrupted. */
   compensate?(input: Input, context: StepContext & { readonly results: StepResults }): unknown
 }
 

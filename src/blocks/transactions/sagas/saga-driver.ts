@@ -25,9 +25,15 @@ import { type SagaDefinition, SagaRun } from './saga-run.ts'
 import { startWrite } from './saga-start.ts'
 
 export interface SagaOptions {
-  /** How many this process drives at a time. Those that wait do not count. Default 100. */
+  /**
+   * The maximum number of sagas that this process runs at once. Sleeping and waiting sagas do not count.
+   * Default 100.
+   */
   readonly concurrency?: number
-  /** Failures of a compensation, or of a step past the point of no return, before it waits for an operator. Default 25: about seven minutes. */
+  /**
+   * How often a compensation, or a step past the point of no return, may fail before the saga is parked
+   * (paused for an operator). Default 25, which takes about seven minutes.
+   */
   readonly parkAfter?: number
 }
 

@@ -18,18 +18,24 @@ import { cancel, retry, skip, terminate } from './steering.ts'
 import { historyOf, type SagaHistory } from './timeline.ts'
 
 export interface StartOptions {
-  /** Makes it safe to start again: nothing is added while one of this id is known. */
+  /**
+   * The saga's id. Starting again with the same id does nothing while that saga is stored. Default: a
+   * generated id.
+   */
   readonly id?: string
-  /** It is undone unless it has ended, or passed its point of no return, by then. Default: none. */
+  /**
+   * Rolls the saga back unless it has ended or passed its point of no return within this time. Default: no
+   * limit.
+   */
   readonly timeout?: Duration
-  /** How long it is known after its end. Default `'1d'`. */
+  /** How long the saga's status and result are kept after it ends. Default `'1d'`. */
   readonly keepFor?: Duration
-  /** Ends the wait of `run`, not the saga. */
+  /** Cancels the wait of `run`. The saga itself continues. */
   readonly signal?: AbortSignal
 }
 
 export interface SignalOptions extends CallOptions {
-  /** Makes it safe to send again: a signal of the same name and key is dropped for the saga's `keepFor`. */
+  /** An idempotency key. Further signals with the same name and key are dropped for the saga's `keepFor`. */
   readonly key?: string
 }
 
@@ -43,7 +49,10 @@ export interface HandleParts extends SagaParts {
 
 const callOptionNames = ['signal', 'timeoutMs', 'fence']
 
-/** Starts, asks and steers the sagas or transactions of one name, from any process. An unknown id rejects with `not-found`. */
+/**
+ * Starts, queries and controls the workflows (sagas) or transactions of one name, from any process. Calls
+ * with an unknown id reject with `not-found`.
+ */
 export class SagaHandle<Input = unknown, Result = unknown> {
   readonly name: string
   readonly #parts: HandleParts
@@ -56,7 +65,16 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     sagaForms.set(this, form)
   }
 
-  /** Once this resolves, it runs to its end whatever happens to this process. */
+  /**
+   * Starts a saga without waiting for its result. Once this resolves, the saga is stored and survives a
+   * crash. `isNew` is false if the id already exists.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.workflows.saga<{ sku: string }>('order')
+   * await orders.start({ sku: 'book' }, { id: 'order-42' })
+   * ```
+   */
   async start(
     input: Input,
     options: StartOptions = {},
@@ -70,12 +88,25 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     return { id, isNew: await this.#parts.start(this.#pathOf(id), record) }
   }
 
-  /** `start`, then `result`. */
+  /**
+   * Starts a saga and waits for its result.
+   * @throws `failed` if the saga is rolled back or terminated.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.workflows.saga<{ sku: string }, string>('order')
+   * console.log(await orders.run({ sku: 'book' }))
+   * ```
+   */
   async run(input: Input, options: StartOptions = {}): Promise<Result> {
     return await this.result((await this.start(input, options)).id, options)
   }
 
-  /** Rejects with `failed` once it has been undone or terminated. Goes on waiting while it is parked. */
+  /**
+   * Waits for a saga to end, and returns its result. It keeps waiting while the saga is parked for an
+   * operator.
+   * @throws `failed` if the saga was rolled back or terminated.
+   */
   async result(id: string, { signal }: Pick<CallOptions, 'signal'> = {}): Promise<Result> {
     const path = this.#pathOf(id)
     const record = await this.#parts.ended(path, signal)
@@ -86,16 +117,23 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     })
   }
 
+  /** Returns the current state of a saga and its steps. */
   async status(id: string, options?: CallOptions): Promise<SagaStatus> {
     return statusOf(this.#pathOf(id), await this.#read(id, options))
   }
 
-  /** The status with times, input, results and stacks. It is JSON, and `replaySaga` takes it. */
+  /**
+   * Returns the status with timestamps, input, results and stack traces, as JSON. You can pass it to
+   * `replaySaga`.
+   */
   async history(id: string, options?: CallOptions): Promise<SagaHistory> {
     return historyOf(this.#pathOf(id), await this.#read(id, options))
   }
 
-  /** What it last gave to `setState`. This needs no worker, and works after its end too. */
+  /**
+   * Returns the value that the saga last passed to `setState`. This needs no worker, and also works after the
+   * saga ends.
+   */
   async state<State = unknown>(id: string, options?: CallOptions): Promise<State | undefined> {
     const path = this.#pathOf(id)
     const [open, kv = open] = await readKeys(
@@ -107,14 +145,25 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     return valueIn(recordIn<SagaRecord>(kv).shared) as State | undefined
   }
 
-  /** Queues a signal for its `waitFor(name)`. False: it has ended or is being undone, or `key` is a repeat. */
+  /**
+   * Sends a signal, which is stored until the saga calls `waitFor(name)`. Returns false if the saga has ended
+   * or is rolling back, or if `key` was already used.
+   *
+   * @example
+   * ```ts
+   * await althing.workflows.saga('order').signal('order-42', 'approved', { by: 'ada' })
+   * ```
+   */
   async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
     warnOfUnknownOptions(options, ['key', ...callOptionNames])
     const signal = signalOf(name, value, options.key)
     return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) !== 'dropped'
   }
 
-  /** Sends a signal. Unless a saga of this id is running, the same commit starts one with `input`, even in place of one that has ended. */
+  /**
+   * Sends a signal. If no saga with this id is running, it atomically starts one with `input`, replacing any
+   * that has ended.
+   */
   async signalWithStart(
     id: string,
     name: string,
@@ -131,22 +180,31 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   }
 
   /**
-   * True: it will be undone, once its running steps have ended. False: it is too late, or it is being undone already. With `force` a saga is undone even past
-   * its point of no return.
+   * Rolls a saga back once its running steps have ended. Returns false if it has ended, is already rolling
+   * back, or is past its point of no return. `force` ignores the point of no return.
+   *
+   * @example
+   * ```ts
+   * await althing.workflows.saga('order').cancel('order-42')
+   * ```
    */
   async cancel(id: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<boolean> {
     warnOfUnknownOptions(options, ['force', ...callOptionNames])
     return await cancel(this.#parts, this.#pathOf(id), options.force === true, callOf(options))
   }
 
-  /** Tries parked or failing work again now. A wait whose timeout has parked the saga begins again. False: there is none. */
+  /**
+   * Retries a parked or failing step now, or restarts a wait whose timeout parked the saga. Returns false if
+   * there is nothing to retry.
+   */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
     return await retry(this.#parts, this.#pathOf(id), options)
   }
 
   /**
-   * Says that work was done by hand: the parked step or compensation, or any unfinished `step`, which then gives `result`. If the code no longer fits the history,
-   * it goes on without the missing steps. False: there is nothing to skip.
+   * Marks the parked step or compensation as done by hand. With `step`, it marks that unfinished step, which
+   * then returns `result`. If the code no longer matches the history, the saga continues without the missing
+   * steps. Returns false if there is nothing to skip.
    */
   async skip(
     id: string,
@@ -157,13 +215,19 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     return await skip(this.#parts, this.#pathOf(id), what, callOf(options))
   }
 
-  /** Runs it again from `step`, by default from its start, in any state. Those steps get new idempotency keys, and their earlier effects are not undone. */
+  /**
+   * Runs a saga again from `step`, or from its start, whatever its state. The repeated steps get new
+   * idempotency keys, and their earlier effects are not undone.
+   */
   async restart(id: string, options: CallOptions & { readonly step?: string } = {}): Promise<void> {
     assertKnownOptions(options, ['step', ...callOptionNames])
     await restart(this.#parts, this.#pathOf(id), options.step, callOf(options))
   }
 
-  /** Ends it and its children at once, frees their locks, and undoes nothing. False: it has ended already. */
+  /**
+   * Stops a saga and its children immediately and releases their locks, without compensation. Returns false
+   * if it has already ended.
+   */
   async terminate(id: string, options: CallOptions & { readonly reason?: string } = {}): Promise<boolean> {
     assertKnownOptions(options, ['reason', ...callOptionNames])
     const reason = shortText('reason', options.reason, 300) ?? 'an operator ended it'

@@ -25,10 +25,10 @@ import type { JobWorker } from '../../queues/worker.ts'
 import { digestOf } from '../digest.ts'
 import { keys } from './saga-record.ts'
 
-/** Says "look at the record of this path". One job of a saga is active at a time. */
+/** A job that tells a worker to advance a saga. Only one job per saga is active at a time. */
 export interface SagaJob {
   readonly id: string
-  /** The path. */
+  /** The path of the saga's record. */
   readonly data: string
   readonly attempt: number
   readonly fence: Fence
@@ -42,7 +42,7 @@ export interface Wake {
   readonly path: string
   readonly id: string
   readonly delayMs?: number
-  /** It starts a saga, which a full store refuses. */
+  /** True if the job starts a saga. A full store refuses such jobs. */
   readonly isNewWork?: boolean
 }
 
@@ -53,7 +53,7 @@ export interface Write {
 
 /** What sagas need of queues. The test kit has its own, which skips time. */
 export interface SagaJobs {
-  /** Later ones sort higher. */
+  /** Generates an id that sorts after all earlier ones. */
   newId(): string
   /** Commits the write together with a job. False: a condition did not hold. */
   write(write: Write, wake: Wake, options?: WriteOptions): Promise<boolean>
@@ -61,11 +61,11 @@ export interface SagaJobs {
   remove(queue: string, id: string): Promise<unknown>
   /** Takes an active job from its worker. It comes again shortly. */
   interrupt(queue: string, id: string): Promise<unknown>
-  /** A job whose handler rejects comes again. */
+  /** Starts a worker. A job is redelivered if its handler rejects. */
   work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void
-  /** Told when a caller waits for the end of a saga. What it returns takes the place of that wait. */
+  /** Wraps a caller's wait for the end of a saga. */
   awaiting?<End>(path: string, end: Promise<End>): Promise<End>
-  /** Stands around each commit of a journal. */
+  /** Wraps each commit of a saga's history. */
   committing?<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome>
   drain(): Promise<void>
   close(): Promise<void>

@@ -72,72 +72,74 @@ export interface StepRecord extends Effort {
   /** Unique in its saga: a name that is used again gets `#2`, `#3` and so on. */
   readonly name: string
   readonly kind: (typeof stepKinds)[number]
-  /** Its place among the starts. */
+  /** The step's position in start order. */
   index: number
-  /** Its place among the outcomes that the function was given. A replay gives them in this order. */
+  /** The step's position in completion order, which a replay follows. */
   order?: number
   atMs: number
   endMs?: number
   /** Another member of its race came first. */
   isLost?: boolean
-  /** It calls a party of a commit, which knows it by the saga's nonce. */
+  /** True if the step calls a participant of a distributed transaction. */
   isBranch?: boolean
   /** Its idempotency key, if it ran before a restart. */
   key?: string
   child?: { readonly path: string; readonly mail: string; state: 'new' | 'started' | 'cancelled' | 'ended' }
   /** JSON text, so that the saga's code cannot change it afterwards. */
   result?: string
-  /** Absent where there is nothing to undo. */
+  /** The attempts to compensate the step, if it has a compensation. */
   undo?: Effort
-  /** Of the service that ran it, in a choreography. */
+  /** In a choreography, the queue of the service that ran the step. */
   readonly queue?: string
 }
 
 export const sagaKinds = ['saga', 'choreography', '2pc', '3pc', 'tcc'] as const
 export const sagaStates = ['running', 'compensating', 'completed', 'aborted', 'terminated'] as const
 
-/** All that is known of one saga or transaction. In the store, older steps and a large input lie in pages: see `history.ts`. */
+/** The stored record of a saga or transaction. Older steps and large inputs are stored in separate pages. */
 export interface SagaRecord {
   readonly kind: (typeof sagaKinds)[number]
-  /** Tells it from an earlier one with the same id. Idempotency keys start with it. */
+  /** Distinguishes this saga from earlier ones with the same id. Idempotency keys start with it. */
   nonce: string
   /** The nonce of the steps, once the compensations have their own. */
   stepNonce?: string
-  /** JSON text, as is `result`. */
+  /** The input, as JSON text. */
   input: string
+  /** The start time, in Unix milliseconds. */
   readonly atMs: number
+  /** The end time, in Unix milliseconds. */
   endMs?: number
   readonly deadlineMs?: number
   readonly keepMs: number
-  /** In the order of their starts. */
+  /** The steps, in start order. */
   readonly steps: StepRecord[]
   pages?: number
   /** Begun by version 0.1.0, or with `compatibility: '0.1'`. It ends under those rules, whichever process drives it. */
   rules?: '0.1' | undefined
   /** A replay must reach the steps from this index on. Absent until a worker newer than 0.1.0 has driven it. */
   checkedFrom?: number
-  /** Each with the number of steps before it. */
+  /** The `patched` markers, each with the number of steps before it. */
   patches?: readonly (readonly [name: string, steps: number])[]
   /** JSON text of `setState`. */
   shared?: string
-  /** Of its random values, after a restart has changed the nonce. */
+  /** The seed of the saga's random values. Set after a restart. */
   readonly seed?: string
   /** After `continueAsNew`: the number of this run, from 2, and its start. */
   readonly run?: { readonly number: number; readonly atMs: number }
-  /** Who gets a mail of this id when it ends. */
+  /** The parent saga, and the id of the message that it gets when this saga ends. */
   readonly parent?: { readonly path: string; readonly mail: string }
   /** Names under `keys.signals` that it has received. */
   takenSignals?: readonly string[]
   state: (typeof sagaStates)[number]
   /** Past the point of no return. */
   isFinal?: boolean
-  /** The number of steps before that point. It stays when the saga is undone all the same. */
+  /** The number of steps before the point of no return. */
   finalAt?: number
-  /** Why it is being undone. */
+  /** The reason for the rollback. */
   error?: string
-  /** Of the error that its function ended with. */
+  /** The stack trace of the error that the saga's function threw. */
   stack?: string
-  /** Why it waits for an operator. */
+  /** The reason why the saga is parked (paused for an operator). */
   parked?: string
   /** Its function hit a programming error in the last `passes` passes. A timer tries again, so it needs no operator. */
   bug?: {
@@ -149,7 +151,7 @@ export interface SagaRecord {
   result?: string
   /** The keys of the locks that it has asked for. */
   locks?: readonly string[]
-  /** The jobs of this queue drive it. */
+  /** The queue whose jobs run this saga. */
   queue: string
   /** The delayed job that will wake it. */
   timer?: string

@@ -17,8 +17,9 @@ export interface StepStatus {
   readonly name: string
   readonly state: (typeof stepStates)[number]
   readonly attempts: number
-  /** Its last answer, if that was no success. */
+  /** The error of the last attempt, if it failed. */
   readonly error?: string
+  /** When the next attempt starts, or the sleep or wait ends, in Unix milliseconds. */
   readonly dueMs?: number
 }
 
@@ -26,11 +27,11 @@ export interface SagaStatus
   extends Pick<SagaRecord, 'kind' | 'state' | 'atMs' | 'endMs' | 'error' | 'parked'> {
   readonly name: string
   readonly id: string
-  /** Absent while it can still go either way. */
+  /** Whether the transaction commits or aborts. Absent until that is decided. */
   readonly decision?: 'commit' | 'abort'
-  /** In a commit, each is one call to one party. */
+  /** The steps so far. In a commit protocol, each step is one call to a participant. */
   readonly steps: readonly StepStatus[]
-  /** The names of those that it is at. */
+  /** The names of the steps in progress. */
   readonly openSteps: readonly string[]
   /** What an operator can do without breaking a guarantee. `skip` says that the parked work was done by hand. */
   readonly actions: readonly (typeof sagaActions)[number][]

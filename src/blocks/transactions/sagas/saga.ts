@@ -4,19 +4,29 @@ import type { StoreChanges } from '../commit/store-ledger.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 
 export interface StepContext {
-  /** The same for all attempts of this step: pass it on as an idempotency key. A compensation has its own. */
+  /**
+   * An idempotency key to pass to the services that you call. It is the same for all attempts of this step.
+   * The compensation has a different key.
+   */
   readonly key: string
-  /** 1 at first. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
-  /** Grows whenever another process takes the saga over. */
+  /** A fencing token that increases whenever another process takes over the saga. */
   readonly token: number
+  /** Fires when this attempt should stop, for example after its timeout. */
   readonly signal: AbortSignal
 }
 
 export interface RunningStep extends StepContext {
-  /** What an earlier attempt last gave to `heartbeat`. It may be a second older than that attempt's end. */
+  /**
+   * The last value that an earlier attempt passed to `heartbeat`. Heartbeats from its final second may be
+   * missing.
+   */
   readonly progress: unknown
-  /** Says that the step is alive, and how far it is, as JSON. If the saga was cancelled, `signal` then fires. */
+  /**
+   * Reports that the step is alive, with optional JSON progress. If the saga was cancelled, `signal` then
+   * fires.
+   */
   heartbeat(this: void, progress?: unknown): void
 }
 
@@ -28,14 +38,18 @@ export interface CompensationContext extends StepContext {
 export interface StepOptions<Result = unknown> {
   /** Undoes the step. `result` is `undefined` if the step failed or was interrupted: it may or may not have happened. */
   compensate?(result: Result | undefined, context: StepContext): unknown
-  /** Default 3. Throwing `reject(reason)` ends them at once. */
+  /** The maximum number of attempts. Throw `reject(reason)` to fail without further retries. Default 3. */
   readonly attempts?: number
-  /** For each attempt. Default `'5m'`. */
+  /** The time limit for each attempt. Default `'5m'`. */
   readonly timeout?: Duration
 }
 
-/** The options as `saga.step` takes them: the compensation also gets `stepKey`. */
+/** Options for `saga.step`. */
 export interface SagaStepOptions<Result = unknown> extends StepOptions<Result> {
+  /**
+   * Undoes the step when the saga rolls back. `result` is `undefined` if the step failed or was interrupted,
+   * so its effect may or may not have happened.
+   */
   compensate?(result: Result | undefined, context: CompensationContext): unknown
   /** An attempt fails after so long without a heartbeat. With this, `timeout` has no default. */
   readonly heartbeatTimeout?: Duration
@@ -47,9 +61,12 @@ export interface TransactionOptions<Data, Result> extends Omit<StepOptions, 'com
 }
 
 export interface ChildOptions<Result> {
-  /** The step fails if this id is taken. Default: a new one. */
+  /** The child's id. The step fails if it is already in use. Default: a generated id. */
   readonly id?: string
-  /** As in `start`. */
+  /**
+   * Rolls the child back unless it has ended or passed its point of no return within this time. Default: no
+   * limit.
+   */
   readonly timeout?: Duration
   /** Undoes a child that has completed. One that is still running is cancelled, and undoes its own steps. */
   compensate?(result: Result, context: CompensationContext): unknown
@@ -67,57 +84,141 @@ export type Winner<Members> = {
 }[keyof Members]
 
 /**
- * What the function of a saga works with. After a crash or a wait the function runs again from its start, and finished steps return their stored results in the
- * order in which they came. So do everything inside steps, and await nothing else. A name that is used again, as in a loop, is a new step.
+ * The context of a workflow (saga). After a crash or a wait, the workflow function is replayed from its
+ * start, and finished steps return their stored results. It must therefore be deterministic: put all I/O
+ * inside steps, and await only calls of this context. Reusing a step name, as in a loop, creates a new step.
  */
 export interface Saga {
+  /** The id of this saga. */
   readonly id: string
-  /** Runs at least once. The result is JSON of up to 64 KiB. Use `Promise.all` for parallel steps. */
+  /**
+   * Runs a function with retries, and stores its result: JSON of up to 64 KiB. It runs at least once, so pass
+   * `key` on as an idempotency key. Use `Promise.all` for parallel steps.
+   *
+   * @example
+   * ```ts
+   * declare function charge(cents: number, key: string): Promise<string>
+   * declare function refund(chargeKey: string): Promise<void>
+   * althing.workflows.saga('pay', async (saga, cents: number) => {
+   *   return await saga.step('charge', ({ key }) => charge(cents, key), {
+   *     compensate: (_receipt, { stepKey }) => refund(stepKey),
+   *   })
+   * })
+   * ```
+   */
   step<Result>(
     name: string,
     run: (context: RunningStep) => Result | Promise<Result>,
     options?: SagaStepOptions<Result>,
   ): Promise<Result>
-  /** A step that takes effect exactly once: its writes to `althing.store` commit together with its result. */
+  /**
+   * Runs a step that takes effect exactly once: its writes to `althing.store` commit together with its
+   * result.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.saga('count', async (saga) => {
+   *   await saga.transaction('add', async (data) => {
+   *     data.put('total', ((await data.get<number>('total')) ?? 0) + 1)
+   *   })
+   * })
+   * ```
+   */
   transaction<Result>(
     name: string,
     run: (data: StoreChanges, context: StepContext) => Result | Promise<Result>,
     options?: TransactionOptions<StoreChanges, Result>,
   ): Promise<Result>
-  /** The same in a transaction of your SQL database, which also stores the result in table `althing_steps`. */
+  /**
+   * Runs a step that takes effect exactly once, in a transaction of your SQL database. That transaction also
+   * stores the result in the table `althing_steps`.
+   */
   transaction<Connection, Result>(
     name: string,
     database: SqlDatabase<Connection>,
     run: (connection: Connection, context: StepContext) => Result | Promise<Result>,
     options?: TransactionOptions<Connection, Result>,
   ): Promise<Result>
-  /** Starts another saga, once, and gives its result. Rejects with `failed` if that is rolled back. */
+  /**
+   * Starts a child saga exactly once, and waits for its result.
+   * @throws `failed` if the child is rolled back.
+   *
+   * @example
+   * ```ts
+   * const shipping = althing.workflows.saga<string, string>('shipping')
+   * althing.workflows.saga('order', (saga, sku: string) => saga.child('ship', shipping, sku))
+   * ```
+   */
   child<Input, Result>(
     name: string,
     saga: ChildSaga<Input, Result>,
     input: Input,
     options?: ChildOptions<Result>,
   ): Promise<Result>
-  /** Holds no process meanwhile. */
+  /**
+   * Waits on a durable timer, which survives restarts and occupies no worker.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.saga('trial', async (saga, user: string) => {
+   *   await saga.sleep('trial period', '14d')
+   *   await saga.step('remind', () => console.log(`remind ${user}`))
+   * })
+   * ```
+   */
   sleep(name: string, duration: Duration): Promise<void>
-  /** Takes the oldest signal of this name, even if that came first. Rejects with `timeout`. */
+  /**
+   * Waits for a signal with this name, and returns its payload. Signals sent earlier are buffered, and
+   * received oldest first.
+   * @throws `timeout` if none arrives within `timeout`. By default there is no limit.
+   *
+   * @example
+   * ```ts
+   * type Signals = { approved: { by: string } }
+   * const reviews = althing.workflows.saga<void, string, Signals>('review', async (saga) => {
+   *   return (await saga.waitFor('approved', { timeout: '3d' })).by
+   * })
+   * const { id } = await reviews.start()
+   * await reviews.signal(id, 'approved', { by: 'ada' })
+   * ```
+   */
   waitFor<Value = unknown>(name: string, options?: { readonly timeout?: Duration }): Promise<Value>
-  /** The first outcome among calls of `step`, `sleep`, `waitFor` and `child`. The others are cancelled: a wait that has lost takes no signal. */
+  /**
+   * Waits for the first of several `step`, `sleep`, `waitFor` or `child` calls to settle, and cancels the
+   * others. A cancelled `waitFor` consumes no signal.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.saga('invoice', async (saga) => {
+   *   const first = await saga.race({ paid: saga.waitFor('paid'), late: saga.sleep('due', '30d') })
+   *   return first.name
+   * })
+   * ```
+   */
   race<Members extends Readonly<Record<string, Promise<unknown>>>>(members: Members): Promise<Winner<Members>>
-  /** From here on nothing is undone: a failing step is retried, and at last parked for an operator. */
+  /**
+   * Disables rollback from here on. A step that fails afterwards is retried, and eventually parked for an
+   * operator.
+   */
   pointOfNoReturn(): Promise<void>
-  /** Marks a record as half done until the saga ends, also across crashes. Waits 30 s by default, then fails. */
+  /**
+   * Acquires a semantic lock, which the saga holds until it ends, even across crashes. Fails if the lock is
+   * not free within `waitTimeout` (default `'30s'`).
+   */
   lock(name: string, options?: { readonly waitTimeout?: Duration }): Promise<Fence>
   /** Ends this run as if it had completed, and starts the function again with an empty history. The id, the state and waiting signals stay. */
   continueAsNew(input?: unknown): Promise<never>
-  /** Guards a change of code: false in a saga that had passed this place before the change, otherwise true. */
+  /**
+   * Versions a change to the workflow's code. Returns false in sagas that passed this point before the
+   * change, and true in all others.
+   */
   patched(name: string): boolean
   /** Publishes JSON of up to 64 KiB, which others read with `state(id)`. */
   setState(value: unknown): void
-  /** In place of `Date.now()`: when the latest step or wait ended. A replay gives the same. */
+  /** A replay-safe `Date.now()`. Returns the time at which the latest step or wait ended. */
   now(): number
-  /** In place of `Math.random()`. A replay gives the same sequence. */
+  /** A replay-safe `Math.random()`. */
   random(): number
-  /** In place of `crypto.randomUUID()`. A replay gives the same sequence. */
+  /** A replay-safe `crypto.randomUUID()`. */
   uuid(): string
 }

@@ -12,24 +12,34 @@ import type { SagaParts } from './saga-parts.ts'
 import { keys, sagaStates } from './saga-record.ts'
 import { isFailing, type SagaStatus, statusOf } from './saga-status.ts'
 
-/** `open` is all that have not ended. `parked` includes those that a bug has suspended. */
+/**
+ * The states that you can search for. `open` matches all unfinished sagas. `parked` includes those suspended
+ * by a programming error.
+ */
 export const searchStates = ['open', 'failing', 'parked', ...sagaStates] as const
 
 export interface SagaQuery extends CallOptions {
+  /** Matches only sagas with this name. */
   readonly name?: string
+  /** Matches only sagas in this state. */
   readonly state?: (typeof searchStates)[number]
-  /** Since its start. */
+  /** Matches only sagas that started more than this long ago. */
   readonly olderThan?: Duration
+  /** Matches only sagas that started less than this long ago. */
   readonly newerThan?: Duration
-  /** Default 100, at most 1,000. */
+  /** The page size. Default 100, at most 1,000. */
   readonly limit?: number
+  /** The `cursor` of the previous page. */
   readonly cursor?: string
 }
 
 export interface SagaPage {
-  /** Unfinished ones first, then by name and id. Of a long history, `steps` has only the newest and the running ones. */
+  /**
+   * The matches: unfinished ones first, then by name and id. For long histories, `steps` has only the newest
+   * and the running steps.
+   */
   readonly transactions: readonly SagaStatus[]
-  /** Present if there may be more, even when this page is empty. */
+  /** Pass this to fetch the next page. More results may follow even if this page is empty. */
   readonly cursor?: string
 }
 

@@ -12,17 +12,23 @@ import { type SagaStatus, statusOf, type StepStatus } from './saga-status.ts'
 
 export interface StepHistory extends StepStatus {
   readonly kind: StepRecord['kind']
+  /** The start time, in Unix milliseconds. */
   readonly atMs: number
+  /** The end time, in Unix milliseconds. */
   readonly endMs?: number
-  /** What the function got from it, and as the how-manyth outcome. A compensation changes `state`, but not these. */
+  /**
+   * How the step ended; `lost` means that it lost a race. Unlike `state`, this does not change on
+   * compensation.
+   */
   readonly outcome?: 'done' | 'failed' | 'lost'
+  /** The step's position in completion order. */
   readonly order?: number
   readonly result?: unknown
-  /** Of its last failed attempt, even if a later one succeeded. */
+  /** The error of the last failed attempt, even if a later one succeeded. */
   readonly failure?: string
-  /** Of the last failure of the step or of its compensation. */
+  /** The stack trace of the last failure of the step or its compensation. */
   readonly stack?: string
-  /** Of its last heartbeat. */
+  /** The value of the step's last heartbeat. */
   readonly progress?: unknown
   readonly child?: { readonly name: string; readonly id: string }
 }
@@ -30,12 +36,12 @@ export interface StepHistory extends StepStatus {
 export interface SagaHistory extends Omit<SagaStatus, 'steps'> {
   readonly input?: unknown
   readonly result?: unknown
-  /** Of `setState`. */
+  /** The value last passed to `setState`. */
   readonly published?: unknown
-  /** Of the error that has undone, parked or suspended it. */
+  /** The stack trace of the error that rolled back, parked or suspended the saga. */
   readonly stack?: string
   readonly parent?: { readonly name: string; readonly id: string }
-  /** 1, and one more with each `continueAsNew`. */
+  /** The run number. It starts at 1, and each `continueAsNew` increments it. */
   readonly run: number
   readonly patches: readonly string[]
   readonly steps: readonly StepHistory[]

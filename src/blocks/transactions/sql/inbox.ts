@@ -24,7 +24,10 @@ export class Inbox<Connection> {
     this.#keepMs = keepMs
   }
 
-  /** Runs `handle` in a transaction that also notes the id. False: the message was handled before. */
+  /**
+   * Runs `handle` in a transaction that also records the message id. Returns false, without running it, for a
+   * duplicate.
+   */
   async once(id: string, handle: (connection: Connection) => unknown): Promise<boolean> {
     const table = this.#table
     const row = { id: digestOf([this.#consumer, checkedName('id', id)]), due_ms: table.inMs(this.#keepMs) }

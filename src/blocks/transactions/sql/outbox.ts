@@ -18,7 +18,10 @@ export interface Running extends AsyncDisposable {
 /** Messages that are sent if, and only if, the user's own transaction commits. */
 export class Outbox<Connection> {
   readonly #table: SqlTable<Connection>
-  /** Sends the messages until it is closed. Start it in every instance: one at a time works. */
+  /**
+   * Starts a relay, which sends the stored messages until it is closed. Start one in every instance; only one
+   * is active at a time.
+   */
   readonly relay: (options?: RelayOptions) => Running
 
   constructor(table: SqlTable<Connection>, relay: Outbox<Connection>['relay']) {
@@ -64,7 +67,10 @@ export class Outbox<Connection> {
     return id
   }
 
-  /** The first hundred messages that the relay has given up on. Later ones of their keys wait behind them. */
+  /**
+   * Lists the first 100 messages whose send attempts have all failed. They block later messages with the same
+   * key.
+   */
   async parked(): Promise<readonly (OutboxMessage & { readonly error: string })[]> {
     const { rows } = await this.#table.alone<OutboxRow>(
       'select message, error from TABLE where due_ms = ? order by seq limit 100',
@@ -79,7 +85,7 @@ export class Outbox<Connection> {
       .changed
   }
 
-  /** Removes a parked message. False: there is none of this id. */
+  /** Deletes a parked message. Returns false if none has this id. */
   async discard(id: string): Promise<boolean> {
     const sql = 'delete from TABLE where due_ms = ? and id = ?'
     return (await this.#table.alone(sql, neverMs, checkedName('id', id))).changed > 0

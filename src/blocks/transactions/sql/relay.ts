@@ -15,9 +15,9 @@ import { withinTime } from '../within-time.ts'
 import { neverMs, type SqlTable } from './sql-table.ts'
 
 export interface OutboxMessage {
-  /** The same at each delivery: give it to `inbox.once`. */
+  /** The message id, which is the same for every delivery. Pass it to `inbox.once` to drop duplicates. */
   readonly id: string
-  /** Where it goes: by default, the name of a queue. */
+  /** The destination. By default it is the name of a queue. */
   readonly topic: string
   /** Messages of one key keep their order. */
   readonly key?: string
@@ -26,16 +26,16 @@ export interface OutboxMessage {
 }
 
 export interface OutboxSink {
-  /** Resolves once the message is safe with its receiver. */
+  /** Sends a message. It must resolve only once the receiver has stored the message. */
   send(message: OutboxMessage, options: { readonly signal: AbortSignal }): unknown
 }
 
 export interface RelayOptions {
-  /** Default: the queue that the topic names. */
+  /** Where messages are sent. Default: the queue named by each message's `topic`. */
   readonly to?: OutboxSink
   /** Failed sends before a message is parked. Default 5. */
   readonly attempts?: number
-  /** How often an empty table is looked at. Default `'100ms'`. */
+  /** The polling interval while the table is empty. Default `'100ms'`. */
   readonly every?: Duration
 }
 

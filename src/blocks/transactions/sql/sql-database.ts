@@ -8,24 +8,28 @@ export interface SqlResult<Row> {
   readonly changed: number
 }
 
+/** An adapter for your SQL database. Create one with `postgres`, `mysql` or `sqlite`. */
 export interface SqlDatabase<Connection> {
   readonly dialect: 'postgres' | 'mysql' | 'sqlite'
-  /** Values stand as `?`. */
+  /** Runs a SQL statement. Use `?` as the placeholder for each value. */
   query<Row = never>(
     connection: Connection,
     sql: string,
     values?: readonly SqlValue[],
   ): Promise<SqlResult<Row>>
-  /** Lends a connection that nobody else uses meanwhile. If the work fails, its transaction is rolled back. */
+  /** Runs `work` with exclusive use of a connection. If it fails, its open transaction is rolled back. */
   borrow<T>(work: (connection: Connection) => Promise<T>): Promise<T>
-  /** Commits if the work resolves. When `signal` fires, a pool's connection is closed: it may be dead. */
+  /**
+   * Runs `work` in a transaction, and commits if it resolves. If `signal` fires, a pooled connection is
+   * closed rather than reused.
+   */
   transaction<T>(
     work: (connection: Connection) => T | Promise<T>,
     options?: { readonly signal?: AbortSignal },
   ): Promise<T>
 }
 
-/** Of package `pg`. */
+/** A connection from the `pg` package. */
 export interface PostgresConnection {
   query(
     sql: string,
@@ -43,13 +47,13 @@ interface PooledPostgres extends PostgresConnection {
   off(event: 'error', listener: () => void): unknown
 }
 
-/** Of package `mysql2/promise`. */
+/** A connection from the `mysql2/promise` package. */
 export interface MysqlConnection {
   query(sql: string, values?: SqlValue[]): Promise<readonly unknown[]>
   execute(sql: string, values?: SqlValue[]): Promise<readonly unknown[]>
 }
 
-/** Of `node:sqlite`, or a driver of its form. */
+/** A database from `node:sqlite` or a compatible driver. */
 export interface SqliteConnection {
   prepare(sql: string): {
     all(...values: SqlValue[]): unknown[]
@@ -65,6 +69,7 @@ type Query<Connection> = (
   values: SqlValue[],
 ) => Promise<SqlResult<unknown>>
 
+/** Adapts a `pg` pool for outboxes, inboxes, participants and SQL steps. */
 export function postgres(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<PostgresConnection> {
   if (typeof pool?.connect !== 'function' || 'connectionParameters' in pool)
     throw invalidArgument('pool', typeof pool, 'a Pool of package pg')
@@ -92,6 +97,7 @@ export function postgres(pool: { connect(): Promise<PooledPostgres> }): SqlDatab
   })
 }
 
+/** Adapts a `mysql2/promise` pool for outboxes, inboxes, participants and SQL steps. */
 export function mysql(pool: {
   getConnection(): Promise<MysqlConnection & { release(): void; destroy(): void }>
 }): SqlDatabase<MysqlConnection> {
@@ -110,7 +116,10 @@ export function mysql(pool: {
   })
 }
 
-/** A connection has one transaction at a time, so run your own through `transaction` too. */
+/**
+ * Adapts a SQLite database. It allows one transaction at a time, so run your own through the adapter's
+ * `transaction` too.
+ */
 export function sqlite<Connection extends SqliteConnection>(database: Connection): SqlDatabase<Connection> {
   if (typeof database?.prepare !== 'function')
     throw invalidArgument('database', typeof database, 'a DatabaseSync of node:sqlite')

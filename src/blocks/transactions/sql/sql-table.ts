@@ -6,7 +6,7 @@ import { withinTime } from '../within-time.ts'
 import type { SqlDatabase, SqlResult, SqlValue } from './sql-database.ts'
 
 export interface TableOptions {
-  /** Letters, digits and `_`. It is made if it is missing. */
+  /** The table name, of letters, digits and `_`. The table is created if it is missing. */
   readonly table?: string
 }
 
