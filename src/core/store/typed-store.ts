@@ -166,7 +166,10 @@ export class TypedStore<Value = unknown> {
    */
   get(key: string, options?: ReadOptions & { readonly revision?: number }): Promise<Item<Value> | undefined>
   /** Reads a key whose value you know to be a `T`, or returns `undefined`. The type is not checked at run time. */
-  get<T extends Value>(key: string, options?: ReadOptions & { readonly revision?: number }): Promise<Item<T> | undefined>
+  get<T extends Value>(
+    key: string,
+    options?: ReadOptions & { readonly revision?: number },
+  ): Promise<Item<T> | undefined>
   async get(
     key: string,
     options: ReadOptions & { readonly revision?: number } = {},

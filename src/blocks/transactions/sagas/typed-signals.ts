@@ -4,16 +4,22 @@ import type { SagaHandle, SignalOptions } from './saga-handle.ts'
 /** A {@link Saga} with typed signals. `Signals` maps each signal's name to its payload. */
 export interface TypedSaga<Signals> extends Omit<Saga, 'waitFor'> {
   /** Waits for a signal, and returns its payload. See {@link Saga.waitFor}. */
-  waitFor<Name extends keyof Signals & string>(name: Name, options?: Parameters<Saga['waitFor']>[1]): Promise<Signals[Name]>
+  waitFor<Name extends keyof Signals & string>(
+    name: Name,
+    options?: Parameters<Saga['waitFor']>[1],
+  ): Promise<Signals[Name]>
 }
 
 /** A {@link SagaHandle} with typed signals. Payloads are not validated at run time. */
-export interface TypedSagaHandle<Input, Result, Signals> extends Omit<SagaHandle<Input, Result>, 'signal' | 'signalWithStart'> {
+export interface TypedSagaHandle<Input, Result, Signals>
+  extends Omit<SagaHandle<Input, Result>, 'signal' | 'signalWithStart'> {
   /** Sends a signal to a running saga. See {@link SagaHandle.signal}. */
   signal<Name extends keyof Signals & string>(
     id: string,
     name: Name,
-    ...rest: undefined extends Signals[Name] ? [value?: Signals[Name], options?: SignalOptions] : [value: Signals[Name], options?: SignalOptions]
+    ...rest: undefined extends Signals[Name]
+      ? [value?: Signals[Name], options?: SignalOptions]
+      : [value: Signals[Name], options?: SignalOptions]
   ): Promise<boolean>
   /** Sends a signal, and starts the saga if needed. See {@link SagaHandle.signalWithStart}. */
   signalWithStart<Name extends keyof Signals & string>(
@@ -28,4 +34,6 @@ export interface TypedSagaHandle<Input, Result, Signals> extends Omit<SagaHandle
 export type SagaFor<Signals> = unknown extends Signals ? Saga : TypedSaga<Signals>
 
 /** The handle of a saga: typed if `Signals` is given. */
-export type SagaHandleFor<Input, Result, Signals> = unknown extends Signals ? SagaHandle<Input, Result> : TypedSagaHandle<Input, Result, Signals>
+export type SagaHandleFor<Input, Result, Signals> = unknown extends Signals
+  ? SagaHandle<Input, Result>
+  : TypedSagaHandle<Input, Result, Signals>
