@@ -4,7 +4,7 @@ import { parseTraceparent } from '../../core/contracts/trace-context.ts'
 import type { MessageHeader } from '../../core/messages/message.ts'
 import { bodyOf, headerOf, jsonIn } from '../queues/job-record.ts'
 
-/** What a subscriber is given. */
+/** A message as a subscriber receives it. */
 export interface Message<Data = unknown> extends MessageHeader {
   readonly id: string
   readonly subject: string

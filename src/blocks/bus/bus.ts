@@ -43,23 +43,26 @@ export interface BusOptions extends ServiceOptions {
 export interface PublishOptions extends Omit<MessageOptions, 'subject'>, CallOptions {}
 
 export interface SubscribeOptions {
-  /** Handlers at a time. Default 1: one message after the other. */
+  /** The maximum number of messages handled at once. Default 1. */
   readonly concurrency?: number
-  /** That may wait for the handler: more are dropped. Default 1,000. */
+  /** The maximum number of messages buffered for the handler. Further messages are dropped. Default 1,000. */
   readonly messagesMax?: number
-  /** Ends the wait for the subscription, not the subscription. */
+  /** Cancels the wait while subscribing. It does not end an established subscription. */
   readonly signal?: AbortSignal
 }
 
 export interface RequestOptions extends Omit<PublishOptions, 'timeoutMs'> {
-  /** Default '5s'. */
+  /** How long to wait for the reply. Default `'5s'`. */
   readonly timeout?: Duration
 }
 
 const requestOptionNames = ['timeout', ...sendOptionNames]
 const listenMsMax = 10_000
 
-/** Messages to whoever listens now, in any process on the same store: each subscriber gets one at most once. */
+/**
+ * Publish/subscribe and request/reply between processes that share a store. Messages reach current
+ * subscribers only, at most once.
+ */
 export class BusService extends Service {
   readonly #options: BusOptions
   /** Of this program: its messages have ids that begin with it. */
@@ -93,7 +96,15 @@ export class BusService extends Service {
     if (this.#stored !== undefined) this.held.set(this.#stored, () => this.#stored?.close())
   }
 
-  /** Sends a message to all who subscribe to its subject at the moment. Resolves when it is on its way. */
+  /**
+   * Publishes a message to the current subscribers of its subject. It does not wait for delivery.
+   * @throws `invalid-argument` for an invalid subject, or `too-large` for an oversized message.
+   *
+   * @example
+   * ```ts
+   * await althing.bus.publish('orders.eu.placed', { id: 42 })
+   * ```
+   */
   async publish(subject: string, data: unknown, options: PublishOptions = {}): Promise<void> {
     warnOfUnknownOptions(options, sendOptionNames)
     const header = this.#header(subject, options)
@@ -101,7 +112,15 @@ export class BusService extends Service {
     await this.#send({ ...header, id: this.#newId() }, dataText(data), { signal, timeoutMs })
   }
 
-  /** Calls `handler` with each message whose subject fits. Resolves once all that is published from now on will come. */
+  /**
+   * Calls `handler` for each message whose subject matches `pattern`: `*` matches one segment, and `>` all
+   * the rest. Resolves once the subscription is active.
+   *
+   * @example
+   * ```ts
+   * await althing.bus.subscribe<{ id: number }>('orders.*.placed', ({ data }) => console.log(data.id))
+   * ```
+   */
   async subscribe<Data = unknown>(
     pattern: string,
     handler: (message: Message<Data>) => unknown,
@@ -121,8 +140,14 @@ export class BusService extends Service {
   }
 
   /**
-   * Asks one of those who reply to the subject. Rejects at once (`unavailable`) when nobody does, with `timeout` when no answer comes, and with the error that the replier's handler
-   * threw.
+   * Sends a request to one replier, and returns its reply.
+   * @throws `unavailable` if the subject has no replier, `timeout` if no reply arrives, or the replier's
+   * error.
+   *
+   * @example
+   * ```ts
+   * console.log(await althing.bus.request<number>('math.double', 21))
+   * ```
    */
   async request<Answer = unknown>(
     subject: string,
@@ -143,7 +168,15 @@ export class BusService extends Service {
     })
   }
 
-  /** Answers requests whose subject fits with what `handler` returns. Of several repliers each request goes to one. */
+  /**
+   * Answers requests whose subject matches `pattern` with the result of `handler`. Each request goes to only
+   * one replier.
+   *
+   * @example
+   * ```ts
+   * await althing.bus.reply<number>('math.double', ({ data }) => data * 2)
+   * ```
+   */
   async reply<Data = unknown>(
     pattern: string,
     handler: (message: Message<Data>) => unknown,
@@ -174,7 +207,10 @@ export class BusService extends Service {
     }
   }
 
-  /** Puts messages into queues, as they are bound. It publishes only where the store can carry queues (`missing-guarantee`). */
+  /**
+   * Returns an exchange, which routes messages to the queues bound to it. Publishing fails with
+   * `missing-guarantee` if the engine cannot run queues.
+   */
   exchange(name: string, options: ExchangeOptions = {}): Exchange {
     this.assertOpen()
     warnOfUnknownOptions(options, ['kind'])

@@ -20,14 +20,17 @@ import {
 import { wordsOf } from './subject-tree.ts'
 
 export interface ExchangeOptions {
-  /** `direct`: queues bound to the very subject; `topic`: to a pattern that fits; `fanout`: all; `headers`: to headers that the message has. Default `topic`. */
+  /**
+   * How messages are routed: by exact subject (`direct`), by pattern (`topic`), by headers (`headers`), or to
+   * all bound queues (`fanout`). Default `topic`.
+   */
   readonly kind?: ExchangeKind
 }
 
-/** An exchange of kind `headers` goes by the `headers`. */
+/** Options for publishing to an exchange. A `headers` exchange routes by the `headers` option. */
 export type RouteOptions = Omit<JobOptions, 'after' | 'afterAny' | 'subject'>
 
-/** What became of a message. */
+/** The result of publishing to an exchange. */
 export type Routed =
   /** It is a job in each of these queues. */
   | { readonly status: 'added'; readonly jobs: readonly { readonly queue: string; readonly id: string }[] }
@@ -64,7 +67,10 @@ export class Exchange {
     this.#open = open
   }
 
-  /** Resolves with false when the queue was bound so already. Every message that is published afterwards goes there. */
+  /**
+   * Binds a queue, so that it receives later messages that match `rule`. Returns false if the binding already
+   * exists.
+   */
   async bind(queue: string, rule?: BindingRule, options?: CallOptions): Promise<boolean> {
     const isSame = this.#comparison(queue, rule)
     const binding: Binding = rule === undefined ? { queue } : { queue, rule }
@@ -77,7 +83,7 @@ export class Exchange {
     )
   }
 
-  /** Resolves with false when the queue was not bound so. */
+  /** Removes a binding, and returns whether it existed. */
   async unbind(queue: string, rule?: BindingRule, options?: CallOptions): Promise<boolean> {
     const isSame = this.#comparison(queue, rule)
     return await changeBindings(
@@ -89,7 +95,7 @@ export class Exchange {
     )
   }
 
-  /** Adds a message to each queue that is bound to it, in one transaction. Its jobs say the subject in their header. */
+  /** Atomically adds a job to every queue with a matching binding. Each job has the subject in its header. */
   async publish(subject: string, data: unknown, options: RouteOptions = {}): Promise<Routed> {
     const { headers = {}, signal, timeoutMs, fence } = options
     wordsOf('subject', subject, false)

@@ -6,10 +6,13 @@ import { SubjectTree, wordsOf } from './subject-tree.ts'
 export const exchangeKinds = ['direct', 'topic', 'fanout', 'headers'] as const
 export type ExchangeKind = (typeof exchangeKinds)[number]
 
-/** All of these headers, or any of them. */
+/** Matches messages that have all, or any, of these headers. */
 export type HeaderRule = { readonly all: Headers } | { readonly any: Headers }
 
-/** Which messages a queue gets: a subject, a pattern or headers, as the kind of the exchange asks for; nothing where all are for all. */
+/**
+ * Selects a queue's messages: a subject, a pattern or headers, depending on the exchange's kind. Omit it for
+ * `fanout`.
+ */
 export type BindingRule = string | HeaderRule | undefined
 
 export interface Binding {

@@ -2,7 +2,7 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { Inbox } from './inbox.ts'
 
-/** A handler on the bus, until it is closed. */
+/** An active subscription to the bus. */
 export class Subscription {
   readonly pattern: string
   readonly #inbox: Inbox
@@ -15,17 +15,17 @@ export class Subscription {
     this.#end = end
   }
 
-  /** Messages that came while too many waited. */
+  /** The number of messages dropped because the buffer was full. */
   get dropped(): number {
     return this.#inbox.dropped
   }
 
-  /** Messages that the handler failed on. */
+  /** The number of messages for which the handler threw. */
   get failed(): number {
     return this.#inbox.failed
   }
 
-  /** Takes no more messages, and resolves when those that have come are handled. The signal ends only the wait. */
+  /** Unsubscribes, and resolves once the buffered messages are handled. `signal` cancels only the wait. */
   async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     this.#ended ??= this.#end()
     await untilAborted(
@@ -34,7 +34,7 @@ export class Subscription {
     )
   }
 
-  /** Hands over no more messages. Idempotent. */
+  /** Unsubscribes immediately, without handling buffered messages. Idempotent. */
   async close(): Promise<void> {
     this.#inbox.close()
     this.#ended ??= this.#end()

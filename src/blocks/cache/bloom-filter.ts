@@ -15,7 +15,7 @@ const headBytes = 2
 const version = 1
 const bitsPerKeyMax = 20
 
-/** Remembers which keys exist in little memory. It knows each key that was added, and takes few others for one. Keys cannot be taken out. */
+/** A compact set of keys with no false negatives and few false positives. Keys cannot be removed. */
 export class BloomFilter {
   #bytes: Uint8Array
 
@@ -30,7 +30,7 @@ export class BloomFilter {
     this.#bytes.set([version, Math.round(bitsPerKey)])
   }
 
-  /** The filter that `toBytes` was asked of. */
+  /** Restores a filter from the result of `toBytes`. */
   static fromBytes(bytes: Uint8Array): BloomFilter {
     const [itsVersion, bitsPerKey = 0] = bytes
     if (itsVersion !== version || bitsPerKey < 1 || bitsPerKey > bitsPerKeyMax || bytes.length <= headBytes) {
@@ -42,10 +42,12 @@ export class BloomFilter {
     return filter
   }
 
+  /** Serializes the filter. */
   toBytes(): Uint8Array {
     return this.#bytes.slice()
   }
 
+  /** Adds a key to the filter. */
   add(key: string): void {
     this.#visit(keyText(key), (at, bit) => {
       this.#bytes[at] = (this.#bytes[at] as number) | bit
@@ -53,7 +55,7 @@ export class BloomFilter {
     })
   }
 
-  /** False: the key was not added. True: it was, or the filter is wrong. */
+  /** Returns false if the key was definitely never added, and true if it probably was. */
   mayHave(key: string): boolean {
     const isSet = (at: number, bit: number): boolean => ((this.#bytes[at] as number) & bit) !== 0
     // A filter that an older release saved holds every number as the empty text.

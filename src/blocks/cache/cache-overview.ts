@@ -18,7 +18,7 @@ export interface CacheSummary extends CacheStatistics {
 }
 
 export interface ShownEntry {
-  /** Absent: it is known that there is none. */
+  /** The cached value. Absent if the entry records that no value exists. */
   readonly value?: unknown
   readonly ageMs: number
   readonly ttlMs: number
@@ -39,7 +39,7 @@ const none: Omit<CacheSummary, 'name'> = {
 }
 const hotKeysMax = 10
 
-/** The caches as operators see and change them. */
+/** Inspects and invalidates all caches, for operators and custom dashboards. */
 export class CacheOverview {
   readonly #store: Store
   readonly #world: World
@@ -49,7 +49,7 @@ export class CacheOverview {
     this.#world = world
   }
 
-  /** By name: those with entries in the store, and those that a process has open. */
+  /** Lists the caches that have stored entries or are open in a process, sorted by name. */
   async list(options: CallOptions = {}): Promise<readonly CacheSummary[]> {
     const caches = new Map<string, Omit<CacheSummary, 'name'>>()
     const { kvs } = await readWholeRange(this.#store, prefixRange(reportsPrefix), options)
@@ -62,7 +62,7 @@ export class CacheOverview {
       .map((name) => ({ name, ...(caches.get(name) ?? none), entries: counts.get(name) ?? 0 }))
   }
 
-  /** Rejects with `not-found`. */
+  /** Returns one entry, or rejects with `not-found`. */
   async get(name: string, key: string, options?: CallOptions): Promise<ShownEntry> {
     const { found } = await this.#entries(name).read(key, options)
     if (found === undefined)
@@ -71,17 +71,17 @@ export class CacheOverview {
     return value === undefined ? { ageMs, ttlMs } : { value, ageMs, ttlMs }
   }
 
-  /** False when there was none. */
+  /** Deletes an entry, and returns whether it existed. */
   async delete(name: string, key: string, options?: CallOptions): Promise<boolean> {
     return (await this.#entries(name).delete(key, options)).deleted > 0
   }
 
-  /** Returns how many entries were deleted. */
+  /** Deletes all entries with this tag, and returns their number. */
   async invalidateTag(name: string, tag: string, options?: CallOptions): Promise<number> {
     return await this.#entries(name).deleteTagged(tag, options)
   }
 
-  /** Returns how many entries were deleted. */
+  /** Deletes all entries, and returns their number. */
   async clear(name: string, options?: CallOptions): Promise<number> {
     return await this.#entries(name).clear(options)
   }

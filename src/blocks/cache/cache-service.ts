@@ -24,11 +24,11 @@ export const cacheRequirements: Requirements = { recipe: 'cache', needs: ['linea
 export interface CacheServiceOptions extends ServiceOptions {
   /** The name under which operators see this process. */
   readonly program?: string
-  /** After the death of a process its loads go to others within this time. Default '10s'. */
+  /** If a process dies, others take over its loads within this time. Default `'10s'`. */
   readonly ttl?: Duration
 }
 
-/** The caches of a store: each has a level in every process, and one that all share. */
+/** Two-level caches: a memory level in each process, and a shared level in the store. */
 export class CacheService extends Service {
   readonly #options: CacheServiceOptions
   #queues: QueueService | undefined
@@ -47,7 +47,17 @@ export class CacheService extends Service {
     this.#leases = new EntryLeases(this.store, this.world)
   }
 
-  /** A cache. Open each once in a process, with the same options everywhere. */
+  /**
+   * Opens a cache. Open it once per process, with the same options in every process.
+   * @throws `invalid-argument` if the name or an option is invalid.
+   *
+   * @example
+   * ```ts
+   * declare function findPrice(sku: string): Promise<number | undefined>
+   * const prices = althing.caches.open<number>('prices', { ttl: '1m', load: findPrice })
+   * console.log(await prices.get('book'))
+   * ```
+   */
   open<Value = unknown>(name: string, options: CacheOptions<Value> = {}): Cache<Value> {
     this.assertOpen()
     const { store, world, keeper } = this
@@ -71,7 +81,7 @@ export class CacheService extends Service {
     return cache
   }
 
-  /** What is in all caches, and ways to put it right: for operators, and for pages of your own. */
+  /** Inspects and invalidates all caches, for operators and custom dashboards. */
   get overview(): CacheOverview {
     this.assertOpen()
     return new CacheOverview(this.store, this.world)

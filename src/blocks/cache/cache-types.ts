@@ -1,77 +1,101 @@
 import type { Duration } from '../../core/base/duration.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
 
-/** What a load or a save gets besides the key. */
+/** The context passed to a cache's `load` and `save` functions. */
 export interface SourceContext {
-  /** Fires when nobody waits for it any more, or the cache is closed. */
+  /** Fires when no caller is waiting for the result, or the cache is closed. */
   readonly signal: AbortSignal
-  /** Greater than that of all who were at this key before: by it the source can refuse a former one. `undefined`: another may be at it too, since the store could not be asked in time. */
+  /**
+   * A fencing token that increases with each load or save of this key. It is `undefined` if the store did not
+   * answer in time; another process may then be working on the same key.
+   */
   readonly token: number | undefined
 }
 
 export interface LoadContext extends SourceContext {
-  /** Says how this value is to be kept, where only the load can know it. */
+  /** Sets the TTL or tags of the value being loaded. */
   keep(options: KeepOptions): void
 }
 
-/** Gets the value from its source. `undefined` and `null`: there is none. */
+/** Loads a value from its source. Return `undefined` or `null` if it does not exist. */
 export type Load<Value> = (key: string, context: LoadContext) => Value | Promise<Value>
 
 /** Writes the value to its source. */
 export type Save<Value> = (key: string, value: Value, context: SourceContext) => unknown
 
 export interface KeepOptions {
-  /** In place of the cache's `ttl`. 0: the value is not kept. */
+  /** Overrides the cache's `ttl` for this value. With 0, the value is not cached. */
   readonly ttl?: Duration
-  /** {@link Cache.invalidateTag} of any of these deletes the value. At most 16. */
+  /** Up to 16 tags. Passing any of them to {@link Cache.invalidateTag} deletes the value. */
   readonly tags?: readonly string[]
 }
 
-/** Bounds of the level in the process. */
+/** Limits for a cache's in-process level. */
 export interface MemoryOptions<Value> {
-  /** Which entries leave when it is full. Default `'lru'`. */
+  /** The eviction policy. Default `'lru'`. */
   readonly policy?: 'lru' | 'lfu' | 'fifo'
-  /** Default 1,000. */
+  /** The maximum number of entries in memory. Default 1,000. */
   readonly entriesMax?: number
-  /** Of all entries together, as `weigh` says. Default: no bound. */
+  /** The maximum total weight of all entries, as measured by `weigh`. Default: no limit. */
   readonly weightMax?: number
-  /** Default: each weighs 1. */
+  /** Returns an entry's weight, such as its size in bytes. Default: 1 for every entry. */
   readonly weigh?: (value: Value, key: string) => number
 }
 
 export interface CacheOptions<Value> {
-  /** Read-through: called for what the cache does not have, once in the cluster for each key. */
+  /** Loads missing values (read-through). Concurrent misses of a key share one load, across all processes. */
   readonly load?: Load<Value | undefined>
-  /** Write-through: `set` writes here first. */
+  /** Writes a value to its source before `set` caches it (write-through). */
   readonly save?: Save<Value>
-  /** Write-behind: `set` does not wait for `save`. What is to be saved is in the store, and any process with this cache does it; a save that fails is tried again. Default false. */
+  /**
+   * Makes `set` queue the `save` durably instead of waiting for it (write-behind). Any process with this
+   * cache may run it, and failures are retried. Default false.
+   */
   readonly behind?: boolean
   /** How long a value is fresh. Default '5m'. */
   readonly ttl?: Duration
-  /** The share of the ttl that chance may take off, so that values written together do not end together: 0..1, default 0.1. */
+  /**
+   * The fraction, from 0 to 1, by which each TTL is randomly shortened, so that entries do not expire
+   * together. Default 0.1.
+   */
   readonly jitter?: number
-  /** False: there is surely no such value, and nobody is asked for it. A `BloomFilter` of all keys knows that in little memory. */
+  /**
+   * Return false for keys that certainly do not exist, to skip their lookup and load. A `BloomFilter` of all
+   * keys suits this.
+   */
   readonly mayExist?: (key: string) => boolean
-  /** How long the answer that there is no value is kept. Default '1m'. */
+  /** How long the absence of a value is cached. Default `'1m'`. */
   readonly missTtl?: Duration
-  /** A value older than this is loaded anew in the background when it is asked for. Default: the ttl. */
+  /** Reading a value older than this reloads it in the background. Default: the `ttl`. */
   readonly refreshAfter?: Duration
-  /** So long after its ttl a value is still served while one process loads it anew. Default 0. */
+  /**
+   * How long an expired value is still served while one process reloads it (stale-while-revalidate). Default
+   * 0.
+   */
   readonly staleFor?: Duration
-  /** So long after its ttl a value is served if the load fails. Default 0. */
+  /** How long an expired value is still served if the load fails (stale-if-error). Default 0. */
   readonly graceFor?: Duration
-  /** So long a caller waits for the shared level and for the loader of another process; then it loads for itself. Default '5s'. */
+  /**
+   * How long a caller waits for the shared level or another process's load before it loads the value itself.
+   * Default `'5s'`.
+   */
   readonly waitTimeout?: Duration
-  /** Loads at a time in this process, which protects the source while the cache is cold. Others wait, and are shed under overload. Default: no limit. */
+  /**
+   * The maximum number of concurrent loads in this process. Further loads wait, and are rejected under
+   * overload. Default: no limit.
+   */
   readonly maxLoads?: number
-  /** A value that was changed or deleted anywhere is served no longer than this. Default '5s'. */
+  /**
+   * The longest time for which a value is still served after another process changed or deleted it. Default
+   * `'5s'`.
+   */
   readonly maxStale?: Duration
-  /** The level in this process; `false`: none. */
+  /** Limits for the in-process level, or `false` to disable it. */
   readonly memory?: MemoryOptions<Value> | false
 }
 
 export interface GetOptions {
-  /** Ends the wait (`aborted`). The load goes on for the others that wait. */
+  /** Cancels this caller's wait with `aborted`. The load continues for other callers. */
   readonly signal?: AbortSignal
 }
 
@@ -80,69 +104,118 @@ export interface SetOptions extends KeepOptions, GetOptions {}
 type Fenced = Pick<WriteOptions, 'fence'>
 
 export interface WarmOptions extends GetOptions {
-  /** Loads at a time. Default 10. */
+  /** The maximum number of concurrent loads. Default 10. */
   readonly concurrency?: number
 }
 
 export interface WrapOptions<Arguments extends readonly unknown[]> extends KeepOptions {
-  /** Default: the arguments as JSON. */
+  /** Computes the cache key from the function's arguments. Default: the arguments as JSON. */
   readonly key?: (...given: Arguments) => string
 }
 
 export interface HotKey {
   readonly key: string
-  /** How often it is asked for in a second. */
+  /** Reads of this key per second. */
   readonly perSecond: number
 }
 
-/** Of one cache in one process, since it was opened. */
+/** The statistics of one cache in one process, since it was opened. */
 export interface CacheStatistics {
-  /** In the process now. */
+  /** The current number of entries in this process's memory. */
   readonly entries: number
-  /** Answered by the process. */
+  /** Reads served from this process's memory. */
   readonly hits: number
-  /** Answered by the shared level, or by the loader of another process. */
+  /** Reads served by the shared level or by another process's load. */
   readonly sharedHits: number
-  /** Answered by neither. */
+  /** Reads that neither cache level could serve. */
   readonly misses: number
   readonly loads: number
-  /** Of these: beside others, since the shared level or another's load took too long. */
+  /**
+   * Loads that bypassed stampede protection, because the shared level or another process's load was too slow.
+   */
   readonly loadsAlone: number
   readonly loadsFailed: number
   /** Values served after their ttl. */
   readonly staleHits: number
-  /** The longest time for which a value that was served from the process was not known to be current: never above `maxStale`. */
+  /**
+   * The highest possible staleness of any value served from memory, in milliseconds. It never exceeds
+   * `maxStale`.
+   */
   readonly stalenessMsMax: number
-  /** Those asked for most, the hottest first. */
+  /** The most frequently read keys, hottest first. */
   readonly hotKeys: readonly HotKey[]
 }
 
-/** One cache, by its name the same in all processes. What is got from it may be shared with others: do not change it. */
+/**
+ * A cache shared by all processes that open the same name. Do not mutate the values that it returns: other
+ * callers may get the same object.
+ */
 export interface Cache<Value> extends AsyncDisposable {
   readonly name: string
   readonly statistics: CacheStatistics
-  /** The value, loaded if there is none and the cache has a `load`. Rejects with what the load throws. */
+  /**
+   * Returns the cached value. On a miss, it calls the cache's `load`, or returns `undefined` if there is
+   * none. Rejects if the load throws.
+   */
   get(key: string, options?: GetOptions): Promise<Value | undefined>
-  /** The value, or what `load` returns, which is kept. */
+  /**
+   * Returns the cached value. On a miss, it calls `load` and caches the result.
+   *
+   * @example
+   * ```ts
+   * const pages = althing.caches.open<string>('pages')
+   * await pages.getOrLoad('https://example.com', async (url) => (await fetch(url)).text())
+   * ```
+   */
   getOrLoad<Loaded extends Value | undefined>(
     key: string,
     load: Load<Loaded>,
     options?: SetOptions,
   ): Promise<Value | Loaded>
-  /** Writes to the source, if the cache has a `save`, and to the cache. */
+  /**
+   * Caches a value. If the cache has a `save` function, it also writes the value to its source.
+   *
+   * @example
+   * ```ts
+   * await althing.caches.open<number>('prices').set('book', 12, { ttl: '1h', tags: ['books'] })
+   * ```
+   */
   set(key: string, value: Value, options?: SetOptions & Fenced): Promise<void>
-  /** False when it was not in the cache. A load under way is kept out. */
+  /**
+   * Deletes an entry in all processes, and returns whether it existed. The result of a load in flight is not
+   * cached.
+   */
   delete(key: string, options?: GetOptions & Fenced): Promise<boolean>
-  /** Deletes all values with this tag. Returns their number. */
+  /**
+   * Deletes all entries with this tag, and returns their number.
+   *
+   * @example
+   * ```ts
+   * await althing.caches.open('prices').invalidateTag('books')
+   * ```
+   */
   invalidateTag(tag: string, options?: GetOptions & Fenced): Promise<number>
+  /** Deletes all entries. */
   clear(options?: GetOptions & Fenced): Promise<void>
-  /** Loads those that are not there. Rejects with the first error of a load, once the others have ended. */
+  /**
+   * Loads the keys that are not cached yet. If a load fails, it rejects with the first error after all have
+   * ended.
+   */
   warm(keys: Iterable<string>, options?: WarmOptions): Promise<void>
-  /** The same function, called only for arguments whose result is not in the cache. */
+  /**
+   * Returns a memoized version of a function, which keeps its results in this cache.
+   *
+   * @example
+   * ```ts
+   * declare function findPrice(sku: string): Promise<number>
+   * const priceOf = althing.caches.open<number>('prices').wrap(findPrice)
+   * console.log(await priceOf('book'))
+   * ```
+   */
   wrap<Arguments extends readonly unknown[], Result extends Value | undefined>(
     call: (...given: Arguments) => Result | Promise<Result>,
     options?: WrapOptions<Arguments>,
   ): (...given: Arguments) => Promise<Result>
-  /** Idempotent. What is in the shared level stays. */
+  /** Closes the cache in this process. Entries in the shared level remain. Idempotent. */
   close(): Promise<void>
 }

@@ -2,68 +2,76 @@ import type { Duration } from '../../core/base/duration.ts'
 import type { KeyRight } from '../../core/block/right.ts'
 
 /**
- * What becomes of occurrences that could not be started within `startWithin` of their time, because no instance ran or the store was away:
- *
- * - `'skip'`: nothing; the history says how many.
- * - `'run-once'`: one run for all of them, which knows their number (`run.missed`).
- * - `'run-all'`: each is run, oldest first; of more than `missedMax` the newest.
+ * How to handle occurrences that did not start within `startWithin`, for example because no instance was
+ * running.
+ * - `'skip'` only records their number in the history.
+ * - `'run-once'` runs once for all of them, with their number in `run.missed`.
+ * - `'run-all'` runs the latest `missedMax` of them, oldest first.
  */
 export type MissedPolicy = 'skip' | 'run-once' | 'run-all'
 
 /**
- * What becomes of an occurrence that comes while a run of its schedule is under way or waits, anywhere in the cluster:
- *
- * - `'skip'`: it is not run; the history says so.
- * - `'queue'`: it is run when those before it have ended, in order. At most `runsMax` wait; more are skipped.
- * - `'allow'`: it is run beside them. At most `runsMax` at the same time; more are skipped.
+ * How to handle an occurrence while an earlier run is still running or queued on any instance.
+ * - `'skip'` records it as skipped.
+ * - `'queue'` runs it after the earlier ones. Beyond `runsMax` queued runs, it is skipped.
+ * - `'allow'` runs it concurrently. Beyond `runsMax` concurrent runs, it is skipped.
  */
 export type OverlapPolicy = 'skip' | 'queue' | 'allow'
 
 /**
- * What becomes of a run whose instance dies, loses its lease or is closed before the run has ended:
- *
- * - `'at-most-once'`: it is recorded as interrupted, and not run again.
- * - `'at-least-once'`: it is run again, elsewhere or here, up to `attemptsMax` times in all; so it may run twice.
- *
- * A `run` that throws has ended: it is recorded as failed, and not run again.
+ * How to handle a run whose instance crashes, loses its lease or closes. A run that throws is never retried.
+ * - `'at-most-once'` records it as interrupted.
+ * - `'at-least-once'` runs it again on any instance, up to `attemptsMax` attempts in total.
  */
 export type CronDelivery = 'at-most-once' | 'at-least-once'
 
 export interface ScheduleOptions {
-  /** The same on every instance. 1..256 characters. */
+  /** The schedule's name, of 1 to 256 characters. Use the same name on every instance. */
   readonly name: string
   /**
-   * Five fields (minute, hour, day of the month, month, day of the week), six with seconds in front, or `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`.
-   * `L`, `W` and `#` are known. Where both days are given either suffices. Either this or `every`.
+   * A cron expression: five fields (minute, hour, day of month, month, day of week), six with leading
+   * seconds, or `@hourly`, `@daily`, `@weekly`, `@monthly` or `@yearly`. It supports `L`, `W` and `#`. If
+   * both day fields are set, either may match. Set this or `every`.
    */
   readonly schedule?: string
-  /** At whole multiples of this time since 1970-01-01T00:00Z, so that all instances agree: from `'1s'` to `'365d'`. */
+  /** A fixed interval, from `'1s'` to `'365d'`. Runs are aligned to multiples of it since the Unix epoch. */
   readonly every?: Duration
-  /** Of `schedule`: an IANA name. Default `'UTC'`, whatever the machine's. */
+  /** The IANA time zone of `schedule`. Default `'UTC'`, regardless of the machine's time zone. */
   readonly timeZone?: string
-  /** Default `'run-once'`. */
+  /** How to handle missed occurrences. Default `'run-once'`. */
   readonly missed?: MissedPolicy
-  /** 1..500, default 100. */
+  /** The maximum number of missed occurrences that `'run-all'` catches up on, from 1 to 500. Default 100. */
   readonly missedMax?: number
-  /** An occurrence that has not been started so long after its time is a missed one. Default 1 minute. */
+  /**
+   * An occurrence counts as missed if it has not started this long after its scheduled time. Default `'1m'`.
+   */
   readonly startWithin?: Duration
-  /** Default `'skip'`. */
+  /** How to handle an occurrence while an earlier run is unfinished. Default `'skip'`. */
   readonly overlap?: OverlapPolicy
-  /** 1..100, default 10. */
+  /** The maximum number of queued or concurrent runs (see `overlap`), from 1 to 100. Default 10. */
   readonly runsMax?: number
-  /** Default `'at-most-once'`. */
+  /** Whether an interrupted run is repeated. Default `'at-most-once'`. */
   readonly delivery?: CronDelivery
-  /** 1..100, default 3. */
+  /** The maximum number of attempts with `'at-least-once'`, from 1 to 100. Default 3. */
   readonly attemptsMax?: number
-  /** After this time `run.signal` fires; ten seconds later the run's right ends, whether it has stopped or not. Default: none. */
+  /**
+   * The time limit for a run. When it expires, `run.signal` fires, and ten seconds later the run loses its
+   * lease. Default: no limit.
+   */
   readonly timeout?: Duration
-  /** Of the lease of a run. After the death of its instance it counts as interrupted within this time. Default 30 s. */
+  /**
+   * The TTL of a run's lease. If its instance dies, the run counts as interrupted within this time. Default
+   * `'30s'`.
+   */
   readonly ttl?: Duration
-  /** Records kept: 1..1000, default 50. */
+  /** The number of history records to keep, from 1 to 1,000. Default 50. */
   readonly historyMax?: number
   /** Ends the registration while it waits for the store (`aborted`). */
   readonly signal?: AbortSignal
-  /** What it returns goes into the history as JSON, cut at 1000 characters; so does the message of what it throws. */
+  /**
+   * The function to run. Its JSON result or error message is recorded in the history, truncated to 1,000
+   * characters.
+   */
   readonly run: (run: CronRun) => unknown
 }
 
@@ -72,35 +80,44 @@ export type CronRunKind = 'scheduled' | 'missed' | 'manual'
 /** One run, held by one instance. */
 export interface CronRun extends KeyRight {
   readonly name: string
-  /** Of the occurrence: its time as `2030-01-01T03:00:00Z`, or `manual-` and a random text. The same for each attempt. */
+  /**
+   * The occurrence's id, which all attempts share: its time, such as `2030-01-01T03:00:00Z`, or `manual-` and
+   * a random suffix.
+   */
   readonly id: string
   readonly kind: CronRunKind
   /** The time for which it was scheduled, in milliseconds since 1970. */
   readonly scheduledMs: number
   /** The number of this attempt, starting at 1. */
   readonly attempt: number
-  /** How many missed occurrences this run stands for, beside its own time where that was not missed. */
+  /** The number of missed occurrences that this run covers. */
   readonly missed: number
   /** The fencing token: larger than that of every earlier run of this schedule. */
   readonly token: number
-  /** Computed at each reading: true only while no other can have been given this run. */
+  /** True while this instance is certain to own the run. It is evaluated on each access. */
   readonly isHeld: boolean
-  /** Fires with `lost`, and with `timeout` or `closed` when the run is to stop. */
+  /** Fires when the run should stop. The reason's code is `lost`, `timeout` or `closed`. */
   readonly signal: AbortSignal
 }
 
-/** This instance's part in a schedule. */
+/** This instance's registration for a schedule. */
 export interface CronSchedule extends AsyncDisposable {
   readonly name: string
-  /** The next occurrence by the definition in the store; undefined while it is paused, or once it was removed. */
+  /**
+   * Returns the time of the next occurrence in Unix milliseconds, or `undefined` if the schedule is paused or
+   * removed.
+   */
   nextMs(): number | undefined
-  /** This instance starts no more runs of it; resolves when its own have ended. So a run must not await it. The others go on. Idempotent. */
+  /**
+   * Stops starting runs on this instance, and waits for its current ones, so do not await it inside a run.
+   * Other instances continue. Idempotent.
+   */
   stop(): Promise<void>
   /** The same as `stop()`. */
   close(): Promise<void>
 }
 
-/** A schedule as the store has it: what the instance that registered last has said. */
+/** A schedule's stored definition, as set by the most recent registration. */
 export interface CronDefinition {
   readonly schedule?: string
   readonly everyMs?: number
@@ -117,12 +134,12 @@ export interface CronDefinition {
   readonly historyMax: number
 }
 
-/** Times are by the clock that the instances agree on, in milliseconds since 1970. */
+/** A schedule's current state. Times are Unix milliseconds on the clock that the instances share. */
 export interface CronOverview {
   readonly name: string
   readonly definition: CronDefinition
   readonly nextMs?: number
-  /** No occurrence up to this time will be decided again. */
+  /** All occurrences up to this time have been claimed or skipped. */
   readonly decidedUntilMs: number
   readonly paused?: CronPause
   readonly running: readonly CronActive[]
@@ -145,14 +162,14 @@ export interface CronPending {
 }
 
 export interface CronActive extends CronPending {
-  /** The instance. */
+  /** The instance that took the run. */
   readonly by: string
   readonly startedMs: number
 }
 
 /**
- * How an occurrence ended. `interrupted`: its instance died, was closed or lost the store before the end; `timed-out`: it was told to stop;
- * `missed`, `skipped`: it was not run (`count` of them).
+ * How an occurrence ended. `interrupted` means that its instance crashed, closed or lost its lease. `missed`
+ * and `skipped` occurrences did not run.
  */
 export type CronOutcome = 'succeeded' | 'failed' | 'timed-out' | 'interrupted' | 'missed' | 'skipped'
 
@@ -161,12 +178,16 @@ export interface CronRecord {
   readonly kind: CronRunKind
   readonly scheduledMs: number
   readonly outcome: CronOutcome
-  /** Occurrences that this record tells of: more than one only for those that were not run. The last of them gives the time. */
+  /**
+   * The number of occurrences in this record. Only missed or skipped ones are grouped, under the time of the
+   * last.
+   */
   readonly count: number
   readonly attempt?: number
+  /** The instance that took the run. */
   readonly by?: string
   readonly startedMs?: number
-  /** By the monotonic clock of the instance. */
+  /** How long the run took, in milliseconds. */
   readonly durationMs?: number
   readonly token?: number
   readonly result?: string

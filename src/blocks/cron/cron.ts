@@ -26,17 +26,14 @@ export const cronRequirements: Requirements = {
 }
 
 export interface CronServiceOptions extends ServiceOptions {
-  /** Who this is, for the history: at most 256 characters. Default: drawn at random. */
+  /** This instance's name in the history, of at most 256 characters. Default: a random name. */
   readonly instance?: string
 }
 
 /**
- * Schedules whose occurrences are run once for all instances that share the store: each instance registers the same schedule, and nobody has to think of
- * locks.
- *
- * - An occurrence is claimed in the store by its scheduled time, and never again, whatever the clocks show.
- * - Due is what is due by the clock that the instances agree on ({@link AgreedClock}).
- * - A run has a fencing token; its `lost` fires before it can be given to another.
+ * Distributed cron. Every instance registers the same schedule, and only one claims each occurrence, even if
+ * their clocks differ. Each run has a fencing token, and its `lost` signal fires before another instance can
+ * take over.
  */
 export class CronService extends Service {
   readonly #instance: string
@@ -58,9 +55,15 @@ export class CronService extends Service {
   }
 
   /**
-   * Takes part in a schedule, and makes it what the options say: what is registered last holds for all instances. Resolves once it stands in the store, waiting
-   * through outages. Rejects with `invalid-argument`, `conflict` (this instance takes part in one of that name already), `aborted`, `closed`, and what the store
-   * refuses for good.
+   * Registers this instance to run a schedule. The most recently registered options apply to all instances.
+   * It waits through store outages.
+   * @throws `conflict` if this instance already registered the name, `invalid-argument`, `aborted` or
+   * `closed`.
+   *
+   * @example
+   * ```ts
+   * await althing.cron.schedule({ name: 'report', schedule: '0 3 * * *', run: ({ id }) => console.log(id) })
+   * ```
    */
   async schedule(options: ScheduleOptions): Promise<CronSchedule> {
     const definition = cronDefinition(options)
@@ -97,7 +100,7 @@ export class CronService extends Service {
     return { name, nextMs: () => participant.nextMs(), stop: end, close: end, [Symbol.asyncDispose]: end }
   }
 
-  /** Every schedule of the store, by name, with what runs, what waits and when it is due next. */
+  /** Lists all schedules by name, with their running and queued runs and next occurrence. */
   async list(options: { readonly signal?: AbortSignal } = {}): Promise<readonly CronOverview[]> {
     return await this.#office.list(options)
   }
@@ -110,26 +113,34 @@ export class CronService extends Service {
     return await this.#office.history(name, options)
   }
 
-  /** From now on nothing of it is started, until it is resumed; what comes meanwhile is not missed. `not-found`. */
+  /**
+   * Pauses a schedule on all instances. Occurrences during the pause do not count as missed. Rejects with
+   * `not-found` for an unknown name.
+   */
   async pause(name: string, options: { readonly by?: string; readonly reason?: string } = {}): Promise<void> {
     refuseFence(options)
     await this.#office.pause(name, { by: options.by ?? this.#instance, reason: options.reason })
   }
 
-  /** Goes on with the first occurrence after this moment. `not-found`. */
+  /** Resumes a schedule from its next occurrence. Rejects with `not-found` for an unknown name. */
   async resume(name: string): Promise<void> {
     await this.#office.resume(name, this.#clock.nowMs())
   }
 
   /**
-   * One run as soon as those that wait have run, also of a schedule that is paused; on whichever instance takes it. Returns its id. `not-found`, and `overloaded`
-   * when as many wait as may.
+   * Queues one extra run, even if the schedule is paused, and returns its id.
+   * @throws `not-found` for an unknown name, or `overloaded` if too many runs are queued.
+   *
+   * @example
+   * ```ts
+   * await althing.cron.runNow('report')
+   * ```
    */
   async runNow(name: string): Promise<string> {
     return await this.#office.runNow(name, this.#clock.nowMs())
   }
 
-  /** Takes it out of the store, with its history; instances that take part stop. False when there was none. */
+  /** Deletes a schedule and its history, which stops it on all instances. Returns whether it existed. */
   async remove(name: string): Promise<boolean> {
     const participant = this.#participantIn(name)
     const isRemoved = await this.#office.remove(name)

@@ -2,55 +2,66 @@ import type { Duration } from '../../core/base/duration.ts'
 import type { KeyRight } from '../../core/block/right.ts'
 
 export interface CampaignOptions {
-  /** What the candidate says of itself when it leads: an address, for example. At most 65536 characters, default `''`. */
+  /**
+   * A value that observers see while this candidate leads, such as its address. At most 65,536 characters.
+   * Default `''`.
+   */
   readonly value?: string
-  /** Default 10 s. After the leader's death the next one leads within this time. */
+  /**
+   * The TTL of the leader's lease. If the leader dies, the next candidate takes over within this time.
+   * Default `'10s'`.
+   */
   readonly ttl?: Duration
-  /** The candidate's name, for a transfer. Unique among those who campaign (`conflict`). Default: drawn at random. */
+  /**
+   * The candidate's name, as used by `transfer`. A name that is already campaigning fails with `conflict`.
+   * Default: a random name.
+   */
   readonly candidate?: string
   /** Ends the campaign (`aborted`). Without it a campaign lasts until it is won or the service is closed. */
   readonly signal?: AbortSignal
 }
 
-/** A leadership of one's own. */
+/** A term of leadership that this process has won. */
 export interface Leadership extends KeyRight, AsyncDisposable {
   readonly election: string
   readonly candidate: string
   /** The fencing token: larger than that of every earlier leader of this election. No two leaders have the same. */
   readonly term: number
-  /** Computed at each reading: true only if no other can lead at this moment. */
+  /** True while no other candidate can be the leader. It is evaluated on each access. */
   readonly isLeader: boolean
-  /** Changes the value that observers see. `lost` or `stale-token` when this is the leader no more. */
+  /**
+   * Changes the value that observers see. Rejects with `lost` or `stale-token` if the leadership has ended.
+   */
   proclaim(value: string): Promise<void>
-  /** Ends the leadership here at once, then in the store. The next candidate leads. Idempotent. */
+  /** Gives up the leadership, so that the next candidate takes over. Idempotent. */
   resign(): Promise<void>
   /**
-   * Makes a candidate that campaigns now the next leader, before those who came earlier. Rejects with `not-found` when it does not campaign
-   * (this one then leads on). When it dies before it has taken over, the others go on in their order.
+   * Hands the leadership to a waiting candidate. If that candidate dies first, the usual order applies.
+   * @throws `not-found` if it is not campaigning. This process then remains the leader.
    */
   transfer(candidate: string): Promise<void>
 }
 
-/** The leader as the store has it. */
+/** The current leader, as recorded in the store. */
 export interface Leader {
   readonly term: number
   readonly candidate: string
   readonly value: string
-  /** Wall time of the leader's machine. */
+  /** When the leader was elected, in Unix milliseconds on its own clock. */
   readonly electedAtMs: number
 }
 
 export interface ElectionState {
-  /** Undefined while nobody leads. */
+  /** The current leader, or `undefined` if there is none. */
   readonly leader: Leader | undefined
-  /** Store revision of which this is the state, or a later one without change. */
+  /** The store revision at which this state was read. */
   readonly revision: number
 }
 
 export interface Candidate {
   readonly candidate: string
-  /** Wall time of the candidate's machine. */
+  /** When the campaign began, in Unix milliseconds on the candidate's clock. */
   readonly since: number
-  /** Named by the last leader as the next. */
+  /** True if the previous leader chose this candidate as its successor. */
   readonly isHeir: boolean
 }

@@ -22,8 +22,8 @@ export const electionDefaults = { ttl: '10s' } as const
 export type ElectionServiceOptions = ServiceOptions
 
 /**
- * Elections by name: at most one leader per election at each revision of the store, terms that only grow, and candidates that follow
- * in the order in which they came unless the leader names its heir.
+ * Leader election. Each election has at most one leader at a time, and its terms only increase. Candidates
+ * lead in arrival order, unless a leader picks its successor.
  */
 export class ElectionService extends Service {
   readonly #views: ElectionViews
@@ -33,7 +33,17 @@ export class ElectionService extends Service {
     this.#views = new ElectionViews(options)
   }
 
-  /** Stands as a candidate and resolves when elected. Survives outages of the store. Rejects with `aborted`, `conflict` or `closed`. */
+  /**
+   * Joins an election, and resolves when this candidate becomes the leader. It waits through store outages.
+   * @throws `conflict` if the candidate's name is in use, `aborted` or `closed`.
+   *
+   * @example
+   * ```ts
+   * declare function lead(until: AbortSignal): Promise<void>
+   * await using leadership = await althing.elections.campaign('scheduler')
+   * await lead(leadership.lost)
+   * ```
+   */
   async campaign(name: string, options: CampaignOptions = {}): Promise<Leadership> {
     warnOfUnknownOptions(options, ['candidate', 'value', 'ttl', 'signal'])
     const keys = electionKeys(name)
@@ -59,14 +69,14 @@ export class ElectionService extends Service {
     return leadership
   }
 
-  /** The leader by a linearizable read; undefined while nobody leads. */
+  /** Returns the current leader, or `undefined` if there is none. The read is linearizable. */
   async leader(name: string, options: { readonly signal?: AbortSignal } = {}): Promise<Leader | undefined> {
     this.assertOpen()
     const reply = await this.store.range({ key: electionKeys(name).leader }, options)
     return leaderOf(reply.kvs[0])
   }
 
-  /** Who waits, in the order in which they will lead. */
+  /** Lists the waiting candidates in order of succession. */
   async candidates(
     name: string,
     options: { readonly signal?: AbortSignal } = {},
@@ -77,8 +87,13 @@ export class ElectionService extends Service {
   }
 
   /**
-   * The state now and each later change: another leader, none, or another value. In the store's order, so terms only grow. A slow reader, or one
-   * that was cut off, skips to the newest: a leader that is known to be gone is never reported as new. Ends with the signal.
+   * Yields the current state, and then each change of the leader or its value, until `signal` fires. A slow
+   * or disconnected reader skips to the latest state.
+   *
+   * @example
+   * ```ts
+   * for await (const { leader } of althing.elections.observe('scheduler', { signal })) console.log(leader)
+   * ```
    */
   observe(name: string, options: { readonly signal?: AbortSignal } = {}): AsyncIterable<ElectionState> {
     const read = (kv: KeyValue | undefined, revision: number) => ({ leader: leaderOf(kv), revision })

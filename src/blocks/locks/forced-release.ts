@@ -20,10 +20,11 @@ export interface ForcedRelease<P extends Party = Party> {
 }
 
 export interface ForceReleaseOptions {
-  /** Who does it, for the record. */
+  /** The operator's name, for the audit record. */
   readonly by: string
+  /** The reason, for the audit record. */
   readonly reason: string
-  /** Only if it is held with this token. Must be given where several hold. */
+  /** Releases only the holder with this fencing token. It is required if there are several holders. */
   readonly token?: number
 }
 

@@ -1,24 +1,24 @@
 import type { FenceStamp } from '../../core/block/fencing.ts'
 import type { KeyRight, Right } from '../../core/block/right.ts'
 
-/** What a lock, several locks at once and the permits of a semaphore have in common. Each must be released once. */
+/** An acquired lock, set of locks, or semaphore permit. Release it when you are done. */
 export interface Hold extends Right, AsyncDisposable {
-  /** The fencing token: larger than that of every earlier holder that may not hold beside this one. */
+  /** The fencing token. It is greater than that of every earlier conflicting holder. */
   readonly token: number
-  /** What to show to a resource outside the store: see `PostgresGuard`, `GuardedFile`, `HttpGuard`. */
+  /** The fencing stamp to pass to `PostgresGuard`, `GuardedFile` or `HttpGuard`. */
   readonly stamp: FenceStamp
-  /** Computed at each reading: true only if no other can have the right at this moment. */
+  /** True while this process is certain to be a holder. It is evaluated on each access. */
   readonly isHeld: boolean
   /**
-   * Ends the hold here at once, then in the store, where nothing is left. Rejects when the store cannot be told: call it again, or leave it: the
-   * right is free after its ttl at the latest. Idempotent.
+   * Releases the lock or permits. If the store is unreachable, it rejects; you can retry, or let the lease
+   * expire. Idempotent.
    */
   release(): Promise<void>
   /** The same as `release()`. */
   close(): Promise<void>
 }
 
-/** A hold with one key in the store. */
+/** A single acquired lock or semaphore permit. */
 export interface SingleHold extends Hold, KeyRight {
   readonly name: string
 }

@@ -5,27 +5,29 @@ import type { Hold, SingleHold } from './hold-types.ts'
 import type { Party } from './party.ts'
 import type { TurnOptions } from './turn-taker.ts'
 
-/** `write`: one holder. `read`: as many as come, while no writer holds. */
+/** `write` is exclusive. `read` is shared with other readers, and excludes writers. */
 export type LockMode = 'write' | 'read'
 
 export interface AcquireOptions extends TurnOptions {
   /**
-   * Default `'write'`: nobody else holds the lock. `'read'`: shared with other readers. The line is one and strictly first come, first served:
-   * a waiting writer holds up the readers that come after it, and readers that came before it are not overtaken by it.
+   * Whether the lock is exclusive (`'write'`) or shared (`'read'`). Readers and writers are served in arrival
+   * order, so a waiting writer blocks later readers. Default `'write'`.
    */
   readonly mode?: LockMode
   /**
-   * Makes the lock re-entrant: within one `LockService`, a second acquire by the same owner shares the hold. Who holds it for writing may acquire it for
-   * reading too, and shares the write hold; who holds it for reading and wants to write is refused with `conflict`, as it would wait for itself.
-   * 1..256 characters.
+   * Makes the lock re-entrant for this owner (1 to 256 characters) within one `LockService`. A writer may
+   * also acquire it for reading, but upgrading from read to write fails with `conflict`.
    */
   readonly owner?: string
 }
 
-/** One successful acquire. Each must be released once; a re-entrant hold ends with the last. */
+/** An acquired lock. A re-entrant lock is freed once every acquisition has been released. */
 export interface Lock extends SingleHold {
   readonly mode: LockMode
-  /** From now on the lock has this ttl, and its time starts anew. `lost` or `stale-token` when it is held no more. */
+  /**
+   * Changes the TTL, and restarts it from now. Rejects with `lost` or `stale-token` if this process is no
+   * longer a holder.
+   */
   extend(ttl: Duration): Promise<void>
 }
 
@@ -33,10 +35,10 @@ export type AcquireAllOptions = Omit<AcquireOptions, 'owner' | 'mode'>
 
 /** Several locks as one: held, lost and released together. All have the same token. */
 export interface MultiLock extends Hold {
-  /** As asked for, each once, in the order of their names. */
+  /** The names of the locks, sorted and without duplicates. */
   readonly names: readonly string[]
   readonly fences: readonly { readonly name: string; readonly key: string; readonly token: number }[]
-  /** All of them, for the option `fence` of a write. */
+  /** The fences of all the locks, to pass as the `fence` option of a write. */
   readonly fence: readonly Fence[]
 }
 
@@ -48,10 +50,11 @@ export interface LockExplanation {
   readonly name: string
   /** The first of the holders. */
   readonly holder: LockParty | undefined
-  /** One writer, or all readers, in the order of their coming. */
+  /** The single writer, or all readers in arrival order. */
   readonly holders: readonly LockParty[]
-  /** In the order in which they will get it. */
+  /** The waiters, in the order in which they will be served. */
   readonly waiters: readonly LockParty[]
+  /** The store revision at which this state was read. */
   readonly revision: number
 }
 

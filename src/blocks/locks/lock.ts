@@ -39,13 +39,10 @@ export const lockDefaults = turnDefaults
 export type LockServiceOptions = TurnTakerOptions
 
 /**
- * Locks by name: mutual exclusion among all processes that use the same store, first come, first served; for one writer or many readers, and
- * for several names at once.
- *
- * - At most one writer, and no reader beside it, by the store's order. A holder that cannot renew its lease gives up by its own clock before the store can.
- * - The token only grows; the store refuses transactions of a former holder ({@link Lock.compare}, {@link Lock.txn}).
- * - After a holder's death the next has the lock within the ttl (plus the store's resolution of expiry).
- * - After release, nothing of it is left in the store.
+ * Fair distributed read/write locks for all processes that share a store.
+ * - A holder that cannot renew its lease gives up before the store can pass the lock on.
+ * - Fencing tokens only increase, and the store rejects a former holder's fenced writes ({@link Lock.txn}).
+ * - If a holder dies, the lock is freed within its TTL plus the engine's expiry resolution.
  */
 export class LockService extends TurnTaker {
   readonly #overview: LockOverview
@@ -58,15 +55,30 @@ export class LockService extends TurnTaker {
   }
 
   /**
-   * Waits for the lock. Rejects with `timeout` after `waitTimeout`, `aborted`, `overloaded` when too many wait, `lost` when the own place in the
-   * line was lost, `conflict` when its owner holds it for reading and wants to write, and what the store rejects with.
+   * Waits for a lock. Its lease is renewed until you release it.
+   * @throws `timeout` after `waitTimeout`, `overloaded` if too many are waiting, `lost` if the waiter loses
+   * its place, `conflict` on a read-to-write upgrade, or `aborted`.
+   *
+   * @example
+   * ```ts
+   * await using lock = await althing.locks.acquire('orders/42')
+   * await althing.store.put('orders/42', 'paid', { fence: lock.fence })
+   * ```
    */
   async acquire(name: string, options: AcquireOptions = {}): Promise<Lock> {
     const request = this.request([lockLine(name, modeOf(options.mode))], options, waitOf(options))
     return await this.#acquire(request, modeOf(options.mode), options.owner)
   }
 
-  /** The lock if it is free now, else null. Rejects only when that cannot be found out. */
+  /**
+   * Acquires a lock without waiting. Returns `null` if it is not free.
+   *
+   * @example
+   * ```ts
+   * await using lock = await althing.locks.tryAcquire('cleanup')
+   * if (lock === null) console.log('another process is cleaning up')
+   * ```
+   */
   async tryAcquire(name: string, options: Omit<AcquireOptions, 'waitTimeout'> = {}): Promise<Lock | null> {
     const mode = modeOf(options.mode)
     const request = this.request([lockLine(name, mode)], options, 0)
@@ -77,15 +89,20 @@ export class LockService extends TurnTaker {
   }
 
   /**
-   * All of these locks at once, or none: rejects like {@link acquire}, and one `waitTimeout` is for all of them. The lines of all names are entered at one
-   * revision, so two such calls never wait for each other, whatever the order of their names. A name that is given twice is taken once.
-   * 1..32 names, to write.
+   * Acquires 1 to 32 write locks, all or none. Such calls cannot deadlock each other, whatever the order of
+   * their names. One `waitTimeout` covers the whole call, which rejects like {@link acquire}.
+   *
+   * @example
+   * ```ts
+   * const locks = await althing.locks.acquireAll(['accounts/1', 'accounts/2'])
+   * await locks.release()
+   * ```
    */
   async acquireAll(names: readonly string[], options: AcquireAllOptions = {}): Promise<MultiLock> {
     return await this.#acquireLines(this.request(linesOf(names), options, waitOf(options)))
   }
 
-  /** All of these locks if they are free now, else null. */
+  /** Acquires all these locks without waiting. Returns `null` if any is not free. */
   async tryAcquireAll(
     names: readonly string[],
     options: Omit<AcquireAllOptions, 'waitTimeout'> = {},
@@ -96,7 +113,15 @@ export class LockService extends TurnTaker {
     )
   }
 
-  /** With the default options. */
+  /**
+   * Runs `body` while holding a lock, then releases it. `body` should stop if `lock.lost` fires.
+   * @throws `lost` if the lock was lost before `body` ended, and the errors of {@link acquire}.
+   *
+   * @example
+   * ```ts
+   * await althing.locks.with('orders/42', ({ fence }) => althing.store.put('orders/42', 'paid', { fence }))
+   * ```
+   */
   with<T>(name: string, body: (lock: Lock) => T | Promise<T>): Promise<T>
   /**
    * Runs `body` under the lock and releases it afterwards. Rejects with `lost` when the lock was lost before `body` had ended, whatever its
@@ -121,9 +146,10 @@ export class LockService extends TurnTaker {
   }
 
   /**
-   * Takes the lock from its holder, who is told, and whose token the store refuses from then on. Leaves a record for 30 days. Rejects with
-   * `not-found` when nobody holds the lock, `conflict` when the holder changed meanwhile (or is not the one of `token`), `invalid-argument` when several read
-   * and no token says which of them is meant.
+   * Takes a lock from its holder, whose `lost` signal fires and whose token becomes stale. An audit record is
+   * kept for 30 days.
+   * @throws `not-found` if the lock is free, `conflict` if the holder has changed, or `invalid-argument` if
+   * there are several readers and no `token`.
    */
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedLockRelease> {
     this.assertOpen()

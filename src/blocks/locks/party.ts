@@ -1,7 +1,7 @@
 import type { KeyValue, LeaseStatus, ReadOptions, Store } from '../../core/contracts/store.ts'
 import { decodeLockEntry } from './lock-entry.ts'
 
-/** One who holds, or waits. Wall times are those of the machine that wrote them. */
+/** A holder or waiter of a lock or semaphore. Timestamps come from its own machine's clock. */
 export interface Party {
   readonly token: number
   readonly owner?: string
@@ -10,11 +10,11 @@ export interface Party {
   readonly ttlMs: number
   readonly lease: number
   readonly queuedAtMs: number
-  /** Holders only. */
+  /** When it became a holder, in Unix milliseconds. Absent for waiters. */
   readonly heldSinceMs?: number
   /** How long ago the store last renewed the lease; absent when the serving node does not measure it. */
   readonly sinceRenewalMs?: number
-  /** After this time without a renewal the store gives the right to the next. Same condition. */
+  /** Milliseconds until the lease expires unless renewed. Absent if the serving node does not measure it. */
   readonly endsInMs?: number
 }
 

@@ -14,26 +14,29 @@ import type { LockEntry } from './lock-entry.ts'
 import { LockQueue, type Turn, type TurnRequest } from './lock-queue.ts'
 
 export interface TurnTakerOptions extends ServiceOptions {
-  /** Bound on the line of one name (`overloaded`): 0..1,000,000. Default 1000. */
+  /**
+   * The maximum number of waiters per name, from 0 to 1,000,000. Further calls fail with `overloaded`.
+   * Default 1,000.
+   */
   readonly waitersMax?: number
 }
 
-/** What callers say of themselves and of their patience. */
+/** Options for acquiring a lock or semaphore. */
 export interface TurnOptions {
   /**
-   * Default 30 s, renewed at a third of it while held. After the death of the holder the next one has it within this time. Short
-   * ones fail over sooner and bear less silence of the store.
+   * The lease's TTL. It is renewed every third of this time. A shorter TTL recovers sooner from a dead
+   * holder, but tolerates shorter store outages. Default `'30s'`.
    */
   readonly ttl?: Duration
-  /** Default 1 minute; then `timeout`. */
+  /** How long to wait before failing with `timeout`. Default `'1m'`. */
   readonly waitTimeout?: Duration
   /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
-  /** Who holds, for `explain`. 1..256 characters. */
+  /** The holder's name, shown by `explain`. 1 to 256 characters. */
   readonly owner?: string
-  /** What the holder does, for `explain`. At most 512 characters. */
+  /** A description of the holder's work, shown by `explain`. At most 512 characters. */
   readonly note?: string
-  /** Trace of what the holder does, for `explain`. At most 128 characters. */
+  /** A trace id, shown by `explain`. At most 128 characters. */
   readonly traceId?: string
 }
 
@@ -53,7 +56,7 @@ const turnOptions = [
   'waitersMax',
 ]
 
-/** A service of locks or semaphores: it takes turns. */
+/** The base class of the lock and semaphore services. */
 export abstract class TurnTaker extends Service {
   readonly #queue: LockQueue
 

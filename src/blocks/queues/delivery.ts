@@ -30,40 +30,70 @@ import {
 import type { QueueLink } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
 
-/** What a handler is given of a job. */
+/** A job as its handler receives it. */
 export interface Delivery<Payload = unknown> {
+  /** The job's id. */
   readonly id: string
+  /** The job's payload. */
   readonly data: Payload
-  /** 1 at first. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
+  /** The `key` that the job was added with, if any. */
   readonly key: string | undefined
-  /** When it was added, its type, source, trace and so on. */
+  /** The job's metadata, such as its creation time, type and trace context. */
   readonly header: JobHeader
-  /** Fires when the work is for nothing: the job was cancelled, has taken too long, or went to another worker. */
+  /** Fires when the handler should stop: the job was cancelled, timed out, or moved to another worker. */
   readonly signal: AbortSignal
-  /** Resolves once the store has how it ended; rejects with `stale-token` when it was not with this delivery any more. */
+  /**
+   * Resolves once the outcome of this attempt is stored, so do not await it in the handler. Rejects with
+   * `stale-token` if this worker lost the job.
+   */
   readonly settled: Promise<void>
-  /** For the option `fence` of a write, and for resources outside the store: refused once this delivery has ended. */
+  /**
+   * The fencing token of this attempt. Pass it as the `fence` option of a write, and the store rejects the
+   * write once the attempt has ended.
+   */
   readonly fence: Fence
-  /** Tells others how far it is: any JSON. */
+  /**
+   * Stores the job's progress, as any JSON value.
+   *
+   * @example
+   * ```ts
+   * althing.queues.open<string[]>('import').process(async (job) => {
+   *   for (const index of job.data.keys()) await job.progress({ done: index + 1 })
+   * })
+   * ```
+   */
   progress(this: void, value: unknown): Promise<void>
-  /** Replaces its data, for later attempts too. */
+  /** Replaces the job's payload. Later attempts receive the new one. */
   update(this: void, data: Payload): Promise<void>
-  /** Gives the handler so much time from now, where it has a `timeout`. */
+  /** Resets the handler's `timeout` to expire `by` from now. It has no effect without a timeout. */
   extend(this: void, by: Duration): void
-  /** Writes at once, if the job is still with this delivery; otherwise rejects with `stale-token`. */
+  /** Runs a store transaction now. Rejects with `stale-token` if this worker no longer owns the job. */
   txn(this: void, request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
+  /** Runs a store transaction now. Rejects with `stale-token` if this worker no longer owns the job. */
   txn(this: void, transaction: TxnRequest, options?: CallOptions): Promise<TxnReply>
   /**
-   * Writes together with the end of the job, once the handler has returned: both are done, or neither. Takes a `store.transaction()` that you do not commit,
-   * the result of `queue.writes()`, or operations. If a condition does not hold, the attempt fails. May be called several times.
+   * Registers store writes that commit atomically with the job's completion, so they take effect exactly
+   * once. Pass an uncommitted `store.transaction()`, the result of `queue.writes()`, or a list of operations.
+   * If a condition fails, so does the attempt. You can call it several times.
+   *
+   * @example
+   * ```ts
+   * althing.queues.open<string>('orders').process((job) => {
+   *   job.atEnd(althing.store.transaction().thenPut(`orders/${job.data}`, 'done'))
+   * })
+   * ```
    */
   atEnd(this: void, writes: EndWrites, compare?: readonly Compare[]): void
 }
 
-/** A delivery as `process` and `receive` give it. */
+/** A running job, as passed to a `process` handler or returned by `receive`. */
 export interface ActiveJob<Payload = unknown> extends Delivery<Payload> {
-  /** On PostgreSQL: completes the job in your open SQL transaction. Commit it before the handler returns, or the attempt fails. Not together with `atEnd`. */
+  /**
+   * Completes the job inside your open SQL transaction (PostgreSQL only). Commit before the handler returns,
+   * or the attempt fails. It cannot be combined with `atEnd`.
+   */
   complete(this: void, transaction: SqlTransaction, result?: unknown): Promise<void>
 }
 

@@ -14,12 +14,35 @@ interface Wish {
 
 const wishes = new WeakMap<object, Wish>()
 
-/** Has the job put with the dead at once: another attempt could not help. Throw what it returns. */
+/**
+ * Creates an error that prevents retries. Throw it to send a job straight to the dead-letter queue, or to
+ * fail a saga step.
+ *
+ * @example
+ * ```ts
+ * import { reject } from 'althing/messaging'
+ * althing.queues.open<string>('mail').process((job) => {
+ *   if (!job.data.includes('@')) throw reject('invalid address')
+ * })
+ * ```
+ */
 export function reject(reason: string | Error): Error {
   return withWish(reason, { reason: 'rejected' })
 }
 
-/** Has the job done again after so long; by default after the queue's own pause. Throw what it returns. With `counts: false` it is no attempt. */
+/**
+ * Creates an error that, when thrown, retries the job after `delay`, or after the usual backoff if that is
+ * `undefined`. With `counts: false`, it does not use up an attempt.
+ *
+ * @example
+ * ```ts
+ * import { retryAfter } from 'althing/messaging'
+ * althing.queues.open<string>('webhooks').process(async (job) => {
+ *   const response = await fetch(job.data, { signal: job.signal })
+ *   if (response.status === 429) throw retryAfter('1m', 'rate limited', { counts: false })
+ * })
+ * ```
+ */
 export function retryAfter(
   delay: Duration | undefined,
   reason: string | Error,

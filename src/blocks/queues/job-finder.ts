@@ -25,46 +25,53 @@ export type JobState = keyof typeof kinds
 export const jobStates = Object.keys(kinds) as readonly JobState[]
 
 export interface JobSummary {
+  /** The job's id. */
   readonly id: string
   readonly state: JobState
-  /** Not known any more of completed and cancelled ones. */
+  /** When the job was added, in Unix milliseconds. Absent for completed and cancelled jobs. */
   readonly addedAtMs?: number | undefined
   readonly attempts?: number | undefined
+  /** The `key` that the job was added with, if any. */
   readonly key?: string | undefined
   readonly priority?: number | undefined
-  /** It does not start before. */
+  /** The earliest time at which the job may start, in Unix milliseconds. */
   readonly notBeforeMs?: number | undefined
   readonly endedAtMs?: number | undefined
-  /** Which is at work on it. */
+  /** The worker that is running the job. */
   readonly worker?: string | undefined
-  /** As its handler said last. */
+  /** The progress that the handler last reported. */
   readonly progress?: unknown
   /** Why the last attempt failed. */
   readonly failure?: JobFailure | undefined
 }
 
 export interface JobDetails extends JobSummary {
+  /** The job's payload. */
   readonly data?: unknown
-  /** What the handler of a completed one returned. */
+  /** The handler's return value, if the job has completed. */
   readonly result?: unknown
-  /** All else that came with it: `traceparent`, `after` and so on. */
+  /** The job's other metadata, such as `traceparent` and `after`. */
   readonly header?: Readonly<Record<string, unknown>> | undefined
 }
 
 export interface JobFilter {
-  /** Default: all that have not ended. */
+  /** Matches only jobs in this state. Default: all unfinished jobs. */
   readonly state?: JobState | undefined
-  /** Only those with this text in their id, key, data or last error. */
+  /** Matches only jobs with this text in their id, key, data or last error. */
   readonly contains?: string | undefined
+  /** The maximum number of jobs per page. */
   readonly limit: number
-  /** Of the page before. */
+  /** The `cursor` of the previous page. */
   readonly cursor?: string | undefined
 }
 
 export interface JobPage {
-  /** State by state, each in the order of the queue; of completed and cancelled ones the newest first. */
+  /** The jobs, grouped by state and in queue order. Completed and cancelled jobs are sorted newest first. */
   readonly jobs: readonly JobSummary[]
-  /** Where the next page begins. A page may have fewer jobs than asked for, and more may follow all the same: each looks at a bounded number of them. */
+  /**
+   * Pass this to fetch the next page. Each call scans a limited number of jobs, so more may follow a short
+   * page.
+   */
   readonly cursor?: string | undefined
 }
 

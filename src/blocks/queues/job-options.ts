@@ -14,23 +14,34 @@ import {
 import type { JobHeader } from './job-record.ts'
 import { type BackoffOption, backoffFrom } from './queue-settings.ts'
 
+/** Options for adding a job. */
 export interface JobOptions extends MessageOptions, WriteOptions {
-  /** Suppresses others of the same id, until this one has ended and for ten minutes from when it was added. Default: a new one. */
+  /**
+   * A unique id for deduplication. Jobs with the same id are ignored until this one has ended, and for at
+   * least ten minutes after it was added. Default: a generated id.
+   */
   readonly id?: string
-  /** Jobs of one key share its limits. */
+  /** Groups jobs, for example by customer. The queue's `perKey` limits apply to each key separately. */
   readonly key?: string
-  /** Not before so much time has passed. */
+  /** How long to wait before the job may start. Default: no delay. */
   readonly delay?: Duration
-  /** Not before this moment. */
+  /** The earliest time at which the job may start. */
   readonly at?: Date
-  /** Jobs of this queue that must end first. It fails with them, unless `afterAny`. */
+  /**
+   * Jobs of the same queue that must finish first. If one fails, this job fails too, unless `afterAny` is
+   * set.
+   */
   readonly after?: readonly (string | { readonly id: string })[]
+  /** Runs the job even if a job in `after` fails. Default false. */
   readonly afterAny?: boolean
-  /** Deliveries before it is dead. Default: as the queue has it. */
+  /**
+   * The maximum number of attempts before the job goes to the dead-letter queue. Default: the queue's
+   * setting.
+   */
   readonly attempts?: number
-  /** Pauses between them. Default: as the queue has them. */
+  /** The delays between attempts. Default: the queue's setting. */
   readonly backoff?: BackoffOption
-  /** So many deliveries that end with the death of their worker do not count as attempts. Default 0. */
+  /** How many attempts may be lost to worker crashes without counting towards `attempts`. Default 0. */
   readonly lossesMax?: number
 }
 

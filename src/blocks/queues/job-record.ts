@@ -5,23 +5,24 @@ import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { StoreLimits } from '../../core/contracts/store.ts'
 import type { MessageHeader } from '../../core/messages/message.ts'
 
-/** What is stored of a job beside its payload. */
+/** The metadata stored with a job. */
 export interface JobHeader extends MessageHeader {
+  /** The `key` that the job was added with, if any. */
   readonly key?: string | undefined
-  /** Wall time before which it must not start. */
+  /** The earliest time at which the job may start, in Unix milliseconds. */
   readonly notBeforeMs?: number | undefined
-  /** Where that was given as a delay. */
+  /** The `delay` that the job was added with, in milliseconds. */
   readonly delayMs?: number | undefined
   readonly after?: readonly string[] | undefined
-  /** It goes on although a job of `after` failed. */
+  /** Runs the job even if a job in `after` fails. Default false. */
   readonly afterAny?: boolean | undefined
   readonly attemptsMax?: number | undefined
   readonly backoff?: BackoffRange | undefined
-  /** So many deliveries that end with their worker do not count as attempts. Default 0. */
+  /** How many attempts may be lost to worker crashes without counting towards `attempts`. Default 0. */
   readonly lossesMax?: number | undefined
-  /** It was added together with others, while somebody traced. */
+  /** True if the job was added in a batch while tracing was on. */
   readonly isOneOfMany?: boolean | undefined
-  /** Its id was chosen by the caller, and suppresses others of the same until then. */
+  /** Until this time, in Unix milliseconds, jobs with the same custom id are ignored. */
   readonly uniqueUntilMs?: number | undefined
 }
 
@@ -35,12 +36,12 @@ export interface JobFailure {
 
 /** What happened to a job since it was added. An empty note is stored as empty text. */
 export interface JobNote {
-  /** As the handler of this delivery reported it. */
+  /** The progress that the handler last reported. */
   readonly progress?: unknown
   readonly result?: unknown
-  /** Of the last attempt. */
+  /** Why the last attempt failed. */
   readonly failure?: JobFailure | undefined
-  /** Deliveries that ended with their worker. */
+  /** The number of attempts lost to worker crashes. */
   readonly losses?: number | undefined
   /** Processes of version 0.1.0 can see and cancel it. */
   readonly isShared?: true | undefined

@@ -1,6 +1,6 @@
 const kinds = ['added', 'completed', 'failed'] as const
 
-/** `failed`: attempts, not jobs. */
+/** Counts of jobs added, jobs completed and attempts failed. */
 export type QueueCounts = Readonly<Record<(typeof kinds)[number], number>>
 
 interface Look {

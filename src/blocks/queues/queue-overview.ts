@@ -38,25 +38,28 @@ export type { QueueSummary }
 
 /** Which jobs to change. */
 export interface Selection extends WriteOptions {
-  /** Only this job. */
+  /** Matches only the job with this id. */
   readonly id?: string | undefined
-  /** Only those with this text in their id, key, data or last error. */
+  /** Matches only jobs with this text in their id, key, data or last error. */
   readonly contains?: string | undefined
-  /** So many at most. Default: no limit. */
+  /** The maximum number of jobs to change. Default: no limit. */
   readonly limit?: number | undefined
-  /** Change nothing, and tell what would be done. */
+  /** Returns the matching jobs without changing them. Default false. */
   readonly dryRun?: boolean | undefined
 }
 
 export interface ReplayOptions extends Selection {
-  /** So many start a second at most. */
+  /** The maximum number of replayed jobs that start per second. Default: no limit. */
   readonly perSecond?: number | undefined
-  /** In place of its data: of one job only, by its `id`. */
+  /** Replaces the job's payload. It requires `id`. */
   readonly data?: unknown
 }
 
 export interface PurgeOptions extends Selection {
-  /** Default: the dead. Others are cancelled, and a handler at work on one is told. */
+  /**
+   * The state of the jobs to purge. Dead jobs are deleted; others are cancelled, which fires a running
+   * handler's signal. Default `'dead'`.
+   */
   readonly state?: Exclude<JobState, 'completed' | 'cancelled'> | undefined
 }
 
@@ -66,7 +69,7 @@ type Change = (link: QueueLink, job: StoredJob, misses: number) => JobUpdate | u
 const togetherMax = 8
 const missesMax = 3
 
-/** What an operator sees of the queues of a store, and can do about them. */
+/** Inspects and manages all queues, for operators and custom dashboards. */
 export class QueueOverview {
   readonly #using: <T>(use: (links: QueueLinks) => Promise<T>) => Promise<T>
 
@@ -75,6 +78,7 @@ export class QueueOverview {
     this.#using = async (use) => await (links === undefined ? withLinks(store, world, use) : use(links))
   }
 
+  /** Lists all queues with their job counts and rates. */
   list(options: CallOptions = {}): Promise<readonly QueueSummary[]> {
     return this.#using(async (links) => {
       const [withJobs, withKeys] = await Promise.all([
@@ -91,6 +95,7 @@ export class QueueOverview {
     })
   }
 
+  /** Returns one page of a queue's jobs. */
   jobs(queue: string, filter: CallOptions & Partial<JobFilter> = {}): Promise<JobPage> {
     return this.#on(queue, filter, async (link, call) => {
       const page = await finderOf(link)(link, filter, call)
@@ -99,11 +104,12 @@ export class QueueOverview {
     })
   }
 
+  /** Returns a job with its payload and result. Rejects with `not-found` if it is unknown. */
   job(queue: string, id: string, options: CallOptions = {}): Promise<JobDetails> {
     return this.#on(queue, options, (link, call) => knownJob(link, id, call))
   }
 
-  /** False when the job has ended already. Rejects with `not-found` when nothing is known of it. */
+  /** Cancels a job. Returns false if it has already ended, and rejects with `not-found` if it is unknown. */
   cancel(queue: string, id: string, options: CallOptions = {}): Promise<boolean> {
     return this.#on(queue, options, async (link, call) => {
       const [cancelled] = await changeJobs(link, [id], cancelling, options)
@@ -112,11 +118,12 @@ export class QueueOverview {
     })
   }
 
+  /** Pauses or resumes a queue for all workers. */
   setPaused(queue: string, isPaused: boolean, options?: CallOptions): Promise<void> {
     return this.#using((links) => setPaused(links.to(queue), isPaused, options))
   }
 
-  /** Has dead jobs done again, each with all its attempts. Returns their ids. */
+  /** Retries jobs from the dead-letter queue with their attempts reset, and returns their ids. */
   async replay(queue: string, options: ReplayOptions): Promise<readonly string[]> {
     const { perSecond, data, id } = options
     if (data !== undefined && id === undefined)
@@ -148,7 +155,7 @@ export class QueueOverview {
     })
   }
 
-  /** A queue is there once it has a job, a worker or a setting. Rejects with `not-found`. */
+  /** Rejects with `not-found` unless the queue has a job, a worker or a setting. */
   assertKnown(queue: string, options: CallOptions = {}): Promise<void> {
     return this.#using((links) => assertKnown(links.to(queue), options))
   }

@@ -13,15 +13,19 @@ import { QueueOverview } from './queue-overview.ts'
 import { queueSettings } from './queue-settings.ts'
 import { JobWorker } from './worker.ts'
 
+/** The guarantees that queues require of the engine. */
 export const queueRequirements: Requirements = {
   recipe: 'queue',
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
 }
 
 export interface QueueServiceOptions extends ServiceOptions {
-  /** Named where a job failed. */
+  /** The name of this process, which is recorded with job failures. */
   readonly program?: string
-  /** After the death of a worker its jobs go to others within this time. Default '10s'. */
+  /**
+   * The TTL of each worker's lease. If a worker dies, others take over its jobs within this time. Default
+   * `'10s'`.
+   */
   readonly ttl?: Duration
 }
 
@@ -35,7 +39,7 @@ export interface QueueWorks {
   keep(loop: ClaimLoop): void
 }
 
-/** The queues of a store. */
+/** Opens and manages durable job queues. */
 export class QueueService extends Service {
   readonly #program: string
   readonly #ttlMs: number
@@ -71,14 +75,26 @@ export class QueueService extends Service {
     }
   }
 
-  /** What is in all queues, and ways to put it right: for operators, and for pages of your own. */
+  /** Inspects and manages all queues, for operators and custom dashboards. */
   get overview(): QueueOverview {
     this.assertOpen()
     return new QueueOverview(this.store, this.world, this.#links)
   }
 
-  /** A queue, to add jobs and to work on them. */
-  open<Payload = unknown>(name: string, options: QueueOptions<Payload> = {}): Queue<Payload> {
+  /**
+   * Returns the queue with this name. It is created on first use. `Payload` types the jobs' data, and
+   * `Result` the handler's return value; both must be JSON.
+   * @throws `invalid-argument` if the name or an option is invalid.
+   *
+   * @example
+   * ```ts
+   * const squares = althing.queues.open<number, number>('squares', { attempts: 5 })
+   * squares.process((job) => job.data ** 2)
+   * const job = await squares.add(7)
+   * console.log(await job.result())
+   * ```
+   */
+  open<Payload = unknown, Result = unknown>(name: string, options: QueueOptions<Payload> = {}): Queue<Payload, Result> {
     this.assertOpen()
     const link = this.#links.to(name)
     const settings = queueSettings(options)

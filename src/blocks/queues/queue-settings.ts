@@ -1,4 +1,5 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import type { BackoffRange } from '../../core/base/backoff.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -6,30 +7,52 @@ import { withDefaults } from '../../core/base/with-defaults.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { QueueLimits, Rate } from '../../core/contracts/job-store.ts'
 
+/** A rate limit over a sliding window. */
 export interface RateOption {
+  /** The maximum number of jobs that start within one window. */
   readonly max: number
+  /** The length of the window. */
   readonly per: Duration
 }
 
+/** Exponential backoff between the attempts of a job. */
 export interface BackoffOption {
+  /** The delay before the first retry. Default `'1s'`. */
   readonly first?: Duration
+  /** The longest delay between attempts. Default `'1h'`. */
+  readonly max?: Duration
+  /** Older name of `max`. */
   readonly most?: Duration
 }
 
-/** What holds for a queue, whichever process works on it. The worker that started last has set it. */
+/** Settings for the whole queue, across all processes. Those of the most recently started worker apply. */
 export interface QueueSettingsOptions {
-  /** Jobs at work at a time, over all workers. Default: no limit. */
+  /** The maximum number of running jobs across all workers. Default: no limit. */
   readonly concurrency?: number
-  /** At most `max` jobs started in any stretch of `per`. Default: no limit. */
+  /** Limits how many jobs start per time window, across all workers. Default: no limit. */
   readonly rate?: RateOption
-  /** Of the jobs that share a `key`. With `concurrency: 1` they run in their order. */
+  /**
+   * Limits for each group of jobs that share a `key`. With `concurrency: 1`, a key's jobs run in order.
+   * Default: no limits.
+   */
   readonly perKey?: { readonly concurrency?: number; readonly rate?: RateOption }
-  /** Deliveries of a job before it is dead: default 3. */
+  /**
+   * The maximum number of attempts before a job goes to the dead-letter queue, from 1 to 1,000. Default 3.
+   */
   readonly attempts?: number
-  /** Pauses between deliveries: they double from `first` to `most`, and vary by up to a half. Default 1s to 1h. */
+  /**
+   * The delays between attempts. They double from `first` to `max`, with up to 50% jitter. Default: from 1
+   * second to 1 hour.
+   */
   readonly backoff?: BackoffOption
-  /** How ended jobs are remembered. Default: for an hour, the newest 1,000. */
-  readonly results?: { readonly for?: Duration; readonly most?: number }
+  /**
+   * How long the results of finished jobs are kept, and how many. Default: the newest 1,000, for one hour.
+   */
+  readonly results?: {
+readonly for?: Duration
+readonly max?: number
+/** Older name of `max`. */
+readonly most?: number }
 }
 
 export interface QueueSettings extends QueueLimits {
@@ -44,8 +67,8 @@ const most = 1_000_000
 export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings {
   const { concurrency, rate, perKey, attempts } = withDefaults({ attempts: 3 }, options)
   warnOfUnknownOptions(perKey ?? {}, ['concurrency', 'rate'])
-  warnOfUnknownOptions(options.results ?? {}, ['for', 'most'])
-  const results = withDefaults({ for: '1h', most: 1_000 }, options.results ?? {})
+  warnOfUnknownOptions(options.results ?? {}, ['for', 'max', 'most'])
+  const results = withDefaults({ for: '1h', most: 1_000 }, resolveAliases(options.results, { max: 'most' }) ?? {})
   return {
     concurrency: concurrency === undefined ? undefined : wholeNumber('concurrency', concurrency, 1, most),
     rate: rateOf('rate', rate),
@@ -60,16 +83,21 @@ export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings
     backoff: backoffFrom(options.backoff),
     results: {
       forMs: durationArgument('results.for', results.for),
-      most: wholeNumber('results.most', results.most, 0, most),
+      most: wholeNumber(`results.${maxName(options.results)}`, results.most, 0, most),
     },
   }
 }
 
 export function backoffFrom(options: BackoffOption = {}): BackoffRange {
-  warnOfUnknownOptions(options, ['first', 'most'])
-  const { first, most } = withDefaults({ first: '1s', most: '1h' }, options)
+  warnOfUnknownOptions(options, ['first', 'max', 'most'])
+  const { first, most } = withDefaults({ first: '1s', most: '1h' }, resolveAliases(options, { max: 'most' }))
   const minMs = durationArgument('backoff.first', first)
-  return { minMs, maxMs: Math.max(minMs, durationArgument('backoff.most', most)) }
+  return { minMs, maxMs: Math.max(minMs, durationArgument(`backoff.${maxName(options)}`, most)) }
+}
+
+/** Errors name the option as the caller spelled it. */
+function maxName(options: { readonly most?: unknown } | undefined): string {
+  return options?.most === undefined ? 'max' : 'most'
 }
 
 function rateOf(field: string, rate: RateOption | undefined): Rate | undefined {

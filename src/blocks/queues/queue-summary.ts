@@ -12,19 +12,21 @@ import { oldWorkersOf } from './upgrade/old-workers.ts'
 
 export interface QueueSummary {
   readonly name: string
-  /** Jobs that could start now. */
+  /** The number of jobs that are ready to start. */
   readonly waiting: number
-  /** Those that wait for their time to come. */
+  /** The number of jobs scheduled for later. */
   readonly delayed?: number | undefined
+  /** The number of running jobs. */
   readonly active: number
-  /** Those that wait for another attempt. */
+  /** The number of jobs waiting for a retry. */
   readonly retrying: number
+  /** The number of jobs in the dead-letter queue. */
   readonly dead: number
   readonly workers: number
   readonly isPaused: boolean
-  /** Since when the oldest job is due that has not ended. */
+  /** When the oldest unfinished job became due, in Unix milliseconds. */
   readonly dueSinceMs?: number | undefined
-  /** Over the last ten seconds; `failed` counts attempts. Absent while nobody works on the queue. */
+  /** The rates over the last ten seconds; `failed` counts attempts. Absent if the queue has no worker. */
   readonly perSecond?: QueueCounts | undefined
 }
 

@@ -2,6 +2,7 @@ import { keeps } from '../../core/contracts/compatibility.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-txn.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -34,22 +35,36 @@ import { listRepeats, type RepeatedJob, type RepeatOption, setRepeat } from './r
 import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
 
 export interface QueueOptions<Payload> extends QueueSettingsOptions {
-  /** Checks what is added, before it is stored: zod, valibot, arktype or any other Standard Schema. */
+  /**
+   * Validates each payload before it is stored. It accepts any Standard Schema, such as Zod, Valibot or
+   * ArkType.
+   */
   readonly schema?: StandardSchema<Payload>
-  /** In place of `schema`: a type whose older and newer versions live side by side. */
+  /**
+   * A versioned message type from `messageType`. Use it instead of `schema` if the payload changes between
+   * releases.
+   */
   readonly type?: MessageType<Payload>
-  /** Jobs that may wait or be at work: past it, `add` waits for `waitTimeout`, then fails with `overloaded`. Default: no limit. */
+  /**
+   * The maximum number of unfinished jobs. Beyond it, `add` waits for `waitTimeout`, then fails with
+   * `overloaded`. Default: no limit, or 10,000 with `compatibility: '0.1'`.
+   */
+  readonly maxJobs?: number
+  /** Older name of `maxJobs`. */
   readonly jobsMax?: number
-  /** Default '5s'. */
+  /** How long `add` waits for room in a full queue before it fails with `overloaded`. Default `'5s'`. */
   readonly waitTimeout?: Duration
 }
 
 export interface ProcessOptions {
-  /** Handlers at a time in this process. Default 1. */
+  /** The maximum number of jobs that this worker runs at once, from 1 to 10,000. Default 1. */
   readonly concurrency?: number
   /** Jobs that this worker claims beyond its free handlers, which speeds up short jobs. They count as active, and a crash costs each an attempt. Default 0. */
   readonly prefetch?: number
-  /** A handler that takes longer has failed, and its signal fires. Default: no limit. */
+  /**
+   * The time limit for each attempt. When it expires, the attempt fails and `job.signal` fires. Default: no
+   * limit.
+   */
   readonly timeout?: Duration
 }
 
@@ -59,18 +74,24 @@ interface InTransaction {
 }
 
 /** A job that was added. */
-export interface AddedJob {
+export interface AddedJob<Result = unknown> {
+  /** The job's id. */
   readonly id: string
   /** The name of its queue. */
   readonly queue?: string
-  /** False: one of this id was there already, and nothing was added. */
+  /** False if a job with this id already existed, so nothing was added. */
   readonly isNew: boolean
-  /** What its handler returned, once it has. Rejects when the job has failed for good, or was cancelled. */
-  result(options?: { readonly signal?: AbortSignal }): Promise<unknown>
+  /**
+   * Waits for the job to finish, and returns its handler's result.
+   * @throws `failed` if the job is in the dead-letter queue, `aborted` if it was cancelled, or `not-found` if
+   * it is unknown or its result has expired.
+   */
+  result(options?: { readonly signal?: AbortSignal }): Promise<Result>
 }
 
-/** The writes that add a job, for a transaction of one's own. */
+/** The conditions and writes that add a job, for use in your own transaction. */
 export interface JobWrites {
+  /** The job's id. */
   readonly id: string
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]
@@ -98,8 +119,11 @@ const lookMs = 50
 const freeShare = 0.1
 const countedForMs = 1_000
 
-/** Jobs that are done once each by whichever process takes them. */
-export class Queue<Payload = unknown> {
+/**
+ * A durable job queue. Each job runs at least once and is owned by one worker at a time, so make handlers
+ * idempotent.
+ */
+export class Queue<Payload = unknown, Result = unknown> {
   readonly #parts: QueueParts
   readonly #options: QueueOptions<Payload>
   #declared: Promise<void> | undefined
@@ -112,15 +136,17 @@ export class Queue<Payload = unknown> {
   #receiver: Receiver<Payload> | undefined
   #room = { places: 0, untilMs: 0 }
 
-  constructor(parts: QueueParts, options: QueueOptions<Payload>) {
-    warnOfUnknownOptions(options, [...settingNames, 'schema', 'type', 'jobsMax', 'waitTimeout'])
+  constructor(parts: QueueParts, given: QueueOptions<Payload>) {
+    const options = resolveAliases(given, { maxJobs: 'jobsMax' })
+    warnOfUnknownOptions(options, [...settingNames, 'schema', 'type', 'maxJobs', 'jobsMax', 'waitTimeout'])
     const { jobsMax = keeps(parts.link.world, 'jobs-max') ? 10_000 : undefined, waitTimeout } = withDefaults(
       { waitTimeout: '5s' },
       options,
     )
     this.#parts = parts
     this.#options = options
-    this.#jobsMax = jobsMax === undefined ? undefined : wholeNumber('jobsMax', jobsMax, 1, 100_000_000)
+    const field = given.jobsMax === undefined ? 'maxJobs' : 'jobsMax'
+    this.#jobsMax = jobsMax === undefined ? undefined : wholeNumber(field, jobsMax, 1, 100_000_000)
     this.#waitTimeoutMs = durationArgument('waitTimeout', waitTimeout)
     this.#intake = JobIntake.of(parts.link)
     this.#results = new JobResults(parts.link)
@@ -131,24 +157,42 @@ export class Queue<Payload = unknown> {
     return this.#parts.link.keys.name
   }
 
-  /** Stores a job; once this resolves, it is not lost. */
-  async add(data: Payload, options: JobOptions & InTransaction = {}): Promise<AddedJob> {
+  /**
+   * Adds a job, and resolves once the engine has stored it.
+   * @throws `invalid-argument` for an invalid payload or option, `too-large` for an oversized payload, or
+   * `overloaded` if the queue stays full.
+   *
+   * @example
+   * ```ts
+   * const mail = althing.queues.open<{ to: string }>('mail')
+   * await mail.add({ to: 'ada@example.com' }, { id: 'welcome-ada', delay: '10m' })
+   * ```
+   */
+  async add(data: Payload, options: JobOptions & InTransaction = {}): Promise<AddedJob<Result>> {
     const { signal, timeoutMs, fence, transaction } = options
     if (signal !== undefined || timeoutMs !== undefined || fence !== undefined || transaction !== undefined) {
       const one = { data, ...options, transaction: undefined }
       const [job] = await this.addMany([one], options)
-      return job as AddedJob
+      return job as AddedJob<Result>
     }
     const addition = this.#prepared(await this.#encoded(data), options)
     await this.#takePlaces(1, signal)
     return this.#added(options.id ?? addition.job.id, await this.#intake.add(addition))
   }
 
-  /** Stores jobs, as many in one transaction as the engine allows; of each transaction all or none. */
+  /**
+   * Adds several jobs. A large batch is split into several transactions, so only part of it may be stored if
+   * the call fails. It throws like {@link add}.
+   *
+   * @example
+   * ```ts
+   * await althing.queues.open<number>('squares').addMany([{ data: 1 }, { data: 2, priority: 5 }])
+   * ```
+   */
   async addMany(
     jobs: readonly (JobOptions & { readonly data: Payload })[],
     call: WriteOptions & InTransaction = {},
-  ): Promise<readonly AddedJob[]> {
+  ): Promise<readonly AddedJob<Result>[]> {
     const { signal, timeoutMs, transaction } = call
     const fences = [
       ...new Set([call, ...jobs].flatMap(({ fence }) => (fence === undefined ? [] : fencesOf(fence)))),
@@ -166,8 +210,14 @@ export class Queue<Payload = unknown> {
   }
 
   /**
-   * The writes that add a job: put them into a transaction of the same store, so that the job is there exactly if your own writes are. The bound on waiting jobs does
-   * not hold for it.
+   * Returns the writes that add a job, without running them. Include them in a store transaction to add the
+   * job atomically with your own changes. `maxJobs` does not apply.
+   *
+   * @example
+   * ```ts
+   * const job = await althing.queues.open<string>('mail').writes('ada')
+   * await althing.store.transaction().thenPut('users/ada', {}).include(job).commit()
+   * ```
    */
   async writes(data: Payload, options: JobOptions = {}): Promise<JobWrites> {
     const addition = this.#prepared(await this.#encoded(data), options)
@@ -194,7 +244,15 @@ export class Queue<Payload = unknown> {
     return additionOf(keys, id, body, atMs, true, header)
   }
 
-  /** Has a job done again and again, at these times. Replaces what was repeated under this id. Each is a job of its own, with the id `ID@TIME`. */
+  /**
+   * Adds a job on a cron schedule or at a fixed interval. It replaces any schedule with this id. Each
+   * occurrence is a separate job with the id `<id>@<time>`.
+   *
+   * @example
+   * ```ts
+   * await althing.queues.open('reports').repeat('nightly', {}, { cron: '0 3 * * *' })
+   * ```
+   */
   async repeat(id: string, data: Payload, options: RepeatOption & JobOptions): Promise<void> {
     this.#assertOpen()
     warnOfUnknownOptions(options, ['cron', 'timeZone', 'every', ...jobOptionNames])
@@ -210,7 +268,7 @@ export class Queue<Payload = unknown> {
     await setRepeat(store, keys.of('repeats', keySegment('id', id)), options, header, text, options)
   }
 
-  /** False when there was none of this id. Jobs that it has added stay. */
+  /** Removes a schedule, and returns whether it existed. Jobs that it already added remain. */
   async stopRepeating(id: string, options?: WriteOptions): Promise<boolean> {
     this.#assertOpen()
     const { keys, store } = this.#parts.link
@@ -218,13 +276,26 @@ export class Queue<Payload = unknown> {
     return (await writeTxn(store, { compare: [isPresent(key)], then: [deleteKey(key)] }, options)).succeeded
   }
 
+  /** Lists the schedules created with {@link repeat}. */
   async repeats(options?: CallOptions): Promise<readonly RepeatedJob[]> {
     this.#assertOpen()
     return await listRepeats(this.#parts.link.store, this.#parts.link.keys, options)
   }
 
-  /** Has `handler` do the jobs: one that returns has done its job, one that throws gets it again later. */
-  process(handler: JobHandler<Payload>, options: ProcessOptions = {}): JobWorker<Payload> {
+  /**
+   * Starts a worker that calls `handler` for each job. Returning completes the job and stores the result.
+   * Throwing retries it with backoff; after its last attempt, it goes to the dead-letter queue.
+   * @throws `invalid-argument` if an option is invalid.
+   *
+   * @example
+   * ```ts
+   * const mail = althing.queues.open<{ to: string }>('mail')
+   * const worker = mail.process((job) => console.log(job.data.to), { concurrency: 10 })
+   * // On shutdown:
+   * await worker.drain()
+   * ```
+   */
+  process(handler: JobHandler<Payload, Result>, options: ProcessOptions = {}): JobWorker<Payload> {
     this.#assertOpen()
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     warnOfUnknownOptions(options, ['concurrency', 'prefetch', 'timeout'])
@@ -237,20 +308,41 @@ export class Queue<Payload = unknown> {
     })
   }
 
-  /** The next job, to be ended by hand. Each call takes part in the sharing of the queue as a handler of {@link process} does. */
-  async receive(options?: ReceiveOptions): Promise<ReceivedJob<Payload> | undefined> {
+  /**
+   * Waits for the next job. You must finish it with `ack`, `nack` or `reject`. Returns `undefined` if none
+   * arrives within `timeout`.
+   *
+   * @example
+   * ```ts
+   * const job = await althing.queues.open('mail').receive({ timeout: '5s' })
+   * await job?.ack()
+   * ```
+   */
+  async receive(options?: ReceiveOptions): Promise<ReceivedJob<Payload, Result> | undefined> {
     return await this.#whileOpen(options?.signal, (signal) => {
-      this.#receiver ??= new Receiver(this.#parts.link.world, (handler) => this.process(handler))
+      this.#receiver ??= new Receiver(this.#parts.link.world, (handler) => this.process(handler as JobHandler<Payload, Result>))
       return this.#receiver.receive({ ...options, signal })
     })
   }
 
-  /** What the job's handler returned, once it has. */
-  async result(id: string, options: { readonly signal?: AbortSignal } = {}): Promise<unknown> {
-    return await this.#whileOpen(options.signal, (signal) => this.#results.of(id, signal))
+  /**
+   * Waits for the job to finish, and returns its handler's result.
+   * @throws `failed` if the job is in the dead-letter queue, `aborted` if it was cancelled, or `not-found` if
+   * it is unknown or its result has expired.
+   */
+  async result(id: string, options: { readonly signal?: AbortSignal } = {}): Promise<Result> {
+    return await this.#whileOpen(options.signal, (signal) => this.#results.of(id, signal) as Promise<Result>)
   }
 
-  /** True: the job will not be completed any more, and a handler at work on it is told by its signal. False: it has ended already. */
+  /**
+   * Cancels a job, and fires its handler's signal if it is running. Returns false if the job is unknown or
+   * has already ended.
+   *
+   * @example
+   * ```ts
+   * await althing.queues.open('mail').cancel('welcome-ada')
+   * ```
+   */
   async cancel(id: string, options: WriteOptions = {}): Promise<boolean> {
     this.#assertOpen()
     try {
@@ -262,18 +354,19 @@ export class Queue<Payload = unknown> {
     }
   }
 
-  /** Starts no more jobs until {@link resume}; those at work go on. */
+  /** Stops all workers from starting jobs until {@link resume}. Running jobs continue. */
   async pause(options?: WriteOptions): Promise<void> {
     this.#assertOpen()
     await this.#overview.setPaused(this.name, true, options)
   }
 
+  /** Resumes a paused queue. */
   async resume(options?: WriteOptions): Promise<void> {
     this.#assertOpen()
     await this.#overview.setPaused(this.name, false, options)
   }
 
-  /** Resolves once no job is left, waiting or at work. */
+  /** Resolves once the queue has no unfinished jobs. */
   async drained(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     const { link } = this.#parts
     await this.#whileOpen(options.signal, async (signal) => {
@@ -281,13 +374,23 @@ export class Queue<Payload = unknown> {
     })
   }
 
-  /** Has dead jobs done again, each with all its attempts. Returns their ids. */
+  /**
+   * Retries jobs from the dead-letter queue with their attempts reset, and returns their ids.
+   *
+   * @example
+   * ```ts
+   * await althing.queues.open('mail').replay({ contains: 'ECONNRESET', perSecond: 10 })
+   * ```
+   */
   async replay(options: ReplayOptions = {}): Promise<readonly string[]> {
     this.#assertOpen()
     return await this.#overview.replay(this.name, options)
   }
 
-  /** Ends the waits of {@link receive}, {@link result} and {@link drained} with `closed`. Workers go on, and may still add jobs. */
+  /**
+   * Rejects pending calls of {@link receive}, {@link result} and {@link drained} with `closed`. Workers keep
+   * running, and you can still add jobs.
+   */
   async close(): Promise<void> {
     this.#waits.abort(refusal('closed', `queue ${this.name} was closed`))
     this.#waits = new AbortController()
@@ -320,7 +423,7 @@ export class Queue<Payload = unknown> {
     }
   }
 
-  #added(segment: string, isNew: boolean): AddedJob {
+  #added(segment: string, isNew: boolean): AddedJob<Result> {
     return { id: segment, queue: this.name, isNew, result: (options) => this.result(segment, options) }
   }
 

@@ -9,20 +9,26 @@ import { reject, retryAfter } from './job-errors.ts'
 import type { JobHandler, JobWorker } from './worker.ts'
 
 export interface ReceiveOptions extends Pick<CallOptions, 'signal'> {
-  /** Gives `undefined` when no job came. Default: waits for one. */
+  /** How long to wait for a job before returning `undefined`. Default: no limit. */
   readonly timeout?: Duration
 }
 
-/** A job that one ends by hand. Each of these resolves once the store has it, and rejects with `stale-token` when the job is not with this delivery any more. */
-export interface ReceivedJob<Payload = unknown> extends ActiveJob<Payload> {
-  /** It is done. */
-  ack(result?: unknown): Promise<void>
-  /** It failed, and is to be done again: after the queue's pause, or after `delay`. */
+/**
+ * A job that you acknowledge manually. Each method resolves once the outcome is stored, and rejects with
+ * `stale-token` if you no longer own the job.
+ */
+export interface ReceivedJob<Payload = unknown, Result = unknown> extends ActiveJob<Payload> {
+  /** Completes the job, with an optional JSON result. */
+  ack(result?: Result): Promise<void>
+  /**
+   * Fails this attempt. If attempts remain, the job is retried after `delay` or the queue's backoff. With
+   * `counts: false`, it does not use up an attempt.
+   */
   nack(
     reason: string | Error,
     options?: { readonly delay?: Duration | undefined; readonly counts?: boolean | undefined },
   ): Promise<void>
-  /** Another attempt could not help. */
+  /** Sends the job to the dead-letter queue without further retries. */
   reject(reason: string | Error): Promise<void>
 }
 

@@ -19,12 +19,13 @@ import { bodyOf, encodeRecord, headerOf, jobBody, type JobHeader } from './job-r
 import { lastSegment, type QueueKeys } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
 
-/** When a job comes again: at the times of a cron expression, or after so long each time. */
+/** The schedule of a repeating job. Set either `cron` or `every`. */
 export interface RepeatOption {
-  /** `'0 3 * * *'`: each night at three. */
+  /** A cron expression, such as `'0 3 * * *'` for 03:00 every day. */
   readonly cron?: string
-  /** Of the expression. Default UTC. */
+  /** The IANA time zone of `cron`. Default UTC. */
   readonly timeZone?: string
+  /** A fixed interval between jobs. */
   readonly every?: Duration
 }
 
@@ -33,6 +34,7 @@ export interface RepeatedJob {
   readonly cron?: string | undefined
   readonly timeZone?: string | undefined
   readonly everyMs?: number | undefined
+  /** When the next job is due, in Unix milliseconds. */
   readonly nextAtMs: number
 }
 

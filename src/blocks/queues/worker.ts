@@ -26,9 +26,10 @@ import { startUpkeep } from './queue-upkeep.ts'
 import { unclaimed } from './upgrade/job-lender.ts'
 import { WorkerInterop } from './upgrade/worker-interop.ts'
 
+/** Processes a job. Return to complete it, or throw to fail this attempt. */
 export type Handler<Payload> = (job: Delivery<Payload>) => unknown
-/** Every {@link Handler} is one. */
-export type JobHandler<Payload> = (job: ActiveJob<Payload>) => unknown
+/** Processes a job. Return to complete it, or throw to fail this attempt. */
+export type JobHandler<Payload, Result = unknown> = (job: ActiveJob<Payload>) => Result | Promise<Result>
 
 export interface WorkerParts {
   readonly link: QueueLink
@@ -58,7 +59,7 @@ const mistakes = new Set([
   'no-space',
 ])
 
-/** Takes jobs of one queue and has a handler do them. It goes on through outages. */
+/** Runs a handler for the jobs of one queue, and reconnects after outages. */
 export class JobWorker<Payload = unknown> {
   readonly #link: QueueLink
   readonly #settings: QueueSettings
@@ -98,30 +99,36 @@ export class JobWorker<Payload = unknown> {
     this.#closed = this.#loop.closed.then(() => this.#interop.leave())
   }
 
-  /** Resolves once it is closed. */
+  /** Resolves once the worker has closed. */
   get closed(): Promise<void> {
     return this.#closed
   }
 
-  /** Jobs at work here. */
+  /** The number of jobs that this worker is running. */
   get active(): number {
     return this.#loop.active
   }
 
-  /** Takes no more jobs, and resolves when those at work are done or the worker is closed. The signal ends only the wait. */
+  /**
+   * Stops taking jobs, and resolves when the running ones have finished or the worker is closed. `signal`
+   * cancels only the wait.
+   */
   async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     if (!this.#isDraining) void this.#loop.drain()
     this.#isDraining = true
     await keepingAlive(this.#link.world, untilAborted(this.closed, signal))
   }
 
-  /** Holds at once for what is begun from now on. */
+  /** Changes how many jobs this worker runs at once. Running jobs are not interrupted. */
   async setConcurrency(handlers: number): Promise<void> {
     wholeNumber('concurrency', handlers, 0, 1_000_000)
     if (!this.#isDraining) this.#loop.setConcurrency(handlers)
   }
 
-  /** Ends at once: handlers are told by their signal, and their jobs go to others. Idempotent. */
+  /**
+   * Stops immediately: the handlers' signals fire, and their jobs go to other workers. Call {@link drain}
+   * first to let them finish. Idempotent.
+   */
   close(): Promise<void> {
     return keepingAlive(
       this.#link.world,

@@ -25,8 +25,9 @@ import type { LimitChange, PermitParty, SemaphoreExplanation } from './semaphore
 export const limitMax = 1_000_000
 
 export interface SetLimitOptions {
-  /** Who does it, for the record. */
+  /** The operator's name, for the audit record. */
   readonly by: string
+  /** The reason, for the audit record. */
   readonly reason: string
 }
 

@@ -4,13 +4,13 @@ import type { SingleHold } from '../locks/hold-types.ts'
 import type { Party } from '../locks/party.ts'
 import type { TurnOptions } from '../locks/turn-taker.ts'
 
-/** Permits are not re-entrant: `owner` is for `explain` alone. */
+/** Options for acquiring permits. Semaphores are not re-entrant: `owner` is only a label. */
 export interface PermitOptions extends TurnOptions {
-  /** How many permits at once: 1 (default) to the limit. They come and go together. */
+  /** The number of permits to acquire together, up to the limit. Default 1. */
   readonly permits?: number
   /**
-   * How many there are in all, as this program believes: 1..1,000,000. It counts until an operator sets another with `setLimit`. Needed unless one is set; all
-   * who share the semaphore must say the same (`conflict`).
+   * The semaphore's total number of permits, from 1 to 1,000,000. Callers that disagree on it fail with
+   * `conflict`. It is required unless `setLimit` has set a limit, which overrides it.
    */
   readonly limit?: number
 }
@@ -18,9 +18,12 @@ export interface PermitOptions extends TurnOptions {
 /** The permits of one successful acquire: held, lost and released together. */
 export interface Permit extends SingleHold {
   readonly permits: number
-  /** The limit under which they were given. */
+  /** The semaphore's limit when these permits were granted. */
   readonly limit: number
-  /** From now on they have this ttl, and its time starts anew. `lost` or `stale-token` when they are held no more. */
+  /**
+   * Changes the TTL, and restarts it from now. Rejects with `lost` or `stale-token` if this process is no
+   * longer a holder.
+   */
   extend(ttl: Duration): Promise<void>
 }
 
@@ -30,22 +33,23 @@ export interface PermitParty extends Party {
 
 export interface SemaphoreExplanation {
   readonly name: string
-  /** In force now: an operator's, else what the first in line says; absent when neither is there. */
+  /** The current limit, from `setLimit` or else from the first caller. Absent if there is neither. */
   readonly limit: number | undefined
-  /** Set where an operator has set it. */
+  /** The operator who set the limit, if any. */
   readonly limitSetBy: string | undefined
-  /** Permits that are held. More than the limit only after it was lowered. */
+  /** The number of permits in use. It can exceed a limit that was lowered. */
   readonly taken: number
-  /** In the order of their coming. */
+  /** The holders, in arrival order. */
   readonly holders: readonly PermitParty[]
-  /** In the order in which they will get theirs. */
+  /** The waiters, in the order in which they will be served. */
   readonly waiters: readonly PermitParty[]
+  /** The store revision at which this state was read. */
   readonly revision: number
 }
 
 export type ForcedPermitRelease = ForcedRelease<PermitParty>
 
-/** The record of a limit that an operator set, or took back (`limit` absent). Kept for 30 days. */
+/** The audit record of a `setLimit` call, kept for 30 days. `limit` is absent if the override was removed. */
 export interface LimitChange {
   readonly name: string
   readonly limit?: number

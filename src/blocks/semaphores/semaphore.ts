@@ -37,12 +37,8 @@ export const semaphoreDefaults = { permits: 1, ...turnDefaults } as const
 export type SemaphoreServiceOptions = TurnTakerOptions
 
 /**
- * Semaphores by name: at most so many permits at a time among all processes that use the same store, strictly first come, first served.
- *
- * - Never more permits than the limit, by the store's order (after it was lowered: until those that were given have come back).
- * - A request for many permits is not overtaken by later ones for few, and so gets them.
- * - Permits hang on a lease: those of a holder that died are free within its ttl; none is ever lost.
- * - After the last release nothing is left in the store, but a limit that an operator has set.
+ * Fair distributed semaphores, which limit concurrency across all processes that share a store. Requests are
+ * served in arrival order, so large ones do not starve. A dead holder's permits are freed within its TTL.
  */
 export class SemaphoreService extends TurnTaker {
   readonly #overview: SemaphoreOverview
@@ -53,15 +49,25 @@ export class SemaphoreService extends TurnTaker {
   }
 
   /**
-   * Waits for the permits. Rejects with `timeout` after `waitTimeout`, `aborted`, `overloaded` when too many wait, `lost` when the own place in the
-   * line was lost, `conflict` when another program says another limit, `not-found` when nobody says one, `invalid-argument` when more permits are asked for than
-   * there are, and what the store rejects with.
+   * Waits for permits. Their lease is renewed until you release them.
+   * @throws `timeout` after `waitTimeout`, `overloaded` if too many are waiting, `conflict` if callers
+   * disagree on the limit, `not-found` if no limit is set, `invalid-argument` if `permits` exceeds it, `lost`
+   * or `aborted`.
+   *
+   * @example
+   * ```ts
+   * const permit = await althing.semaphores.acquire('exports', { limit: 3 })
+   * await permit.release()
+   * ```
    */
   async acquire(name: string, options: PermitOptions = {}): Promise<Permit> {
     return await this.#acquire(this.#request(name, options, waitOf(options)), name)
   }
 
-  /** The permits if they are free now and nobody waits, else null. Rejects only when that cannot be found out, and like {@link acquire} for what makes no sense. */
+  /**
+   * Like {@link acquire}, but returns `null` instead of waiting if the permits are taken or others are
+   * waiting.
+   */
   async tryAcquire(name: string, options: Omit<PermitOptions, 'waitTimeout'> = {}): Promise<Permit | null> {
     const request = this.#request(name, options, 0)
     return await orNullIfTaken(async () =>
@@ -69,11 +75,16 @@ export class SemaphoreService extends TurnTaker {
     )
   }
 
-  /** With the default options. */
+  /** Runs `body` while holding one permit, then releases it. The semaphore must already have a limit. */
   with<T>(name: string, body: (permit: Permit) => T | Promise<T>): Promise<T>
   /**
-   * Runs `body` with the permits and releases them afterwards. Rejects with `lost` when they were lost before `body` had ended, whatever its result. `body`
-   * should stop when `permit.lost` fires.
+   * Runs `body` while holding permits, then releases them. `body` should stop if `permit.lost` fires.
+   * @throws `lost` if the permits were lost before `body` ended, and the errors of {@link acquire}.
+   *
+   * @example
+   * ```ts
+   * await althing.semaphores.with('partner-api', { limit: 5 }, () => fetch('https://example.com'))
+   * ```
    */
   with<T>(name: string, options: PermitOptions, body: (permit: Permit) => T | Promise<T>): Promise<T>
   async with<T>(name: string, ...rest: WithArguments<PermitOptions, Permit, T>): Promise<T> {
@@ -81,7 +92,7 @@ export class SemaphoreService extends TurnTaker {
     return await this.runUnder(`semaphore "${name}"`, await this.acquire(name, options), body)
   }
 
-  /** The limit, who holds how many permits, since when, when that was last renewed, what the holders do, and who waits, in order. */
+  /** Returns a semaphore's limit, holders and waiters. */
   async explain(
     name: string,
     options: { readonly signal?: AbortSignal } = {},
@@ -97,9 +108,10 @@ export class SemaphoreService extends TurnTaker {
   }
 
   /**
-   * Sets the limit for all, whatever programs say; `null` takes it back, and what programs say counts again. Who holds permits keeps them: after a lower limit more may be held
-   * than it allows until they come back, and nobody gets one before. Who waits for more than there are now is refused (`invalid-argument`). Leaves a
-   * record for 30 days. Rejects with `conflict` when another changed it at the same time.
+   * Overrides the limit for all processes; `null` removes the override. Holders keep their permits, and
+   * waiters that need more than the new limit fail with `invalid-argument`. An audit record is kept for 30
+   * days.
+   * @throws `conflict` if the limit was changed concurrently.
    */
   async setLimit(name: string, limit: number | null, options: SetLimitOptions): Promise<LimitChange> {
     this.assertOpen()
@@ -113,9 +125,10 @@ export class SemaphoreService extends TurnTaker {
   }
 
   /**
-   * Takes the permits of one acquire from their holder, who is told, and whose token the store refuses from then on. Leaves a record for 30 days. Rejects with
-   * `not-found` when nobody holds any, `conflict` when the one of `token` holds none (any more), `invalid-argument` when several hold some and no
-   * token says which of them is meant.
+   * Takes the permits from one holder, whose `lost` signal fires and whose token becomes stale. An audit
+   * record is kept for 30 days.
+   * @throws `not-found` if there is no holder, `conflict` if `token` is not a holder's, or `invalid-argument`
+   * if there are several holders and no `token`.
    */
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedPermitRelease> {
     this.assertOpen()

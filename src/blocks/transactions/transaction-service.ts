@@ -116,7 +116,7 @@ export class TransactionService extends Service {
   /**
    * Defines a durable workflow (saga), and starts a worker for it in this process. If a step fails for good
    * and `body` does not catch the error, the steps are compensated. `body` must be deterministic: see
-   * {@link Saga}. Omit it to get a handle without a worker.
+   * `Saga`. Omit it to get a handle without a worker.
    * To type signals, pass a map from their names to their payloads as `Signals`.
    * @throws `invalid-argument` if the name or an option is invalid.
    *

@@ -5,7 +5,7 @@ import { WaitLimit } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 
 export interface WaitOptions {
-  /** Default 1 minute; then `timeout`. */
+  /** How long to wait before failing with `timeout`. Default `'1m'`. */
   readonly waitTimeout?: Duration
   /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal

@@ -10,7 +10,7 @@ export interface FastifyHttpCache extends HttpCache {
   ) => void
 }
 
-/** Throws `invalid-argument` where an option is not of its form. */
+/** Creates an HTTP response cache. Throws `invalid-argument` if an option is invalid. */
 export function createFastifyHttpCache(options: HttpCacheOptions): FastifyHttpCache {
   const cache = createHttpCache(options)
   const hook: FastifyHttpCache['hook'] = (request, reply, done) => {

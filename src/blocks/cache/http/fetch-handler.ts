@@ -4,7 +4,7 @@ import type { HttpResponse } from './http-message.ts'
 import type { PageCache } from './page-cache.ts'
 import type { PageLoad } from './page-load.ts'
 
-/** As Hono's `app.fetch`. Frameworks pass more than the request. */
+/** A Fetch API request handler, such as Hono's `app.fetch`. */
 export type FetchHandler<Rest extends readonly unknown[]> = (
   request: Request,
   ...rest: Rest

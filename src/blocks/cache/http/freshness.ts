@@ -3,16 +3,19 @@ import { type CacheDirectives, parseCacheControl, secondsOf } from './cache-dire
 import { parseHttpDate } from './http-date.ts'
 import { type HttpRequest, listOf, type ResponseHead, textOf } from './http-message.ts'
 
-/** How long a response may be used, as it says itself. All 0: it is to be validated at every use. */
+/**
+ * How long a response may be reused, according to its headers. If all durations are 0, every use needs
+ * revalidation.
+ */
 export interface Lifetime {
-  /** On the wall clock, when the response was 0 seconds old. */
+  /** When the response's age was zero, in Unix milliseconds. */
   readonly bornAtMs: number
   readonly freshMs: number
-  /** After `freshMs`. */
+  /** How long after `freshMs` the response may be served while it is revalidated. */
   readonly staleWhileRevalidateMs: number
-  /** After `freshMs`. */
+  /** How long after `freshMs` the response may be served if the handler fails. */
   readonly staleIfErrorMs: number
-  /** On the wall clock: until then it counts as fresh in any case. */
+  /** The response counts as fresh until at least this time, in Unix milliseconds. */
   readonly trustedUntilMs?: number
 }
 

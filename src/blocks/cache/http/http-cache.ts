@@ -14,11 +14,14 @@ export interface HttpCacheOptions {
   readonly world: Pick<World, 'clock' | 'random' | 'timers' | 'logger'>
   /** A cache of `althing.caches`, which all processes share. Default: the memory of this process. */
   readonly cache?: Cache<SharedPage>
-  /** Of the memory of this process, where there is no `cache`. Default 64 MiB. */
+  /** The memory limit in bytes, if no `cache` is given. Default 64 MiB. */
   readonly bytesMax?: number
-  /** A longer response is not kept. Default 1 MiB. */
+  /** The size of the largest body to cache, in bytes. Default 1 MiB. */
   readonly bodyBytesMax?: number
-  /** So long a request waits while another one loads the same page; then it goes to the handler itself. Default '10s'. */
+  /**
+   * How long a request waits for a concurrent load of the same page before it calls the handler itself.
+   * Default `'10s'`.
+   */
   readonly loadWait?: Duration
 }
 
@@ -33,15 +36,15 @@ export interface HttpCache {
   readonly statistics: PageStatistics
   /** `app.use(cache.middleware)`, before the handlers whose responses are to be kept. */
   readonly middleware: NodeMiddleware
-  /** The same handler, asked only for what is not in the cache: `serve({ fetch: cache.fetch(app.fetch) })`. */
+  /** Wraps a handler so that it runs only on cache misses: `serve({ fetch: cache.fetch(app.fetch) })`. */
   fetch<Rest extends readonly unknown[]>(
     handler: FetchHandler<Rest>,
   ): (request: Request, ...rest: Rest) => Promise<Response>
-  /** Deletes the responses of this URL, which begins with the protocol and the host. */
+  /** Deletes the cached responses for an absolute URL. */
   delete(url: string): Promise<void>
 }
 
-/** Throws `invalid-argument` where an option is not of its form. */
+/** Creates an HTTP response cache. Throws `invalid-argument` if an option is invalid. */
 export function createHttpCache(given: HttpCacheOptions): HttpCache {
   const options = withDefaults(httpCacheDefaults, given)
   const { world, cache } = options

@@ -8,7 +8,7 @@ import type { PageCache } from './page-cache.ts'
 import type { PageLoad } from './page-load.ts'
 import { captureResponse, replaceResponse } from './response-capture.ts'
 
-/** For Express, Connect and plain Node.js. */
+/** Middleware for Express, Connect and plain Node.js. */
 export type NodeMiddleware = (request: IncomingMessage, response: ServerResponse, next: () => void) => void
 
 export function nodeMiddleware(cache: PageCache): NodeMiddleware {

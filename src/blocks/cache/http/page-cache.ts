@@ -22,11 +22,11 @@ export type PageAnswer =
   | { readonly reply: HttpResponse; readonly load?: PageLoad }
   | { readonly reply?: undefined; readonly load: PageLoad }
 
-/** Since the cache was made. */
+/** The counters of an HTTP cache since it was created. */
 export interface PageStatistics {
-  /** Answered without waiting for the handler. */
+  /** Requests served without waiting for the handler. */
   readonly hits: number
-  /** Of the hits: after the response's lifetime. */
+  /** Hits that served an expired response. */
   readonly staleHits: number
   /** Requests to the handler. */
   readonly loads: number

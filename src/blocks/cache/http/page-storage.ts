@@ -12,9 +12,9 @@ export interface PageStorage {
   delete(key: string): unknown
 }
 
-/** A page as JSON can carry it. */
+/** The cached responses of one URL, as JSON. */
 export type SharedPage = readonly (Omit<StoredResponse, 'body'> & {
-  /** In base64. */
+  /** The response body, in base64. */
   readonly body: string
 })[]
 

@@ -10,20 +10,23 @@ import { TinyLfu } from './tiny-lfu.ts'
 
 /** A cache in the memory of this process. Every operation takes constant time. */
 export interface MemoryCache<V> {
-  /** The value, or `undefined` if there is none, or none any more. Counts as a use. */
+  /** Returns the value and marks it as used. Returns `undefined` if it is missing or expired. */
   get(key: string): V | undefined
-  /** Like `get`, but neither a use nor counted. */
+  /** Like `get`, but does not affect eviction or statistics. */
   peek(key: string): V | undefined
-  /** Neither a use nor counted. */
+  /** Returns whether the key is cached, without affecting eviction or statistics. */
   has(key: string): boolean
-  /** Keeps `value`, and evicts others if the cache is over a bound then. A value that weighs more than the whole cache may is not kept. */
+  /**
+   * Caches a value, and evicts others if the cache is full. A value heavier than `weightMax` is not cached.
+   */
   set(key: string, value: V, options?: EntryOptions): void
-  /** Whether there was an entry. */
+  /** Deletes an entry, and returns whether it existed. */
   delete(key: string): boolean
+  /** Deletes all entries. */
   clear(): void
-  /** The keys of the entries that have not ended, in no stated order. */
+  /** Iterates over the keys of unexpired entries, in no particular order. */
   keys(): IterableIterator<string>
-  /** Entries, with those that have ended and were not yet found. */
+  /** The number of entries, including expired ones that are not yet removed. */
   readonly size: number
   readonly weight: number
   readonly stats: CacheStats
@@ -34,14 +37,14 @@ export interface EntryOptions {
   readonly ttlMs?: number | undefined
   /** After how long without use the entry ends, instead of the cache's `idleMs`. */
   readonly idleMs?: number | undefined
-  /** Instead of what `weigh` says. */
+  /** The entry's weight. It overrides the cache's `weigh` function. */
   readonly weight?: number | undefined
 }
 
 /** Why an entry left: the cache was full, it was past its `ttlMs` or `idleMs`, or `set`, `delete` or `clear` was called. */
 export type LeaveReason = 'evicted' | 'expired' | 'idle' | 'replaced' | 'deleted'
 
-/** Counted since the cache was made. `sets` is `size` and all that left. */
+/** Counters since the cache was created. `sets` equals `size` plus all removed entries. */
 export interface CacheStats extends Readonly<Record<LeaveReason, number>> {
   readonly hits: number
   readonly misses: number
@@ -51,21 +54,27 @@ export interface CacheStats extends Readonly<Record<LeaveReason, number>> {
 export type CachePolicy = 'lru' | 'lfu' | 'fifo'
 
 export interface MemoryCacheOptions<V> {
-  /** Without `timers` each `get` asks the clock, which takes as long as the rest. */
+  /**
+   * The clock and randomness to use. Include `timers` for faster reads: without them, every `get` reads the
+   * clock.
+   */
   readonly world: Pick<World, 'clock' | 'random'> & Partial<Pick<World, 'timers'>>
   /** Which entry goes when the cache is full: the least recently used (`lru`, default), a rarely used one (`lfu`), or the oldest (`fifo`). */
   readonly policy?: CachePolicy | undefined
-  /** Default 1000. */
+  /** The maximum number of entries in memory. Default 1,000. */
   readonly entriesMax?: number | undefined
-  /** The most that all entries may weigh together. Default: no bound. */
+  /** The maximum total weight of all entries, as measured by `weigh`. Default: no limit. */
   readonly weightMax?: number | undefined
   /** How long an entry may be returned after it was set. Default 300,000 (5 minutes); `Infinity`: for ever. */
   readonly ttlMs?: number | undefined
   /** After how long without `get` or `set` an entry ends. Default: never. */
   readonly idleMs?: number | undefined
-  /** A whole number, such as the bytes of the value; 0 counts as 1. Default 1. */
+  /**
+   * Returns an entry's weight as an integer, such as its size in bytes; 0 counts as 1. Default: 1 for every
+   * entry.
+   */
   readonly weigh?: ((value: V, key: string) => number) | undefined
-  /** Called for each entry that leaves, once it has left. It may use the cache, and must not throw. */
+  /** Called after an entry is removed for any reason. It may use the cache, and must not throw. */
   readonly onEvict?: ((key: string, value: V, reason: LeaveReason) => void) | undefined
 }
 
@@ -81,6 +90,16 @@ export const memoryCacheDefaults = {
 const entriesLimit = 2 ** 24 - 1
 const entryWeightMax = 2 ** 32 - 1
 
+/**
+ * Creates a bounded cache in this process's memory. Throws `invalid-argument` if an option is invalid.
+ *
+ * @example
+ * ```ts
+ * import { createMemoryCache } from 'althing/cache'
+ * const cache = createMemoryCache<string>({ world: althing.world, ttlMs: 60_000 })
+ * cache.set('greeting', 'hello')
+ * ```
+ */
 export function createMemoryCache<V>(options: MemoryCacheOptions<V>): MemoryCache<V> {
   return new SlottedCache(options)
 }

@@ -26,41 +26,51 @@ import { decodeReplicaFrame, encodeReplicaFrame, type ReplicaMessage } from './r
 export interface ReplicatedCacheDependencies {
   /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'network' | 'logger'>
-  /** The processes that share the cache: each that opens one of this name. */
+  /** The membership group. Members that open a cache with the same name share it. */
   readonly members: Membership
 }
 
 /**
- * What becomes of values that were written without knowledge of each other. `'last-writer'`: the latest stays. `'siblings'`: readers get all of them. A function merges two into one; it must
- * give the same result for the same values everywhere. A delete loses against a value, except with `'last-writer'`.
+ * How concurrent writes of a key are resolved. `'last-writer'` keeps the latest, and `'siblings'` returns all
+ * of them to readers. A function merges two values, and must be deterministic. A value wins over a concurrent
+ * delete, except with `'last-writer'`.
  */
 export type ConflictPolicy<V> = 'last-writer' | 'siblings' | ((newer: V, older: V) => V)
 
 export interface ReplicatedCacheOptions<V> {
   readonly name: string
-  /** Default `'last-writer'`. The same at all members. */
+  /** How concurrent writes are resolved. It must be the same on all members. Default `'last-writer'`. */
   readonly resolve?: ConflictPolicy<V>
-  /** How long a write stays (default 1 h). The shortest of any member counts for all, and so do the bounds. */
+  /**
+   * How long an entry is kept. The shortest TTL and the lowest limits of any member apply to all. Default one
+   * hour.
+   */
   readonly ttl?: Duration
-  /** Deletes count too, until `ttl` is over (default 100,000). */
+  /** The maximum number of entries. Deleted keys count until `ttl` has passed. Default 100,000. */
   readonly entriesMax?: number
-  /** Of keys and of values as JSON (default 64 MiB). */
+  /** The maximum total size of keys and JSON values, in bytes. Default 64 MiB. */
   readonly bytesMax?: number
-  /** How often it compares itself with another member, to get what was lost on the way (default 1 s). */
+  /** How often this member syncs with another to recover lost updates. Default one second. */
   readonly compareEvery?: Duration
   /** `host:port` for the other members. Default: a free port on the membership's address with a `secret`, and on loopback without. */
   readonly listen?: string
-  /** Where others reach it, when that is not what it listens on. */
+  /** The address that other members connect to, if it differs from `listen`. */
   readonly advertise?: string
-  /** 16 bytes or more, the same at all members. Needed on any but this machine's own addresses. */
+  /**
+   * A secret of at least 16 bytes, shared by all members. It is required unless the cache listens on
+   * loopback.
+   */
   readonly secret?: string
-  /** Goes without a secret on other addresses: anybody who reaches the port can then read and write the cache. */
+  /**
+   * Allows non-loopback addresses without a secret. Anyone who can reach the port can then read and write the
+   * cache. Default false.
+   */
   readonly isInsecure?: boolean
-  /** Told by each member of each conflict that it settles. */
+  /** Called on each member for every conflict that it resolves. */
   readonly onConflict?: (conflict: Conflict<V>) => void
 }
 
-/** Newest first; `undefined` stands for a delete. */
+/** The versions that were kept and lost in a conflict, newest first. `undefined` represents a delete. */
 export interface Conflict<V> {
   readonly key: string
   readonly kept: readonly (V | undefined)[]
@@ -68,15 +78,16 @@ export interface Conflict<V> {
 }
 
 export interface ReplicatedCacheStats {
-  /** Entries, deletes included, and their bytes. */
+  /** The number of entries, including deleted keys. */
   readonly entries: number
   readonly bytes: number
-  /** Members that it is connected to. */
+  /** The number of connected members. */
   readonly members: number
-  /** Conflicts that were settled here, and the versions that lost in them. */
+  /** The number of conflicts that this member resolved. */
   readonly conflicts: number
+  /** The number of versions discarded in conflicts. */
   readonly lost: number
-  /** Versions that made room for others, and those whose time was over. */
+  /** The number of versions evicted to make room. */
   readonly evicted: number
   readonly expired: number
 }
@@ -113,8 +124,8 @@ export async function openReplicatedCache<V>(
 }
 
 /**
- * A cache that each member holds in its own memory and may write at any time, also while the network is parted. Reads and writes never wait; writes reach the others a moment later. `Read` is what a
- * read gives.
+ * An eventually consistent cache that every member holds in memory. Reads and writes are synchronous, and
+ * work during network partitions. `Read` is the type that reads return.
  */
 export class ReplicatedCache<V, Read = V> {
   readonly #world: ReplicatedCacheDependencies['world']
@@ -204,7 +215,7 @@ export class ReplicatedCache<V, Read = V> {
     return { entries: size, bytes, members: this.#links.dialled.length, conflicts, lost, ...left }
   }
 
-  /** What this member knows: never older than what an earlier call here gave. Others get the same object: do not change it. */
+  /** Returns this member's value, which is never older than one it returned before. Do not mutate it. */
   get(key: string): Read | undefined {
     this.#assertOpen()
     const held = this.#replica.get(key)
@@ -213,12 +224,15 @@ export class ReplicatedCache<V, Read = V> {
     return held.view.value as Read | undefined
   }
 
-  /** Takes the place of all that this member knows of the key, and is sent to the others at once. Throws `invalid-argument`, `too-large`, `closed`. */
+  /**
+   * Replaces the local value, and sends it to the other members. Throws `invalid-argument`, `too-large` or
+   * `closed`.
+   */
   set(key: string, value: V): void {
     this.#write(key, jsonOf(value))
   }
 
-  /** Whether there was a value. */
+  /** Deletes an entry, and returns whether it existed. */
   delete(key: string): boolean {
     const isThere = this.#has(key)
     this.#write(key, undefined)
@@ -231,7 +245,8 @@ export class ReplicatedCache<V, Read = V> {
   }
 
   /**
-   * Asks all members that are connected first, and brings those up to date that are behind. One that has not answered within `timeout` (default 1 s) is passed over. Rejects with `aborted`, `closed`.
+   * Reads a key from all connected members, and repairs stale replicas. Members that do not answer within
+   * `timeout` (default one second) are skipped. Rejects with `aborted` or `closed`.
    */
   async getFresh(
     key: string,
@@ -260,7 +275,7 @@ export class ReplicatedCache<V, Read = V> {
     return this.get(key)
   }
 
-  /** Hands its entries to the connected members, for up to 5 s. Idempotent. */
+  /** Closes the cache, after up to 5 seconds of handing its entries to the connected members. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#close()
     return this.#closed

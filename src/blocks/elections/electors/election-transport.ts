@@ -4,9 +4,12 @@ import type { Connection, Listener, PeerKey, World } from '../../../core/contrac
 
 /** A node of an election, and where it listens. */
 export interface ElectionMember {
-  /** A whole number > 0. In bully and ring the greatest that stands leads. */
+  /**
+   * A positive integer that identifies the node. With `bully` and `ring`, the candidate with the highest id
+   * wins.
+   */
   readonly id: number
-  /** `host:port` */
+  /** The node's address, as `host:port`. */
   readonly address: string
 }
 

@@ -1,16 +1,16 @@
 export const electorAlgorithms = ['bully', 'ring', 'raft', 'lock'] as const
 export type ElectorAlgorithm = (typeof electorAlgorithms)[number]
 
-/** What an election promises, as data: the same fields for all, so that a program can choose by them. */
+/** The guarantees of an election algorithm. */
 export interface ElectorGuarantees {
   /** No two nodes ever lead in the same term. */
   readonly oneLeaderPerTerm: 'always'
   /**
-   * When no two nodes take themselves for the leader at the same moment: while every message arrives in time and no process stands still (`synchrony`), or while clocks run
-   * at nearly the same rate (`clock-rates`).
+   * The assumption under which only one node at a time considers itself the leader: no delayed messages or
+   * paused processes (`synchrony`), or clocks that run at nearly the same rate (`clock-rates`).
    */
   readonly oneLeaderAtATime: 'synchrony' | 'clock-rates'
-  /** What happens when the network falls into parts. */
+  /** Which side has a leader during a network partition. */
   readonly inAPartition:
     | 'a leader in every part'
     | 'a leader where a majority is'
@@ -18,11 +18,11 @@ export interface ElectorGuarantees {
   /** Each leader's term is greater than that of every leader before it. */
   readonly termsGrow: boolean
   /**
-   * Whether a stale leader's writes can be refused: by the store itself (`enforced`), by a resource that remembers the greatest term it has seen (`by-term`), or not
-   * at all, for a term may be smaller than an earlier one (`none`).
+   * How a stale leader's writes are rejected: by the store (`enforced`), by a resource that tracks the
+   * highest term (`by-term`), or not at all (`none`).
    */
   readonly fencing: 'enforced' | 'by-term' | 'none'
-  /** Who leads, among those who stand. */
+  /** Which candidate wins. */
   readonly elects: 'the greatest number' | 'any' | 'the first to come'
   readonly needs: 'nothing' | 'a majority of the members and a folder' | 'a store'
 }
@@ -66,40 +66,43 @@ export const electorGuarantees: Readonly<Record<ElectorAlgorithm, ElectorGuarant
   },
 }
 
-/** Who leads, as far as this node has heard. */
+/** The leader, as last known to this node. */
 export interface ElectorLeader {
   readonly node: string
   readonly term: number
 }
 
-/** A leadership of one's own. */
+/** A term of leadership that this process has won. */
 export interface ElectedTerm extends AsyncDisposable {
   readonly node: string
   readonly term: number
-  /** Computed at each reading, as good as {@link ElectorGuarantees.oneLeaderAtATime} of the algorithm says. */
+  /**
+   * Whether this node still leads, subject to {@link ElectorGuarantees.oneLeaderAtATime}. It is evaluated on
+   * each access.
+   */
   readonly isLeader: boolean
-  /** Fires with the cause (`lost`) when this node leads no more, unless it has resigned. */
+  /** Fires with a `lost` error when this node loses the leadership. It does not fire on `resign`. */
   readonly lost: AbortSignal
-  /** Ends the leadership, here at once, and the candidacy; another that stands leads next. Idempotent. */
+  /** Gives up the leadership and the candidacy, so that another candidate takes over. Idempotent. */
   resign(): Promise<void>
 }
 
-/**
- * One election, whatever the algorithm: what they promise differs (`guarantees`), not how they are used. `close` ends the candidacy, campaigns (`closed`), and observers. Idempotent.
- */
+/** A leader election with the same interface for every algorithm. See `guarantees` for their differences. */
 export interface Elector extends AsyncDisposable {
   readonly algorithm: ElectorAlgorithm
   readonly guarantees: ElectorGuarantees
   /** The name under which others see this node as leader. */
   readonly node: string
-  /** As last heard; `undefined` when none is known. */
+  /** The last known leader, or `undefined` if none is known. */
   readonly leader: ElectorLeader | undefined
   /**
-   * Stands as a candidate, and resolves when this node leads. After a leadership is lost this node stands on, but must call again to hear of the next. One call at a
-   * time (`conflict`). Rejects with `aborted` (it then stands no more), `closed`, or what has ended the elector.
+   * Becomes a candidate, and resolves when this node leads. After losing the leadership, the node remains a
+   * candidate; call this again to await its next term.
+   * @throws `conflict` if it is already campaigning, `aborted` (which ends the candidacy) or `closed`.
    */
   campaign(options?: { readonly signal?: AbortSignal }): Promise<ElectedTerm>
   /** The leader now and each later change. A slow reader skips to the newest. Ends with the signal, or with the elector. */
   observe(options?: { readonly signal?: AbortSignal }): AsyncIterable<ElectorLeader | undefined>
+  /** Ends the candidacy and all observers. Pending campaigns reject with `closed`. Idempotent. */
   close(): Promise<void>
 }

@@ -23,18 +23,22 @@ export interface MemberElectorOptions {
   readonly algorithm: 'bully' | 'ring' | 'raft'
   /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: World
-  /** Nodes of another election that call the same address are turned away. */
+  /** The election's name. Connections from nodes of other elections are refused. */
   readonly election: string
-  /** The number of this node, one of the members. */
+  /** This node's id, which must appear in `members`. */
   readonly id: number
-  /** All that may ever take part, the same on all: 1..100. The ring goes in this order. */
+  /** All 1 to 100 nodes of the election, in ring order. The list must be the same on every node. */
   readonly members: readonly ElectionMember[]
-  /** The leader shows itself this often (default 500 ms). The same on all. */
+  /** The leader's heartbeat interval, which must be the same on every node. Default 500 ms. */
   readonly heartbeat?: Duration
-  /** Bully and ring: the longest that a message may take, handling included (default 200 ms). Set it far over what is usual: what comes later can make two leaders. */
+  /**
+   * For `bully` and `ring`: the longest time to deliver and handle a message. Set it generously, because a
+   * later message can cause two leaders. Default 200 ms.
+   */
   readonly delayMax?: Duration
   /**
-   * A folder of the world's disk. Raft needs one. In bully and ring it keeps a node from leading in a term of its own again after a restart.
+   * The folder for the election's state. `raft` requires it. With `bully` and `ring`, it prevents a restarted
+   * node from reusing a term.
    */
   readonly folder?: string
   /** Encrypts and authenticates the members' traffic, in place of the world's `tls`. 16 bytes or more, the same on all. */
@@ -44,8 +48,10 @@ export interface MemberElectorOptions {
 export type ElectorOptions = MemberElectorOptions | ({ readonly algorithm: 'lock' } & LockElectorOptions)
 
 /**
- * An election by the algorithm of that name. `bully`, `ring` and `raft` run among the members themselves, on the world's network; `lock` in a store. A node takes part as soon as
- * it is open, and leads only while it stands (`campaign`). Rejects with `invalid-argument`, `unavailable` (the own address is taken), `conflict` (another process has the folder), `corrupt`.
+ * Opens an election with the chosen algorithm. `bully`, `ring` and `raft` run directly between the members,
+ * and `lock` uses a store. A node can lead only after it calls `campaign`.
+ * @throws `unavailable` if the address is in use, `conflict` if the folder is in use, `invalid-argument` or
+ * `corrupt`.
  */
 export async function openElector(options: ElectorOptions): Promise<Elector> {
   if (!electorAlgorithms.includes(options.algorithm))

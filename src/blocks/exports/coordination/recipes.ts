@@ -11,7 +11,7 @@ import { lockRequirements } from '../../locks/lock.ts'
 import { semaphoreRequirements } from '../../semaphores/semaphore.ts'
 import { treeRequirements } from '../../tree/tree.ts'
 
-/** Every recipe of this folder, with what it needs of a store. */
+/** The coordination blocks, each with the guarantees that it requires of the engine. */
 export const recipes: readonly Requirements[] = [
   lockRequirements,
   electionRequirements,

@@ -11,16 +11,14 @@ const readsMax = 100
 
 export interface GuardedContent {
   readonly content: Uint8Array
-  /** Of the hold under which it was written. */
+  /** The fencing token with which the content was written. */
   readonly token: number
 }
 
 /**
- * A file that only the present holder of a right changes. It is a folder: each holder writes a file of its own there, named by its token, and the content is
- * that of the largest token. So a stale holder, however late its write arrives, can only write what nobody reads, and no writer waits for another.
- *
- * A write is whole or not there: a temporary file, synced, renamed to its name, and the folder synced. What a crash leaves behind is
- * removed by the next writer. Several processes of one machine may write and read.
+ * A file protected by fencing tokens, for processes on one machine. Each holder atomically writes its own
+ * version into a folder, and readers get the version with the highest token. A stale holder can therefore
+ * never overwrite newer content.
  */
 export class GuardedFile {
   readonly #world: Pick<World, 'disk' | 'random'>
@@ -29,7 +27,10 @@ export class GuardedFile {
   /** Writes of this object, one after the other. */
   #writing: Promise<unknown> = Promise.resolve()
 
-  /** `folder` is below the world's data folder, and for this alone. It is made with the first write. */
+  /**
+   * Uses `folder`, relative to the world's data folder. It is created on the first write, and must hold
+   * nothing else.
+   */
   constructor(world: Pick<World, 'disk' | 'random'>, folder: string) {
     if (typeof folder !== 'string' || folder.length === 0 || folder.split('/').includes('..')) {
       throw invalidArgument('folder', folder, 'the path of a folder below the data folder')
@@ -39,8 +40,9 @@ export class GuardedFile {
   }
 
   /**
-   * Replaces the content; durable when it resolves. Rejects with `stale-token` when a later holder has written: what is read is that holder's, whether it came before or
-   * while this was written. A right that several hold at a time is refused (`invalid-argument`): there is one content.
+   * Replaces the content durably.
+   * @throws `stale-token` if a newer holder has written, or `invalid-argument` for the stamp of a read lock
+   * or semaphore.
    */
   async write(stamp: FenceStamp, content: Uint8Array): Promise<void> {
     checkStamp(stamp)
@@ -52,7 +54,7 @@ export class GuardedFile {
     await writing
   }
 
-  /** The content of the newest holder that has written; undefined when none has. */
+  /** Returns the content written with the highest token, or `undefined` if nothing was written. */
   async read(): Promise<GuardedContent | undefined> {
     for (let reads = 0; reads < readsMax; reads++) {
       const token = (await this.#tokens()).at(-1)

@@ -6,33 +6,33 @@ import { checkResource, checkStamp, isToken, liveMax, refusedStamp } from './sta
 
 export const fenceHeader = 'althing-fence'
 
-/**
- * What a client adds to a request to a resource that is guarded: `token=12`, of a read hold `token=12;kind=shared`, of a permit
- * `token=12;kind=member;as-of=15;live=10,12`.
- */
+/** Returns the HTTP header that carries a fencing stamp to a server that uses `HttpGuard`. */
 export function fenceHeaders(stamp: FenceStamp): Record<string, string> {
   checkStamp(stamp)
   return { [fenceHeader]: textOf(stamp) }
 }
 
-/** Where a guard keeps what it has seen. */
+/** Stores the fencing tokens that a guard has seen. */
 export interface FenceMemory {
   /**
-   * Compares with what is kept of `resource` and keeps what {@link admit} makes of it, as one step that no other call comes between: false, and nothing
-   * changed, when it is refused. A row of a database will do: see `PostgresGuard`.
+   * Atomically checks a stamp against those seen for `resource`, and records it. Returns false, and changes
+   * nothing, if it is stale.
    */
   admit(resource: string, stamp: FenceStamp): boolean | Promise<boolean>
 }
 
 /**
- * Keeps it in this process. For a resource with one server, whose loss of memory means that the resource is lost too: a server that starts anew has forgotten whom it
- * has seen, and takes a stale token that comes before a newer one.
+ * Keeps fencing tokens in memory. A restart forgets them, so use it only for a resource that lives and dies
+ * with this process.
  */
 export class ProcessFenceMemory implements FenceMemory {
   readonly #states = new Map<string, FenceState>()
   readonly #resourcesMax: number
 
-  /** `resourcesMax` 1..10,000,000, default 100,000: past it new ones are refused (`overloaded`), as to forget one would let stale tokens in. */
+  /**
+   * `resourcesMax` limits the tracked resources, from 1 to 10,000,000 (default 100,000). Beyond it, new
+   * resources fail with `overloaded`.
+   */
   constructor(options: { readonly resourcesMax?: number } = {}) {
     this.#resourcesMax = wholeNumber('resourcesMax', options.resourcesMax ?? 100_000, 1, 10_000_000)
   }
@@ -48,26 +48,28 @@ export class ProcessFenceMemory implements FenceMemory {
     return true
   }
 
-  /** The resource is gone for good. */
+  /** Forgets a resource's tokens. Call it only after the resource is permanently deleted. */
   forget(resource: string): void {
     this.#states.delete(resource)
   }
 }
 
-/** What to answer a request. */
+/** The result of checking a request's fencing token. */
 export type FenceVerdict =
   | { readonly isAdmitted: true; readonly stamp: FenceStamp }
   | {
       readonly isAdmitted: false
-      /** 428: no header. 400: not one of ours. 412: a later holder was here. */
+      /**
+       * The HTTP status to send: 428 for a missing header, 400 for a malformed one, and 412 for a stale
+       * token.
+       */
       readonly status: 400 | 412 | 428
       readonly error: AlthingError
     }
 
 /**
- * The server's side, for any framework: give it the name of what the request changes and the request's header {@link fenceHeader}, before anything is changed; send
- * `status` when it is not admitted. Between the verdict and the change nothing that takes long should come: while it lasts, a later
- * holder's change may come first. Where that must not be, check and change in one transaction (`PostgresGuard`).
+ * Checks fencing tokens on an HTTP server of any framework. Call `check` immediately before changing a
+ * resource. The check and the change are not atomic; if they must be, use `PostgresGuard`.
  */
 export class HttpGuard {
   readonly #memory: FenceMemory
@@ -76,7 +78,10 @@ export class HttpGuard {
     this.#memory = memory
   }
 
-  /** Rejects with what the memory rejects with, but for `stale-token`, which is a verdict. */
+  /**
+   * Checks the value of a request's {@link fenceHeader}. If the request is not admitted, respond with the
+   * verdict's `status`. Rejects only if the token storage fails.
+   */
   async check(
     resource: string,
     header: string | readonly string[] | null | undefined,

@@ -2,7 +2,7 @@ import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts
 import type { FenceStamp } from '../../../core/block/fencing.ts'
 import { checkResource, checkStamp, refusedStamp } from './stamp-check.ts'
 
-/** What is needed of a client of PostgreSQL: that of `pg` (a `Client`, or one checked out of a `Pool`) has it. */
+/** A PostgreSQL connection, such as a `pg` `Client` or one checked out of a `Pool`. */
 export interface PostgresQuery {
   query(text: string, values?: unknown[]): Promise<{ readonly rowCount: number | null }>
 }
@@ -13,9 +13,8 @@ export interface PostgresGuardOptions {
 }
 
 /**
- * Lets only the present holder of a right change rows of a PostgreSQL. A table has one row for each resource, with the largest token that has been
- * here; {@link admit} compares and writes it in the caller's own transaction, and so holds its lock until that transaction ends: what a stale holder has begun
- * either committed before the next one came, or is refused.
+ * Enforces fencing tokens in PostgreSQL. {@link admit} records each resource's highest token inside your
+ * transaction, so a stale holder either commits before its successor or is rejected.
  */
 export class PostgresGuard {
   readonly #table: string
@@ -31,7 +30,7 @@ export class PostgresGuard {
       .join('.')
   }
 
-  /** For a migration. Of two that create the table at the same moment, PostgreSQL may fail one. */
+  /** The SQL that creates the token table. Run it in a migration, because concurrent creation can fail. */
   get createTable(): string {
     return (
       `CREATE TABLE IF NOT EXISTS ${this.#table} (resource text PRIMARY KEY, exclusive bigint NOT NULL DEFAULT 0, ` +
@@ -40,8 +39,9 @@ export class PostgresGuard {
   }
 
   /**
-   * Call it first in the transaction that changes the resource, on the connection that runs it. Rejects with `stale-token` when a later holder was here: then
-   * roll back. Rejects with `invalid-argument` before anything is sent, and with what the client rejects with.
+   * Checks and records a fencing stamp. Call it first in the transaction that changes the resource, on the
+   * same connection.
+   * @throws `stale-token` if a newer holder has written (roll back then), or `invalid-argument`.
    */
   async admit(client: PostgresQuery, resource: string, stamp: FenceStamp): Promise<void> {
     checkResource(resource)

@@ -4,33 +4,37 @@ import type { MessageHeader } from '../../../core/messages/message.ts'
 
 /** A message on its way from one broker to another. */
 export interface BridgedMessage {
-  /** The same on both sides: a message that is sent twice is recognised by it. */
+  /** The message id. It is the same on both brokers, so that duplicates can be detected. */
   readonly id: string
   readonly header: MessageHeader
-  /** A JSON value. What a broker holds as text or bytes: a text, and `header.contentType` says which (bytes are base64). */
+  /**
+   * The payload, as JSON. Text and binary payloads are strings (base64 for binary), and `header.contentType`
+   * says which.
+   */
   readonly data: unknown
 }
 
 export interface BridgeReceiveOptions {
-  /** Messages under way at a time. */
+  /** The maximum number of messages in flight. */
   readonly concurrency: number
-  /** Ends it: no more messages are taken. */
+  /** Stops receiving messages. */
   readonly signal: AbortSignal
 }
 
-/** `lost` fires when the message will come again whatever happens now: trying goes on there. */
+/** Forwards one message. `lost` fires once the source is certain to redeliver it. */
 export type Take = (message: BridgedMessage, lost: AbortSignal) => Promise<void>
 
 /** A queue of a broker, as a bridge uses it. */
 export interface BridgeEnd {
   /**
-   * Gives each message to `take`, also after outages. A message is deleted here once `take` has resolved. If `take` rejects, it is delivered again, unless the message itself is at fault
-   * ({@link isRefused}): then it is put where people can find it. Resolves after `signal`, when `take` has ended for all.
+   * Passes each message to `take`, and reconnects after outages. A message is acknowledged when `take`
+   * resolves, and redelivered if it rejects. An invalid message ({@link isRefused}) is set aside instead.
+   * Resolves after `signal` has fired and all calls of `take` have ended.
    */
   receive(take: Take, options: BridgeReceiveOptions): Promise<void>
   /** Makes one attempt. Resolves when the message is stored there and would survive a crash. */
   send(message: BridgedMessage): Promise<void>
-  /** Lets go of connections: what waits for an answer fails. Idempotent. */
+  /** Closes the connections, and fails the calls in flight. Idempotent. */
   close(): Promise<void>
 }
 

@@ -10,10 +10,11 @@ import { type BridgedMessage, type BridgeEnd, type BridgePlace, isRefused } from
 import { type BridgedQueue, QueueEnd } from './queue-end.ts'
 
 export interface BridgeOptions {
-  /** A queue here, or one elsewhere: see {@link rabbit}. */
+  /** The source: an Althing queue, or a queue of another broker (see {@link rabbit}). */
   readonly from: BridgedQueue | BridgePlace
+  /** The destination: an Althing queue, or a queue of another broker. */
   readonly to: BridgedQueue | BridgePlace
-  /** Messages under way at a time, and so how many it holds in memory. With 1 they keep their order. Default 100. */
+  /** The maximum number of messages in flight. Use 1 to preserve their order. Default 100. */
   readonly concurrency?: number
   /** Gives up waiting for the first connection. */
   readonly signal?: AbortSignal
@@ -45,12 +46,15 @@ export class Bridge {
     )
   }
 
-  /** Messages that have arrived since it was opened. */
+  /** The number of messages delivered since the bridge was opened. */
   get moved(): number {
     return this.#moved
   }
 
-  /** Takes no more messages, and gives those under way 5 s to arrive; the others stay where they were. Idempotent. */
+  /**
+   * Stops taking messages, and waits up to 5 seconds for those in flight. Undelivered messages stay at the
+   * source. Idempotent.
+   */
   close(): Promise<void> {
     this.#closed ??= this.#close()
     return this.#closed
