@@ -273,7 +273,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ $value }} jobs wait in queue {{ $labels.queue }}'
-          description: 'Run more workers, or find out why they are slow. The queue refuses new jobs at its jobsMax, or when the store is full.'
+          description: 'Run more workers, or find out why they are slow. The queue refuses new jobs at its maxJobs, or when the store is full.'
           runbook_url: 'docs/operations/runbook.md#althingqueuegrows'
       - alert: AlthingJobsDead
         expr: max by (cluster, queue) (althing_queue_jobs{state="dead"}) > 0

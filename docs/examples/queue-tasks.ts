@@ -6,7 +6,7 @@ const isMailServerBusy = () => false
 
 const mails = althing.queues.open<{ to: string }>('mails', {
   attempts: 5,
-  backoff: { first: '10s', most: '5m' },
+  backoff: { first: '10s', max: '5m' },
 })
 const worker = mails.process(({ data }) => {
   if (!data.to.includes('@')) throw reject('invalid address') // no more attempts

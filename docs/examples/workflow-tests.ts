@@ -9,7 +9,7 @@ await testSaga(
   async ({ althing, sleep }) => {
     const charges = new Set<string>()
     const billing = { charge: (_: string, key: string) => void charges.add(key) }
-    const subscription = althing.transactions.saga('subscription', subscriptionOf(billing))
+    const subscription = althing.workflows.saga('subscription', subscriptionOf(billing))
     await subscription.start(1, { id: 'ada' })
     await sleep('75d')
     await subscription.signal('ada', 'cancel')
@@ -22,7 +22,7 @@ await testSaga(
 const histories: SagaHistory[] = []
 const approval = approvalOf({ send: (text) => console.log(text) })
 await testSaga(async ({ althing, sleep }) => {
-  const leave = althing.transactions.saga('leave', approval)
+  const leave = althing.workflows.saga('leave', approval)
   await leave.start('a week off', { id: '7' })
   await sleep('3d')
   histories.push(await leave.history('7'))

@@ -2,7 +2,7 @@ import { open } from 'althing'
 
 const althing = await open('memory:')
 
-const cart = althing.transactions.saga('cart', async (saga) => {
+const cart = althing.workflows.saga('cart', async (saga) => {
   const items: string[] = []
   for (;;) {
     const next = await saga.race({ added: saga.waitFor<string>('add'), paid: saga.waitFor('pay') })

@@ -62,7 +62,7 @@ export class RequestGuard<Native> {
   constructor(options: MiddlewareOptions<Native>) {
     assertKnownOptions(options, middlewareOptionNames)
     const { althing, limit, health, trustedProxies = [], keepScope = true } = options
-    if (althing?.world === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+    if (althing?.world === undefined) throw invalidArgument('althing', althing, 'the result of `open()`')
     const { shedLoad = !keeps(althing.world, 'shed-load') } = options
     if (typeof shedLoad !== 'boolean') throw invalidArgument('shedLoad', shedLoad, 'true or false')
     if (typeof keepScope !== 'boolean') throw invalidArgument('keepScope', keepScope, 'true or false')

@@ -67,7 +67,7 @@ export class RequestLimit<Native> implements RequestStep<Native> {
       return `address ${networkOf(clientAddress(request, this.#trustedProxies))}`
     // As text, all such objects would be the same client.
     if (typeof id === 'object' && String(id) === '[object Object]')
-      throw invalidArgument('the result of limit.by', typeof id, 'a text, such as the id of the user')
+      throw invalidArgument('the result of limit.by', typeof id, 'a string, such as the id of the user')
     return `id ${createHash('sha256').update(String(id)).digest('base64url')}`
   }
 }

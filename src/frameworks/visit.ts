@@ -134,7 +134,7 @@ export const bodyFields = [
 
 /** `unknown`: the handler has begun and may still succeed, so clients must not repeat the request blindly. */
 export function tooLate(outcome: 'none' | 'unknown' = 'none'): AlthingError {
-  return new AlthingError('timeout', 'the time for this request was up before its answer', { outcome })
+  return new AlthingError('timeout', 'the request exceeded its deadline', { outcome })
 }
 
 export function textReply(

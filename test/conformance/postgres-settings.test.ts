@@ -83,7 +83,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("an application's PostgreSQ
     await query(url, 'alter function althing.claim_jobs rename to gone')
     const done: unknown[] = []
     mails.process(({ data }) => void done.push(data))
-    await expect.poll(warnings).toMatch(/cannot take jobs.*claim_jobs/)
+    await expect.poll(warnings).toMatch(/could not fetch jobs.*claim_jobs/)
     await query(url, 'alter function althing.gone rename to claim_jobs')
     await expect.poll(() => done).toEqual([1])
   })

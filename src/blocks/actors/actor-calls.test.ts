@@ -394,7 +394,7 @@ test('a host that cannot join again says why, once, and joins when it can', asyn
     isRefused = true
     await app.store.txn({ then: [{ op: 'delete', ...prefixRange('/althing/actors/counters/live/') }] })
     await sleep(app.world, 5_000)
-    expect(log.mock.calls.filter(([, message]) => message.includes('cannot join'))).toMatchObject([
+    expect(log.mock.calls.filter(([, message]) => message.includes('could not rejoin'))).toMatchObject([
       ['warn', expect.any(String), { error: expect.stringContaining('the store is full') }],
     ])
     isRefused = false

@@ -61,7 +61,11 @@ export class ActorKind {
     this.parts = new Map(partNames(state).map((part) => [part, byteStringFromText(`${prefix}${part}/`)]))
     const { watched = [] } = options
     if (!Array.isArray(watched) || !watched.every((part) => this.parts.has(part)))
-      throw invalidArgument('watched', watched, `a list of parts: ${[...this.parts.keys()].join(', ')}`)
+      throw invalidArgument(
+        'watched',
+        watched,
+        `a list of state fields: ${[...this.parts.keys()].join(', ')}`,
+      )
     this.watched = [...watched]
     this.keepsAllKeys = options.keepKeysFor !== undefined
     this.keepKeysMs = durationArgument('keepKeysFor', options.keepKeysFor ?? '1d', 1)
@@ -123,11 +127,12 @@ function isRecord(value: unknown): value is Record<string, unknown> {
 
 function checkedPrefix(prefix: string): string {
   if (typeof prefix === 'string' && prefix.length > 0 && prefix.length <= 2_400) return prefix
-  throw invalidArgument('prefix', prefix, "the start of keys, such as '/shop/'")
+  throw invalidArgument('prefix', prefix, "a key prefix, such as '/shop/'")
 }
 
 function partNames(state: unknown): string[] {
-  if (!isRecord(state)) throw invalidArgument('state', state, 'an object with the first value of each part')
+  if (!isRecord(state))
+    throw invalidArgument('state', state, 'an object with the initial value of each field')
   const parts = Object.keys(state)
   if (parts.length > partsMax)
     throw invalidArgument('the number of parts', parts.length, `at most ${partsMax}`)

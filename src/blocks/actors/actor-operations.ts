@@ -10,23 +10,23 @@ export const about = 'show which process hosts which actors, and what they have 
 
 const host = z
   .object({
-    id: z.string().describe('a process gets a new one with each lease'),
+    id: z.string().describe('the host id, which changes with each new lease'),
     program: z.string(),
     address: z.string(),
     partitions: whole,
-    awake: whole.describe('up to a few seconds old'),
+    awake: whole.describe('actors loaded in memory, as of a few seconds ago'),
   })
   .meta({ id: 'ActorHost' }) satisfies Describes<ActorHostOverview>
 
 const kind = z
   .object({
     name: z.string(),
-    prefix: z.string().describe('of the keys of the parts'),
+    prefix: z.string().describe('the key prefix of the stored state'),
     partitions: whole,
     unowned: whole.describe('partitions without a host; calls to their actors wait'),
     awake: whole,
-    tells: whole.describe('stored and not yet carried out'),
-    hosts: z.array(host).describe('the oldest first'),
+    tells: whole.describe('one-way messages that are not yet delivered'),
+    hosts: z.array(host).describe('the hosts, oldest first'),
   })
   .meta({ id: 'ActorKind' }) satisfies Describes<ActorKindOverview>
 
@@ -34,23 +34,28 @@ export const storedActor = z
   .object({
     partition: whole,
     host: host.pick({ id: true, program: true, address: true }).extend({ token: whole }).nullable(),
-    tells: whole.describe(`for this actor, among the next ${tellsReadMax} of its partition`),
+    tells: whole.describe(
+      `undelivered messages for this actor, among the next ${tellsReadMax} in its partition`,
+    ),
     parts: z.array(
       z.object({
         name: z.string(),
         key: z.string(),
-        json: z.string().nullable().describe('as stored; null: the part has its first value'),
+        json: z
+          .string()
+          .nullable()
+          .describe('the stored state; null means that a field has its initial value'),
       }),
     ),
   })
   .meta({ id: 'StoredActor' })
 
-const name = text(256).describe('of the actors')
+const name = text(256).describe('the name of the actor type')
 const { read } = operationsOn(({ store }) => store)
 
 export const operations = {
   list: read({
-    summary: 'show each kind of actor with its hosts, awake actors and waiting tells',
+    summary: 'list the actor types with their hosts, loaded actors and undelivered messages',
     answer: z.array(kind),
     run: (store, _, call) => readOverview(store, call),
     show: (kinds) =>
@@ -69,7 +74,7 @@ export const operations = {
           ]),
   }),
   hosts: read({
-    summary: 'show the hosts of one kind with their partitions and awake actors',
+    summary: 'list the hosts of an actor type with their partitions and loaded actors',
     input: { name },
     answer: z.array(host),
     run: async (store, { name }, call) => (await readKnownKind(store, name, call)).hosts,
@@ -83,7 +88,7 @@ export const operations = {
   }),
   show: read({
     summary: 'show where an actor lives and what it has stored, without waking it',
-    input: { name, id: text(256).describe('of the actor') },
+    input: { name, id: text(256).describe('the id of the actor') },
     answer: storedActor,
     run: (store, { name, id }, call) => readActor(store, name, id, call),
     show: ({ partition, host, tells, parts }) =>

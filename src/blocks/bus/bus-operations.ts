@@ -7,7 +7,7 @@ import { BusOverview, type ExchangeSummary } from './bus-overview.ts'
 import type { ReplierRecord } from './repliers.ts'
 import { type BindingRule, exchangeKinds } from './routes.ts'
 
-export const about = 'publish messages, ask who replies, and bind queues to exchanges'
+export const about = 'publish messages, send requests, and bind queues to exchanges'
 
 const headers = z.record(z.string(), z.union([z.string(), z.number(), z.boolean()]))
 const kind = z.enum(exchangeKinds)
@@ -22,7 +22,7 @@ const exchange = z
         rule: z
           .union([z.string(), z.object({ all: headers }), z.object({ any: headers })])
           .optional()
-          .describe('a subject, a pattern or headers, as the kind asks for'),
+          .describe('a subject, a pattern or headers, depending on the kind of exchange'),
       }),
     ),
   })
@@ -32,10 +32,10 @@ const replier = z
   .object({ pattern: z.string(), program: z.string() })
   .meta({ id: 'Replier' }) satisfies Describes<ReplierRecord>
 
-const subject = text(1_024).describe('such as orders.eu.placed')
+const subject = text(1_024).describe('the subject, such as orders.eu.placed')
 const data = z.string().describe('JSON')
 const binding = {
-  name: text(256).describe('of the exchange'),
+  name: text(256).describe('the name of the exchange'),
   queue: text(256),
   rule: z
     .string()
@@ -76,7 +76,7 @@ export const operations = {
   }),
   publish: change({
     http: 'POST /bus/publish',
-    summary: 'publish a message to all who subscribe to its subject now',
+    summary: 'publish a message to the current subscribers of its subject',
     input: { subject, data },
     answer: z.object({ published: z.boolean() }),
     isAudited: false,
@@ -89,7 +89,7 @@ export const operations = {
   }),
   request: change({
     http: 'POST /bus/request',
-    summary: 'ask who replies to a subject, and show the answer',
+    summary: 'send a request to a subject, and show the reply',
     input: { subject, data },
     answer: z.object({ answer: z.any() }),
     isAudited: false,
@@ -100,9 +100,12 @@ export const operations = {
   }),
   bind: change({
     http: 'POST /bus/exchanges/{name}/bind',
-    summary: 'have an exchange put messages into a queue',
-    input: { ...binding, kind: kind.optional().describe('of a new exchange; default topic') },
-    answer: z.object({ bound: z.boolean().describe('false: it was bound so already') }),
+    summary: 'bind a queue to an exchange',
+    input: {
+      ...binding,
+      kind: kind.optional().describe('the kind of exchange, if it is new (default: topic)'),
+    },
+    answer: z.object({ bound: z.boolean().describe('false if the binding already existed') }),
     run: async (bus, { name, queue, rule, kind: given }, call) => {
       const kind = given ?? (await bus.kindOf(name)) ?? 'topic'
       const bound = await bus.withExchange(name, kind, (exchange) =>
@@ -111,11 +114,11 @@ export const operations = {
       return { bound }
     },
     show: ({ bound }, { name, queue }) =>
-      textLines([bound ? `${queue} is bound to ${name}` : `${queue} was bound to ${name} so already`]),
+      textLines([bound ? `${queue} is bound to ${name}` : `${queue} already has this binding to ${name}`]),
   }),
   unbind: change({
     http: 'POST /bus/exchanges/{name}/unbind',
-    summary: 'end a binding; what is in the queue stays there',
+    summary: 'remove a binding; jobs already in the queue remain',
     input: binding,
     answer: z.object({ unbound: z.boolean().describe('false: there was no such binding') }),
     run: async (bus, { name, queue, rule }, call) => {
@@ -128,7 +131,7 @@ export const operations = {
     },
     show: ({ unbound }, { name, queue }) =>
       textLines([
-        unbound ? `${queue} is not bound to ${name} any more` : `${queue} was not bound to ${name} so`,
+        unbound ? `${queue} is not bound to ${name} any more` : `${queue} has no such binding to ${name}`,
       ]),
   }),
 }

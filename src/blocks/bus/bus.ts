@@ -312,7 +312,7 @@ export class BusService extends Service {
       if (message.header.to !== undefined) this.#requests.take(message)
       else for (const inbox of this.#subscribers.matching(message.header.subject)) inbox.offer(message)
     } catch (error) {
-      this.world.logger.log('warn', 'what came over the bus is no message', { error: errorText(error) })
+      this.world.logger.log('warn', 'ignored a malformed message on the bus', { error: errorText(error) })
     }
   }
 }

@@ -54,9 +54,13 @@ export class Outbox {
       )
     const bytes = this.#waiting.bytes - headBytes * this.#waiting.length
     if (bytes + message.length > waitingBytesMax)
-      throw refusal('overloaded', `${bytes} bytes of messages wait for the store already`, {
-        limit: waitingBytesMax,
-      })
+      throw refusal(
+        'overloaded',
+        `${bytes} bytes of messages are already waiting to be sent; publish more slowly`,
+        {
+          limit: waitingBytesMax,
+        },
+      )
     const waiting: Waiting = { message, written: createDeferred(), state: 'waiting' }
     const failure = (code: 'aborted' | 'timeout', text: string): AlthingError => {
       const outcome = waiting.state === 'sent' ? 'unknown' : 'none'

@@ -76,7 +76,7 @@ export class Repliers {
   async #tell(id: string, pattern: string, told: Deferred<void>, signal: AbortSignal): Promise<void> {
     const { store, world, keeper, program } = this.#parts
     const value = jsonBytes({ pattern, program } satisfies ReplierRecord)
-    const lasting = { world, keeper, ttl, retryMs, what: 'who replies' }
+    const lasting = { world, keeper, ttl, retryMs, what: 'the list of bus repliers' }
     await onOwnLease(lasting, signal, async (lease, ended) => {
       try {
         const put = { op: 'put', key: repliersPrefix + id, value, lease: lease.id } as const

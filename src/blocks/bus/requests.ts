@@ -149,7 +149,10 @@ export class Requests {
     } catch (cause) {
       // Too large, say: the asker is told of it.
       if (failure === undefined && asAlthingError(cause).outcome === 'none') throw cause
-      world.logger.log('warn', 'an answer could not be sent', { subject, error: errorText(cause) })
+      world.logger.log('warn', 'could not send the reply to a bus request', {
+        subject,
+        error: errorText(cause),
+      })
     }
   }
 }

@@ -23,7 +23,12 @@ export interface Binding {
 /** Throws `invalid-argument`. */
 export function checkRule(kind: ExchangeKind, rule: BindingRule): void {
   if (kind === 'fanout') {
-    if (rule !== undefined) throw invalidArgument('rule', rule, 'absent: a fanout exchange gives all to all')
+    if (rule !== undefined)
+      throw invalidArgument(
+        'rule',
+        rule,
+        'omitted, because a fanout exchange sends every message to every queue',
+      )
   } else if (kind === 'headers') checkHeaderRule(rule)
   else wordsOf(kind === 'topic' ? 'pattern' : 'subject', rule as string, kind === 'topic')
 }

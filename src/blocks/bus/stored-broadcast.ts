@@ -122,7 +122,7 @@ export class StoredBroadcast implements Broadcast {
         if (event.type === 'put') for (const message of messagesIn(event.kv.value)) hear(message)
     } else if (batch.kind === 'resync') {
       // What is there may have been heard before.
-      this.#world.logger.log('warn', 'messages of the bus were missed: there were too many at a time', {
+      this.#world.logger.log('warn', 'missed messages on the bus because they arrived too fast', {
         reason: batch.reason,
       })
     }

@@ -6,42 +6,45 @@ import { type Describes, operationsOn } from '../../core/block/operation.ts'
 import { text, whole } from '../../core/block/operation-fields.ts'
 import { CacheOverview, type CacheSummary, type ShownEntry } from './cache-overview.ts'
 
-export const about = 'look into caches; delete what is outdated'
+export const about = 'inspect caches and invalidate their entries'
 
 const cacheSummary = z
   .object({
     name: z.string(),
-    processes: whole.describe('that have it open'),
-    entries: whole.describe('in the shared level'),
-    hits: whole.describe('answered by the process that was asked'),
-    sharedHits: whole.describe('answered by the shared level, or by the loader of another process'),
+    processes: whole.describe('processes that have the cache open'),
+    entries: whole.describe('entries in the shared level'),
+    hits: whole.describe('reads served from process memory'),
+    sharedHits: whole.describe('reads served by the shared level or by a load in another process'),
     misses: whole,
     loads: whole,
-    loadsAlone: whole.describe("beside others, since the shared level or another's load took too long"),
+    loadsAlone: whole.describe('loads that bypassed stampede protection after a timeout'),
     loadsFailed: whole,
-    staleHits: whole.describe('answered with a value past its time'),
-    stalenessMsMax: z
-      .number()
-      .describe('the longest time for which a served value was not known to be current'),
-    hotKeys: z.array(z.object({ key: z.string(), perSecond: z.number() })).describe('the hottest first'),
+    staleHits: whole.describe('reads that returned an expired value'),
+    stalenessMsMax: z.number().describe('the highest possible staleness of a served value'),
+    hotKeys: z
+      .array(z.object({ key: z.string(), perSecond: z.number() }))
+      .describe('the most frequently read keys, hottest first'),
   })
   .meta({ id: 'Cache' }) satisfies Describes<CacheSummary>
 
 const shownEntry = z.object({
-  value: z.unknown().optional().describe('absent: it is known that there is none'),
+  value: z
+    .unknown()
+    .optional()
+    .describe('the cached value; absent if the entry records that no value exists'),
   ageMs: z.number(),
   ttlMs: z.number(),
 }) satisfies Describes<ShownEntry>
 
 const deleted = z.object({ deleted: whole.describe('entries') })
-const name = text(256).describe('of the cache')
-const key = text(8_192).describe('of the entry')
+const name = text(256).describe('the name of the cache')
+const key = text(8_192).describe('the key of the entry')
 
 const { read, change } = operationsOn(({ store, world }) => new CacheOverview(store, world))
 
 export const operations = {
   list: read({
-    summary: 'show each cache: its entries, how often it had the answer, and its hottest keys',
+    summary: 'list the caches with their entries, hits and hottest keys',
     answer: z.array(cacheSummary),
     run: (caches, _, call) => caches.list(call),
     show: formatCaches,

@@ -109,7 +109,7 @@ export class CacheService extends Service {
         program: this.#program,
         caches: [...this.#open].map(({ name, statistics }) => ({ name, ...statistics })),
       })
-    const what = 'how caches do'
+    const what = 'cache statistics'
     const reporter = new ProcessReporter({ store, world, keeper, prefix: reportsPrefix, what, report })
     this.held.set(reporter, () => reporter.close())
     return new ChangeFeed({

@@ -307,7 +307,7 @@ export class Flight<Value> {
           this.#putLocally(local.entryOf({ ...found, revision }, asOfMs, epoch))
       } catch (error) {
         if (isAlthingError(error, 'invalid-argument')) throw error
-        world.logger.log('warn', 'a value was loaded, but could not be kept', { key, error: String(error) })
+        world.logger.log('warn', 'could not store a loaded value in the cache', { key, error: String(error) })
       }
     }
   }

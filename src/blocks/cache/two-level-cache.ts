@@ -278,10 +278,14 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       if (claim !== undefined) return claim
       await pause(world, backoff.nextMs(), call.signal, true)
     }
-    throw new AlthingError('timeout', `another writes "${key}" for longer than ${waitTimeoutMs} ms`, {
-      outcome: 'none',
-      details: { key },
-    })
+    throw new AlthingError(
+      'timeout',
+      `timed out after ${waitTimeoutMs} ms waiting for another writer of the cache key "${key}"`,
+      {
+        outcome: 'none',
+        details: { key },
+      },
+    )
   }
 
   #assertOpen(): void {

@@ -58,15 +58,15 @@ export function cronDefinition(options: ScheduleOptions): CronDefinition {
 export function timesOfDefinition({ schedule, everyMs, timeZone }: CronDefinition): CronTimes {
   if (schedule !== undefined) return cronTimes(schedule, timeZone)
   if (everyMs !== undefined) return intervalTimes(everyMs)
-  throw invalidArgument('schedule', undefined, 'given, or `every`')
+  throw invalidArgument('schedule', undefined, 'set, unless `every` is set')
 }
 
 function timesOf({ schedule, every, timeZone }: ScheduleOptions): { schedule: string } | { everyMs: number } {
   if (schedule !== undefined && every !== undefined)
-    throw invalidArgument('every', every, 'absent where `schedule` is given')
+    throw invalidArgument('every', every, 'omitted when `schedule` is set')
   if (schedule !== undefined) return { schedule }
-  if (every === undefined) throw invalidArgument('schedule', schedule, 'given, or `every`')
-  if (timeZone !== undefined) throw invalidArgument('timeZone', timeZone, 'absent where `every` is given')
+  if (every === undefined) throw invalidArgument('schedule', schedule, 'set, unless `every` is set')
+  if (timeZone !== undefined) throw invalidArgument('timeZone', timeZone, 'omitted when `every` is set')
   return { everyMs: intervalMs(every) }
 }
 

@@ -57,7 +57,7 @@ export function decodeState({ key, value }: KeyValue): CronState {
     Array.isArray(state.waiting) &&
     Array.isArray(state.running)
   if (isState) return state as CronState
-  throw refusal('corrupt', `${key} is not what this package writes: it is no state of a schedule`, { key })
+  throw refusal('corrupt', `${key} does not contain a valid schedule state`, { key })
 }
 
 /** Undefined for what this package did not write. */

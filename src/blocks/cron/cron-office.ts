@@ -116,5 +116,7 @@ function notFound(name: string): AlthingError {
 }
 
 function tooManyWait(name: string): AlthingError {
-  return refusal('overloaded', `as many runs of schedule "${name}" wait as may`, { name })
+  return refusal('overloaded', `schedule "${name}" has too many queued runs; wait for one to finish`, {
+    name,
+  })
 }

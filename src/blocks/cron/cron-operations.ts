@@ -16,14 +16,14 @@ const pending = {
   kind,
   scheduledMs: z.number(),
   attempt: whole,
-  missed: whole.describe('for so many more this run stands'),
+  missed: whole.describe('the number of missed occurrences that this run covers'),
 }
 
 const cronPending = z.object(pending) satisfies Describes<CronPending>
 
 const cronActive = z.object({
   ...pending,
-  by: z.string().describe('the instance'),
+  by: z.string().describe('the instance that took the run'),
   startedMs: z.number(),
 }) satisfies Describes<CronActive>
 
@@ -32,7 +32,7 @@ const cronSchedule = z
     name: z.string(),
     definition: z.object({
       schedule: z.string().optional(),
-      everyMs: z.number().optional().describe('instead of `schedule`'),
+      everyMs: z.number().optional().describe('the fixed interval, if there is no cron expression'),
       timeZone: z.string(),
       missed: z.enum(['skip', 'run-once', 'run-all']),
       missedMax: whole,
@@ -59,7 +59,7 @@ const cronRecord = z
     kind,
     scheduledMs: z.number(),
     outcome: z.enum(['succeeded', 'failed', 'timed-out', 'interrupted', 'missed', 'skipped']),
-    count: whole.describe('occurrences that it tells of'),
+    count: whole.describe('the number of occurrences in this record'),
     attempt: whole.optional(),
     by: z.string().optional(),
     startedMs: z.number().optional(),
@@ -71,7 +71,7 @@ const cronRecord = z
   .meta({ id: 'ScheduleRecord' }) satisfies Describes<CronRecord>
 
 const paused = z.object({ name: z.string(), paused: z.boolean() })
-const name = text(256).describe('of the schedule')
+const name = text(256).describe('the name of the schedule')
 const { read, change } = operationsOn(({ store, world }) => new CronOffice(store, world))
 
 export const operations = {
@@ -92,7 +92,7 @@ export const operations = {
   }),
   pause: change({
     id: 'pauseSchedule',
-    summary: 'start no more runs until you resume it; runs in progress continue',
+    summary: 'pause a schedule; runs in progress continue',
     input: {
       name,
       by: text(256).describe('your name, shown to others'),
@@ -108,27 +108,30 @@ export const operations = {
   }),
   resume: change({
     id: 'resumeSchedule',
-    summary: 'continue with the next time it is due',
+    summary: 'resume a schedule from its next occurrence',
     input: { name },
     answer: paused,
     run: async (cron, { name }) => {
       await cron.resume(name)
       return { name, paused: false }
     },
-    show: ({ name }) => textLines([`${name} goes on`]),
+    show: ({ name }) => textLines([`${name} is resumed`]),
   }),
   run: change({
     id: 'runSchedule',
-    summary: 'run it once now, on any instance, even while it is paused',
+    summary: 'run a schedule once now, even if it is paused',
     input: { name },
-    answer: z.object({ name: z.string(), id: z.string().describe('of the run, in the history') }),
+    answer: z.object({
+      name: z.string(),
+      id: z.string().describe('the id of the run, as shown in the history'),
+    }),
     run: async (cron, { name }) => ({ name, id: await cron.runNow(name) }),
     show: ({ id }) => textLines([`${id} waits for an instance that takes it`]),
   }),
   remove: change({
     id: 'removeSchedule',
     http: 'DELETE /cron/{name}',
-    summary: 'remove it and its history; instances that take part in it stop',
+    summary: 'delete a schedule and its history, and stop it on all instances',
     input: { name },
     answer: z.object({ name: z.string(), removed: z.boolean() }),
     run: async (cron, { name }) => ({ name, removed: await cron.remove(name) }),

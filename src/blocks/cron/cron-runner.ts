@@ -102,7 +102,7 @@ export class CronRunner {
       }
       await recordEnd({ store, world, name, active, hold, end })
     } catch (error) {
-      world.logger.log('warn', 'how a run ended could not be recorded: it counts as interrupted', {
+      world.logger.log('warn', 'could not record the outcome of a scheduled run; it counts as interrupted', {
         name,
         run: active.id,
         error: String(error),

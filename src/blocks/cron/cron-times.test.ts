@@ -149,8 +149,8 @@ test('an expression that cannot be read is refused, with what is allowed', () =>
     ['@reboot', /five fields/],
     ['2030-01-01T00:00:00Z', /five fields/],
     ['0 0 0 1 1 * 2031', /five fields/],
-    ['0 0 30 2 *', /whose time comes/],
-    ['0 0 31 4,6,9,11 *', /whose time comes/],
+    ['0 0 30 2 *', /matches a future date/],
+    ['0 0 31 4,6,9,11 *', /matches a future date/],
     [7 as unknown as string, /cron expression/],
   ] as const) {
     expect(() => cronTimes(schedule, 'UTC'), schedule).toThrow(why)

@@ -43,7 +43,7 @@ export function cronTimes(schedule: string, timeZone: string): CronTimes {
   const { calendar, isFixed } = parse(schedule)
   // Any moment will do: what comes once comes again within the 28 years of the calendar, and the missing leap year.
   if (showsAfter(calendar, 0) === undefined)
-    throw invalidArgument('schedule', schedule, 'one whose time comes')
+    throw invalidArgument('schedule', schedule, 'a cron expression that matches a future date')
   const next = (afterMs: number): number => nextIn(zone, calendar, isFixed, afterMs)
   return {
     next,

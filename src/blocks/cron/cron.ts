@@ -203,7 +203,7 @@ export class CronService extends Service {
 }
 
 function takesPartAlready(name: string): AlthingError {
-  return refusal('conflict', `this instance takes part in schedule "${name}" already: stop that first`, {
+  return refusal('conflict', `this instance has already registered schedule "${name}"; stop it first`, {
     name,
   })
 }

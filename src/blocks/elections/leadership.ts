@@ -84,7 +84,7 @@ export class LeadershipHandle extends RightHandle implements Leadership {
   }
 
   #notStanding(candidate: string): AlthingError {
-    return refusal('not-found', `"${candidate}" is no candidate of "${this.election}"`, {
+    return refusal('not-found', `"${candidate}" is not a candidate in election "${this.election}"`, {
       election: this.election,
       candidate,
     })

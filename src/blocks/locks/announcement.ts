@@ -25,6 +25,6 @@ async function announce(world: World, hold: ExclusiveHold, entry: LockEntry): Pr
   try {
     await hold.setValue(JSON.stringify(entry))
   } catch (error) {
-    world.logger.log('debug', 'since when a lock is held could not be written', { error: String(error) })
+    world.logger.log('debug', 'could not record when a lock was acquired', { error: String(error) })
   }
 }

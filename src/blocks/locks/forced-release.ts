@@ -77,7 +77,7 @@ export async function releaseByForce<P extends Party>(
     throw holderChanged(target, token)
   }
   await store.txn({ then: [{ op: 'delete', key: holder.key }] })
-  world.logger.log('warn', 'a hold was released by force', { what: target.what, token, by, reason })
+  world.logger.log('warn', 'a lock or permit was released by force', { what: target.what, token, by, reason })
   return record
 }
 
@@ -89,7 +89,7 @@ export async function recordsIn<T>(store: Store, range: KeySpan): Promise<readon
 
 export function requiredText(field: string, text: string): string {
   const checked = shortText(field, text, 512)
-  if (checked === undefined || checked.length === 0) throw invalidArgument(field, text, 'a text')
+  if (checked === undefined || checked.length === 0) throw invalidArgument(field, text, 'a string')
   return checked
 }
 
@@ -102,7 +102,7 @@ function holderMeant<P extends Party>(target: ForcedName<P>, token: number | und
     if (others.length === 0) return first
     const tokens = target.holders.map(({ createRevision }) => createRevision)
     const shown = tokens.length > 5 ? `${tokens.slice(0, 5).join(', ')}, ...` : tokens.join(', ')
-    throw invalidArgument('token', token, `that of one of the ${tokens.length} holders (${shown})`)
+    throw invalidArgument('token', token, `the token of one of the ${tokens.length} holders (${shown})`)
   }
   const meant = target.holders.find(({ createRevision }) => createRevision === token)
   if (meant === undefined) throw holderChanged(target, token)

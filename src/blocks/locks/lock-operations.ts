@@ -9,16 +9,18 @@ export const about = 'show who holds each lock, since when, and who waits'
 export const tag = 'coordination'
 
 /** Of locks and semaphores. */
-export const name = z.string().min(1).describe('URL-encoded in a path')
+export const name = z.string().min(1).describe('the name, URL-encoded when used in a path')
 
 /** Takes a right from its holder. */
 export const releaseOrder = {
   name,
-  by: z.string().min(1).describe('who does it'),
+  by: z.string().min(1).describe('your name, for the audit record'),
   reason: z.string().min(1),
   token: wholeFrom(0)
     .optional()
-    .describe('only from the holder with this token (else `conflict`); needed where several hold'),
+    .describe(
+      'release only the holder with this token, or fail with `conflict`; required if there are several',
+    ),
 }
 
 /** The record of a forced release, but for its holder. */
@@ -54,7 +56,7 @@ const lock = z
     name: z.string(),
     holder: lockParty.optional(),
     holders: z.array(lockParty).describe('one writer, or all readers'),
-    waiters: z.array(lockParty).describe('in the order in which they will get it'),
+    waiters: z.array(lockParty).describe('the waiters, in the order in which they will be served'),
     revision: whole,
   })
   .meta({ id: 'Lock' }) satisfies Describes<
@@ -76,7 +78,7 @@ export const operations = {
   explain: read({
     http: 'GET /locks/{name}',
     id: 'explainLock',
-    summary: 'Who holds a lock and who waits; a lock nobody wants has neither',
+    summary: 'Show the holders and waiters of a lock',
     input: { name },
     answer: lock,
     run: (locks, { name }, call) => locks.explain(name, call),

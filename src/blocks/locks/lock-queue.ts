@@ -239,9 +239,13 @@ export class LockQueue {
       await lease.release({ timeoutMs: cleanupTimeoutMs })
       return isAlthingError(error) ? withOutcome(error, 'none') : error
     } catch (failure) {
-      this.#options.world.logger.log('debug', 'a place in the line of a lock is left to its lease', {
-        error: String(failure),
-      })
+      this.#options.world.logger.log(
+        'debug',
+        'could not leave the wait queue of a lock; the entry will expire with its lease',
+        {
+          error: String(failure),
+        },
+      )
       return error
     }
   }
@@ -276,12 +280,12 @@ export function waitTimedOut({
 }
 
 function tooManyWaiters(what: string, waiters: number): AlthingError {
-  return refusal('overloaded', `${waiters} wait for ${what} already`, { what, waiters })
+  return refusal('overloaded', `${what} already has ${waiters} waiters; retry later`, { what, waiters })
 }
 
 function placeLost(what: string, cause: unknown): AlthingError {
   const why = isAlthingError(cause) ? cause.message : 'its key is gone from the store'
-  return lostError('removed', `the place in the line of ${what} was lost: ${why}`, {
+  return lostError('removed', `lost the place in the wait queue of ${what}: ${why}`, {
     what,
     ...(isAlthingError(cause) ? cause.details : {}),
   })

@@ -269,8 +269,8 @@ function sharedKey(owner: string, name: string, mode: LockMode): string {
 function noUpgrade(name: string, owner: string): AlthingError {
   return refusal(
     'conflict',
-    `owner "${owner}" holds or waits for lock "${name}" to read, and cannot get it to write before that has ended: two that do so would wait for ` +
-      'each other for ever. Release the read hold first, and look again at what was read; or acquire it to write from the start',
+    `owner "${owner}" cannot upgrade lock "${name}" from read to write, because that could deadlock. ` +
+      'Release the read lock first and read again, or acquire the write lock from the start',
     { name, owner },
   )
 }

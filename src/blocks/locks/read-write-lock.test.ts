@@ -154,7 +154,7 @@ describe('read-write lock', () => {
       const again = await locks.acquire('page', { owner: 'a', mode: 'read' })
       expect(again.token).toBe(reader.token)
       await expect(locks.acquire('page', { owner: 'a' })).rejects.toMatchObject({ code: 'conflict' })
-      await expect(locks.tryAcquire('page', { owner: 'a' })).rejects.toThrow(/Release the read hold first/)
+      await expect(locks.tryAcquire('page', { owner: 'a' })).rejects.toThrow(/Release the read lock first/)
       const other = await locks.acquire('page', { owner: 'b', mode: 'read' })
       await Promise.all([reader.release(), again.release(), other.release()])
       expect(await leftBehind(store)).toEqual([])

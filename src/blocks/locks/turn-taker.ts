@@ -128,7 +128,7 @@ export abstract class TurnTaker extends Service {
     try {
       await hold.release()
     } catch (error) {
-      this.world.logger.log('warn', 'a hold could not be released and is left to its lease', {
+      this.world.logger.log('warn', 'could not release a lock or permit; it will expire with its lease', {
         what,
         error: String(error),
       })
@@ -144,8 +144,8 @@ export abstract class TurnTaker extends Service {
     const names = own.map(({ what }) => what).join(', ')
     return new AlthingError(
       'timeout',
-      `${error.message}; ${names} is held by this service itself: a program that waits for its own hold (or for a read hold of its own to ` +
-        'become a write hold) waits in vain',
+      `${error.message}; ${names} is held by this service itself, ` +
+        'so the caller may be waiting for its own release',
       {
         outcome: error.outcome ?? 'none',
         details: { ...error.details, heldHere: own.map(({ name }) => name) },
@@ -171,7 +171,7 @@ export async function orNullIfTaken<T>(take: () => Promise<T | null>): Promise<T
 /** The work under it may have overlapped with another's. */
 function lostDuringWork(what: string, hold: Hold): unknown {
   if (hold.lost.aborted) return hold.lost.reason
-  return refusal('lost', `${what} was not held any more when its work had ended`, { what, token: hold.token })
+  return refusal('lost', `${what} was lost before the work under it finished`, { what, token: hold.token })
 }
 
 /** What `with` takes after the name: the options may be left out. */

@@ -154,7 +154,7 @@ export class JobDependencies {
     if (hasOneFailed && header.afterAny !== true)
       return death(this.#link, job, {
         reason: 'dependency',
-        message: 'a job that had to come before it failed',
+        message: 'a job that it depends on failed',
       })
     const isFree = wait.open === 0 && wait.linked === new Set(header.after).size
     const { clock } = this.#link.world

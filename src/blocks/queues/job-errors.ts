@@ -56,7 +56,7 @@ export function retryAfter(
 
 /** Its time to live was over before it began. */
 export function expired(ttlMs: number): Error {
-  return withWish(`it was not begun within its ttl of ${ttlMs} ms`, { reason: 'expired' })
+  return withWish(`the job did not start within its ttl of ${ttlMs} ms`, { reason: 'expired' })
 }
 
 export function wishOf(error: unknown): Wish {

@@ -90,7 +90,7 @@ export async function findJobs(
   const all: readonly StoredState[] = state === undefined ? openStates : kinds[state]
   const [, first = all[0], from] = /^([a-z]+):(.*)$/s.exec(cursor ?? '') ?? []
   if (cursor !== undefined && (from === undefined || !all.includes(first as StoredState)))
-    throw invalidArgument('cursor', cursor, 'the cursor of the page before')
+    throw invalidArgument('cursor', cursor, 'the cursor of an earlier page')
   const left = all.slice(all.indexOf(first as StoredState)).filter((each) => sizes[each] > 0)
   const jobs: JobSummary[] = []
   let at = left[0] === first && from !== '' ? from : undefined

@@ -99,7 +99,7 @@ function parsedHeader<Header>(line: string): Header {
   try {
     return parseExactJson(line) as Header
   } catch (cause) {
-    throw new AlthingError('corrupt', 'a record of a queue is not of its form', { cause })
+    throw new AlthingError('corrupt', 'a stored queue record is malformed', { cause })
   }
 }
 
@@ -120,5 +120,9 @@ export function assertFits(what: 'data' | 'result', bytes: number, { valueBytesM
   const most = valueBytesMax - failureBytesMax
   if (bytes <= most) return
   const details = { field: what, bytes, most }
-  throw refusal('too-large', `the ${what} of a job: ${bytes} bytes, and at most ${most} are allowed`, details)
+  throw refusal(
+    'too-large',
+    `the ${what} of a job has ${bytes} bytes, but at most ${most} are allowed`,
+    details,
+  )
 }

@@ -184,7 +184,7 @@ function resultIn(name: string, end: End | undefined): unknown {
   if (end === undefined)
     throw new AlthingError(
       'not-found',
-      `nothing is known of job ${name}: it has not been there, or ended too long ago`,
+      `job ${name} was not found: it was never added, or its result has expired`,
     )
   const { result, failure } = noteOf(end)
   if (end.state === 'completed') return result

@@ -138,7 +138,9 @@ describe('what does not fit', () => {
       queue.process(({ data }) => (data === 'much' ? 'x'.repeat(2_000_000) : data.length), { concurrency: 9 })
       await expect(queue.add('x'.repeat(1_100_000))).rejects.toMatchObject({
         code: 'too-large',
-        message: expect.stringMatching(/^the data of a job: 11\d{5} bytes, and at most 1015808 are allowed$/),
+        message: expect.stringMatching(
+          /^the data of a job has 11\d{5} bytes, but at most 1015808 are allowed$/,
+        ),
       })
       await expect((await queue.add('much')).result()).rejects.toThrow('the result of a job')
       const jobs = await queue.addMany(Array.from({ length: 9 }, () => ({ data: 'x'.repeat(500_000) })))

@@ -19,17 +19,17 @@ const counts = z.object({ added: z.number(), completed: z.number(), failed: z.nu
 const queueSummary = z
   .object({
     name: z.string(),
-    waiting: whole.describe('could start now'),
-    delayed: whole.optional().describe('wait for their time'),
+    waiting: whole.describe('jobs that are ready to start'),
+    delayed: whole.optional().describe('jobs scheduled for later'),
     active: whole,
-    retrying: whole.describe('wait for another attempt'),
+    retrying: whole.describe('jobs waiting for a retry'),
     dead: whole,
     workers: whole,
     isPaused: z.boolean(),
-    dueSinceMs: z.number().optional().describe('of the oldest job that has not ended'),
+    dueSinceMs: z.number().optional().describe('when the oldest unfinished job became due'),
     perSecond: counts
       .optional()
-      .describe('over the last ten seconds; `failed` counts attempts; absent while nobody works on it'),
+      .describe('rates over the last ten seconds; `failed` counts attempts; absent without workers'),
   })
   .meta({ id: 'Queue' }) satisfies Describes<QueueSummary>
 
@@ -43,27 +43,30 @@ const failure = z.object({
 const job = {
   id: z.string(),
   state: z.enum(jobStates),
-  addedAtMs: z.number().optional().describe('absent of completed and cancelled ones'),
+  addedAtMs: z
+    .number()
+    .optional()
+    .describe('when the job was added; absent for completed and cancelled jobs'),
   attempts: whole.optional(),
   key: z.string().optional(),
   priority: z.number().optional(),
-  notBeforeMs: z.number().optional().describe('it does not start before'),
+  notBeforeMs: z.number().optional().describe('the earliest time at which the job may start'),
   endedAtMs: z.number().optional(),
   worker: z.string().optional(),
-  progress: z.unknown().optional().describe('as its handler said last'),
-  failure: failure.optional().describe('of the last attempt'),
+  progress: z.unknown().optional().describe('the progress that the handler last reported'),
+  failure: failure.optional().describe('why the last attempt failed'),
 }
 
 const jobPage = z.object({
   jobs: z.array(z.object(job).meta({ id: 'Job' }) satisfies Describes<JobSummary>),
-  cursor: z.string().optional().describe('where the next page begins; absent: there is none'),
+  cursor: z.string().optional().describe('the cursor for the next page; absent on the last page'),
 }) satisfies Describes<JobPage>
 
 const jobDetails = z.object({
   ...job,
   data: z.unknown().optional(),
-  result: z.unknown().optional().describe('what the handler of a completed one returned'),
-  header: z.record(z.string(), z.unknown()).optional().describe('what else was given with it'),
+  result: z.unknown().optional().describe('the result of a completed job'),
+  header: z.record(z.string(), z.unknown()).optional().describe('the metadata of the job'),
 }) satisfies Describes<JobDetails>
 
 const changed = z.object({
@@ -71,8 +74,8 @@ const changed = z.object({
   isAll: z.boolean().describe('false: there may be more than `limit`'),
 })
 
-const name = text(256).describe('of the queue')
-const id = text(256).describe('of the job')
+const name = text(256).describe('the name of the queue')
+const id = text(256).describe('the id of the job')
 const contains = text(256)
   .optional()
   .describe('only jobs with this text in their id, key, data or last error')
@@ -81,7 +84,7 @@ const selection = {
   id: text(256).optional().describe('only this job'),
   contains,
   limit: wholeFrom(1, 100_000).default(10_000).describe('change at most this many'),
-  dryRun: z.boolean().optional().describe('change nothing, and show how many are meant'),
+  dryRun: z.boolean().optional().describe('show how many jobs match, without changing them'),
 }
 /** A job can be as large as the store allows. */
 const jobBytesMax = 2 * 1024 * 1024
@@ -111,7 +114,7 @@ export const operations = {
         .describe(`only those that are ${jobStates.join(', ')}; default: all that have not ended`),
       contains,
       limit: wholeFrom(1, 1_000).default(20).describe('show at most this many'),
-      cursor: text(1_024).optional().describe('go on where the last page ended'),
+      cursor: text(1_024).optional().describe('the cursor of the previous page'),
     },
     answer: jobPage,
     run: (queues, { name, ...filter }, call) => queues.jobs(name, { ...call, ...filter }),
@@ -130,15 +133,18 @@ export const operations = {
     summary: 'add a job',
     input: {
       name,
-      data: z.string().describe('as JSON'),
-      id: text(256).optional().describe('no other job of this id is added meanwhile'),
+      data: z.string().describe('the payload, as JSON'),
+      id: text(256).optional().describe('a unique id; duplicates with this id are ignored'),
       key: text(256).optional().describe('jobs of one key share limits, and can keep their order'),
-      priority: whole.optional().describe('higher comes first'),
-      delay: text(32).optional().describe('start not before, such as 5m'),
-      at: text(64).optional().describe('start not before, such as 2026-01-31T12:00:00Z'),
+      priority: whole.optional().describe('the priority; higher runs first'),
+      delay: text(32).optional().describe('how long to delay the job, such as 5m'),
+      at: text(64).optional().describe('the earliest start time, such as 2026-01-31T12:00:00Z'),
     },
     bytesMax: jobBytesMax,
-    answer: z.object({ id: z.string(), isNew: z.boolean().describe('false: one of this id is there') }),
+    answer: z.object({
+      id: z.string(),
+      isNew: z.boolean().describe('false if a job with this id already existed'),
+    }),
     run: async ({ openQueues, nowMs }, { name, data, at, delay, ...options }, call) => {
       const start = at === undefined ? delay : Math.max(0, momentFrom(at) - nowMs())
       const queues = openQueues()
@@ -154,15 +160,15 @@ export const operations = {
   }),
   cancel: change({
     http: 'POST /queues/{name}/jobs/{id}/cancel',
-    summary: 'cancel a job; a handler at work on it is told',
+    summary: 'cancel a job, and signal its handler if it is running',
     input: { name, id },
-    answer: z.object({ cancelled: z.boolean().describe('false: it has ended already') }),
+    answer: z.object({ cancelled: z.boolean().describe('false if the job had already ended') }),
     run: async (queues, { name, id }, call) => ({ cancelled: await queues.cancel(name, id, call) }),
     show: ({ cancelled }, { id }) =>
       textLines([cancelled ? `${id} is cancelled` : `${id} has ended already`]),
   }),
   pause: change({
-    summary: 'start no more jobs until you resume it; those at work go on',
+    summary: 'pause a queue; running jobs continue',
     input: { name },
     answer: z.object({ paused: z.boolean() }),
     run: async (queues, { name }, call) => {
@@ -173,7 +179,7 @@ export const operations = {
     show: (_, { name }) => textLines([`${name} is paused`]),
   }),
   resume: change({
-    summary: 'start jobs again',
+    summary: 'resume a paused queue',
     input: { name },
     answer: z.object({ paused: z.boolean() }),
     run: async (queues, { name }, call) => {
@@ -181,7 +187,7 @@ export const operations = {
       await queues.setPaused(name, false, call)
       return { paused: false }
     },
-    show: (_, { name }) => textLines([`${name} goes on`]),
+    show: (_, { name }) => textLines([`${name} is resumed`]),
   }),
   replay: change({
     summary: 'retry jobs from the dead-letter queue, with all their attempts',
@@ -205,7 +211,7 @@ export const operations = {
       state: z
         .enum(['waiting', 'delayed', 'active', 'retrying', 'dead'])
         .default('dead')
-        .describe('which jobs'),
+        .describe('the state of the jobs to purge'),
     },
     answer: changed,
     run: async (queues, { name, ...options }, call) => {

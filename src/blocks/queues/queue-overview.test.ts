@@ -90,7 +90,7 @@ describe('the overview of queues', () => {
       for (const data of ['bad 1', 'bad 2', 'bad 3']) await queue.add(data, { id: data.slice(-1) })
       await eventually(app.world, async () => expect((await overview.list())[0]?.dead).toBe(3))
       expect(await overview.replay('work', { contains: 'do bad 2', dryRun: true })).toEqual(['2'])
-      await expect(overview.replay('work', { data: 'good' })).rejects.toThrow('say its id')
+      await expect(overview.replay('work', { data: 'good' })).rejects.toThrow('pass its id')
       expect(await overview.replay('work', { id: '1', data: 'good' })).toEqual(['1'])
       await eventually(app.world, () => expect(done).toEqual(['good']))
       await queue.pause()

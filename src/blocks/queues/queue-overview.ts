@@ -127,7 +127,7 @@ export class QueueOverview {
   async replay(queue: string, options: ReplayOptions): Promise<readonly string[]> {
     const { perSecond, data, id } = options
     if (data !== undefined && id === undefined)
-      throw refusal('invalid-argument', 'data can be given for one job only: say its id too')
+      throw refusal('invalid-argument', 'data can be replaced for one job only: pass its id too')
     if (perSecond !== undefined && !(perSecond > 0))
       throw invalidArgument('perSecond', perSecond, 'a number above 0')
     let count = 0

@@ -94,7 +94,10 @@ export class QueueService extends Service {
    * console.log(await job.result())
    * ```
    */
-  open<Payload = unknown, Result = unknown>(name: string, options: QueueOptions<Payload> = {}): Queue<Payload, Result> {
+  open<Payload = unknown, Result = unknown>(
+    name: string,
+    options: QueueOptions<Payload> = {},
+  ): Queue<Payload, Result> {
     this.assertOpen()
     const link = this.#links.to(name)
     const settings = queueSettings(options)

@@ -49,10 +49,11 @@ export interface QueueSettingsOptions {
    * How long the results of finished jobs are kept, and how many. Default: the newest 1,000, for one hour.
    */
   readonly results?: {
-readonly for?: Duration
-readonly max?: number
-/** Older name of `max`. */
-readonly most?: number }
+    readonly for?: Duration
+    readonly max?: number
+    /** Older name of `max`. */
+    readonly most?: number
+  }
 }
 
 export interface QueueSettings extends QueueLimits {
@@ -68,7 +69,10 @@ export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings
   const { concurrency, rate, perKey, attempts } = withDefaults({ attempts: 3 }, options)
   warnOfUnknownOptions(perKey ?? {}, ['concurrency', 'rate'])
   warnOfUnknownOptions(options.results ?? {}, ['for', 'max', 'most'])
-  const results = withDefaults({ for: '1h', most: 1_000 }, resolveAliases(options.results, { max: 'most' }) ?? {})
+  const results = withDefaults(
+    { for: '1h', most: 1_000 },
+    resolveAliases(options.results, { max: 'most' }) ?? {},
+  )
   return {
     concurrency: concurrency === undefined ? undefined : wholeNumber('concurrency', concurrency, 1, most),
     rate: rateOf('rate', rate),

@@ -320,7 +320,9 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async receive(options?: ReceiveOptions): Promise<ReceivedJob<Payload, Result> | undefined> {
     return await this.#whileOpen(options?.signal, (signal) => {
-      this.#receiver ??= new Receiver(this.#parts.link.world, (handler) => this.process(handler as JobHandler<Payload, Result>))
+      this.#receiver ??= new Receiver(this.#parts.link.world, (handler) =>
+        this.process(handler as JobHandler<Payload, Result>),
+      )
       return this.#receiver.receive({ ...options, signal })
     })
   }

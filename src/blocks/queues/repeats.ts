@@ -80,7 +80,7 @@ export async function setRepeat(
 
 function repeatTimes({ cron, timeZone, every }: RepeatOption): Omit<RepeatHeader, 'lastMs' | 'job'> {
   if ((cron === undefined) === (every === undefined))
-    throw invalidArgument('cron', cron, 'given, or `every`, and not both')
+    throw invalidArgument('cron', cron, 'set if `every` is not, and omitted if it is')
   const everyMs = every === undefined ? undefined : Math.round(durationArgument('every', every))
   if (everyMs !== undefined && everyMs < 1) throw invalidArgument('every', every, "at least '1ms'")
   if (cron !== undefined) cronTimes(cron, timeZone ?? 'UTC')

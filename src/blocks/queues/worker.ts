@@ -193,7 +193,7 @@ export class JobWorker<Payload = unknown> {
       const fields = { job: delivery.id, error: String(error) }
       link.world.logger.log(
         'warn',
-        'the end of a job could not be written: it will be delivered again',
+        'could not store the outcome of a job; it will be delivered again',
         fields,
       )
     }
@@ -231,7 +231,7 @@ export class JobWorker<Payload = unknown> {
         await claim.end((job) => cancellation(link, job))
         return staleToken(claim.job.fence)
       }
-      refused = refusal('conflict', 'a condition of what it wrote at its end did not hold')
+      refused = refusal('conflict', 'a condition of the writes passed to atEnd did not hold')
     } catch (error) {
       if (!isAlthingError(error) || !mistakes.has(error.code) || isStoreFull(error)) throw error
       refused = error

@@ -142,7 +142,7 @@ function mayMakeRoom(event: WatchEvent): boolean {
 function limitsConflict(what: string, name: string, stated: number, theirs: number): AlthingError {
   return refusal(
     'conflict',
-    `${what} is in use with a limit of ${theirs}, and this call says ${stated}: programs that share it must say the same, or leave it to ` +
+    `${what} is in use with a limit of ${theirs}, but this call passes ${stated}: use the same limit everywhere, or call ` +
       `setLimit("${name}", ...)`,
     { name, limit: theirs, stated },
   )
@@ -151,7 +151,7 @@ function limitsConflict(what: string, name: string, stated: number, theirs: numb
 function noLimit(what: string, name: string): AlthingError {
   return refusal(
     'not-found',
-    `${what} has no limit: say one (limit), or set it for all with setLimit("${name}", ...)`,
+    `${what} has no limit: pass the limit option, or call setLimit("${name}", ...)`,
     { name },
   )
 }

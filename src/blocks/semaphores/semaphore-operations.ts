@@ -23,11 +23,11 @@ const permitParty = z
 const semaphore = z
   .object({
     name: z.string(),
-    limit: whole.optional().describe("in force now: an operator's, else what the first in line says"),
-    limitSetBy: z.string().optional().describe('there where an operator has set it'),
+    limit: whole.optional().describe('the current limit, set by an operator or else by the first caller'),
+    limitSetBy: z.string().optional().describe('the operator who set the limit, if any'),
     taken: whole.describe('permits that are held; more than the limit only after it was lowered'),
-    holders: z.array(permitParty).describe('in the order of their coming'),
-    waiters: z.array(permitParty).describe('in the order in which they will get theirs'),
+    holders: z.array(permitParty).describe('the holders, in arrival order'),
+    waiters: z.array(permitParty).describe('the waiters, in the order in which they will be served'),
     revision: whole,
   })
   .meta({ id: 'Semaphore' }) satisfies Describes<
@@ -39,8 +39,8 @@ const semaphore = z
 
 const limitChange = z.object({
   name: z.string(),
-  limit: whole.optional().describe('absent: the limit of an operator was taken back'),
-  formerLimit: whole.optional().describe('which an operator had set before'),
+  limit: whole.optional().describe('the new limit; absent if the override was removed'),
+  formerLimit: whole.optional().describe('the previous override, if any'),
   by: z.string(),
   reason: z.string(),
   atMs: z.number(),
@@ -87,12 +87,12 @@ export const operations = {
   limit: change({
     http: 'PUT /semaphores/{name}/limit',
     id: 'setSemaphoreLimit',
-    summary: 'Sets the limit for all, whatever their programs say; the store keeps a record for 30 days',
+    summary: 'Override the limit for all processes; an audit record is kept for 30 days',
     input: {
       name,
       by: releaseOrder.by,
       reason: releaseOrder.reason,
-      limit: wholeFrom(1, limitMax).nullable().describe('null: takes it back'),
+      limit: wholeFrom(1, limitMax).nullable().describe('the new limit, or null to remove the override'),
     },
     answer: limitChange,
     run: (semaphores, { name, limit, ...order }) => semaphores.setLimit(name, limit, order),

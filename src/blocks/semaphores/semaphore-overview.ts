@@ -101,7 +101,9 @@ export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplan
     })
     if (succeeded) return revision
     await this.store.revokeLease(audit.lease)
-    throw refusal('conflict', `the limit of semaphore "${name}" was changed by another meanwhile`, { name })
+    throw refusal('conflict', `the limit of semaphore "${name}" was changed concurrently; try again`, {
+      name,
+    })
   }
 
   /** Who held under the former limit, at `revision`, holds on. Those whose keys do not show it, as they never had to wait, are marked, so that everyone can see it. */

@@ -23,7 +23,7 @@ import { searchStates } from './sagas/search.ts'
 import type { SagaHistory } from './sagas/timeline.ts'
 import { TransactionService } from './transaction-service.ts'
 
-export const about = 'find sagas and transactions, see their history, and help them on'
+export const about = 'find, inspect and repair sagas and transactions'
 
 const words = z.string()
 const status = z
@@ -35,7 +35,7 @@ const status = z
     atMs: z.number(),
     endMs: z.number().optional(),
     decision: z.enum(['commit', 'abort']).optional(),
-    error: words.optional().describe('why it is undone'),
+    error: words.optional().describe('the reason for the rollback'),
     parked: words.optional().describe('why it waits for an operator'),
     steps: z.array(
       z.object({
@@ -47,13 +47,13 @@ const status = z
       }),
     ),
     openSteps: z.array(words),
-    actions: z.array(z.enum(sagaActions)).describe('those that are safe now'),
+    actions: z.array(z.enum(sagaActions)).describe('the actions that are currently safe'),
   })
   .meta({ id: 'SagaStatus' }) satisfies Describes<SagaStatus>
 
 const which = {
-  name: text(256).describe('of the saga or coordinator'),
-  id: text(256).describe('of the transaction'),
+  name: text(256).describe('the name of the saga or coordinator'),
+  id: text(256).describe('the id of the saga or transaction'),
 }
 
 const place = z.object({ name: words, id: words }).optional()
@@ -62,7 +62,7 @@ const history = z
     ...status.shape,
     input: z.unknown().optional(),
     result: z.unknown().optional(),
-    published: z.unknown().optional().describe('of setState'),
+    published: z.unknown().optional().describe('the value last passed to setState'),
     stack: words.optional(),
     parent: place,
     run: whole,
@@ -87,17 +87,17 @@ const history = z
 
 const filter = {
   name: which.name.optional(),
-  olderThan: durationField.optional().describe("since its start, such as '2h'"),
+  olderThan: durationField.optional().describe("the time since the saga started, such as '2h'"),
   newerThan: durationField.optional(),
-  cursor: text(8_192).optional().describe('of the previous page'),
+  cursor: text(8_192).optional().describe('the cursor of the previous page'),
 }
 const state = z.enum(searchStates)
 const step = text(300).optional()
 const details = {
   force: z.boolean().optional().describe('undo a saga even past its point of no return'),
-  step: step.describe('for skip, default the parked one; for restart, default the first'),
-  result: words.optional().describe('JSON that the skipped step gives'),
-  reason: text(300).optional().describe('why it is terminated'),
+  step: step.describe('the step to skip (default: the parked one) or to restart from (default: the first)'),
+  result: words.optional().describe('the result of the skipped step, as JSON'),
+  reason: text(300).optional().describe('the reason for terminating'),
 }
 
 interface Details {
@@ -155,7 +155,7 @@ const action = <More extends Fields>(kind: Action, summary: string, more: More, 
 
 export const operations = {
   list: read({
-    summary: 'show what has not ended, parked and failing ones first',
+    summary: 'list unfinished sagas and transactions, parked and failing ones first',
     input: { limit: wholeFrom(0, 1_000).default(100).describe('show at most this many') },
     answer: z.object({
       counts: z.array(z.object({ name: words, open: whole, failing: whole, parked: whole })),
@@ -182,11 +182,11 @@ export const operations = {
   }),
   history: read({
     http: 'GET /transactions/{name}/{id}/history',
-    summary: 'show the timeline with input, results and stacks; --json gives what replaySaga takes',
+    summary: 'show the timeline with input, results and stack traces; pass the --json output to replaySaga',
     input: {
       ...which,
-      last: wholeFrom(1).optional().describe('show only so many of the newest steps'),
-      offset: wholeFrom(0).default(0).describe('leave out so many of the newest steps'),
+      last: wholeFrom(1).optional().describe('show only this many of the newest steps'),
+      offset: wholeFrom(0).default(0).describe('skip this many of the newest steps'),
     },
     answer: history.extend({ stepCount: whole }),
     run: async (transactions, { name, id, last = Infinity, offset }, call) => {
@@ -201,9 +201,9 @@ export const operations = {
     summary: 'send a saga the callback or approval that it waits for',
     input: {
       ...which,
-      signal: text(256).describe('the name in its waitFor'),
+      signal: text(256).describe('the signal name, as passed to waitFor'),
       value: words.optional().describe('JSON'),
-      key: text(256).optional().describe('a repeat with the same key is dropped'),
+      key: text(256).optional().describe('an idempotency key; repeated signals with this key are dropped'),
     },
     answer: z.object({ isNew: z.boolean() }),
     run: async (transactions, { name, id, signal, value, key }, call) => ({
@@ -217,7 +217,7 @@ export const operations = {
     show: ({ isNew }) =>
       isNew ? 'sent\n' : 'not sent: it has ended or is being undone, or the key is a repeat\n',
   }),
-  cancel: action('cancel', 'undo one that is not decided yet', {}),
+  cancel: action('cancel', 'roll back a saga or transaction that is not yet decided', {}),
   forceCancel: action(
     'cancel',
     'undo a saga even past its point of no return',
@@ -225,7 +225,7 @@ export const operations = {
     { path: 'force-cancel', details: { force: true } },
   ),
   retry: action('retry', 'try parked or failing work again now', {}),
-  skip: action('skip', 'say that you have done the parked work by hand', {}),
+  skip: action('skip', 'mark the parked step or compensation as done by hand', {}),
   skipStep: action(
     'skip',
     'mark any unfinished step as done',
@@ -233,14 +233,14 @@ export const operations = {
     { path: 'skip-step' },
   ),
   restart: action('restart', 'run a saga again from a step, without undoing anything', {
-    step: step.describe('default: the first'),
+    step: step.describe('the step to restart from (default: the first)'),
   }),
-  terminate: action('terminate', 'end one at once and free its locks, without undoing anything', {
+  terminate: action('terminate', 'stop a saga immediately and release its locks, without compensation', {
     reason: details.reason,
   }),
   bulk: change({
     http: 'POST /transactions/bulk',
-    summary: 'apply an action to all that search finds in this state',
+    summary: 'apply an action to all sagas and transactions that match a search',
     input: {
       action: z.enum(Object.keys(acts) as [Action]),
       state,
@@ -250,7 +250,7 @@ export const operations = {
     },
     answer: z.object({
       changed: whole,
-      unchanged: whole.describe('the action does not apply to them'),
+      unchanged: whole.describe('matches to which the action does not apply'),
       failed: z.array(z.object({ name: words, id: words, error: words })),
       cursor: words.optional(),
     }),

@@ -54,7 +54,7 @@ export class AcceptanceNotices {
       'warn',
       isBestEffort(store.capabilities, recipe)
         ? `${recipe} ${bestEffortRisk}`
-        : 'a recipe runs on a store that lacks what it needs, as its caller has accepted',
+        : 'a block is running without a guarantee that it needs, as allowed by the accept option',
       {
         recipe,
         missing,
@@ -76,7 +76,7 @@ export class AcceptanceNotices {
     const { signal } = this.#closing
     const key = `${acceptedPrefix}${weakness.recipe}/${randomId(world)}`
     const value = jsonBytes(weakness)
-    const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'what was accepted' }
+    const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'the list of accepted missing guarantees' }
     await onOwnLease(lasting, signal, async (lease, ended) => {
       await store.txn({ then: [{ op: 'put', key, value, lease: lease.id }] }, { signal })
       await untilAborted(new Promise(() => {}), ended)

@@ -37,9 +37,13 @@ export async function compareAndWrite<T>(
     const [read] = reply.replies
     found = read?.op === 'range' ? read.kvs[0] : undefined
   }
-  throw new AlthingError('conflict', `${key} was changed by others each of ${attemptsMax} times`, {
-    outcome: 'none',
-    retryable: true,
-    details: { key },
-  })
+  throw new AlthingError(
+    'conflict',
+    `could not update ${key}: all ${attemptsMax} attempts conflicted with other writes`,
+    {
+      outcome: 'none',
+      retryable: true,
+      details: { key },
+    },
+  )
 }

@@ -233,7 +233,7 @@ export class ExclusiveHold {
       try {
         await lease.release()
       } catch (error) {
-        this.#options.world.logger.log('debug', 'a former lease could not be revoked; it ends by itself', {
+        this.#options.world.logger.log('debug', 'could not revoke a replaced lease; it will expire', {
           lease: lease.id,
           error: String(error),
         })

@@ -27,7 +27,7 @@ export const consistencyField = z
 export const timeoutField = durationField
   .refine((ms) => ms > 0 && ms <= 60_000, 'more than 0 and at most 60s')
   .optional()
-  .describe("time for the call, such as '2s'; default '5s'")
+  .describe("the timeout of the call, such as '2s'; default '5s'")
 
 /** What a field says as JSON. Throws `invalid-argument`. */
 export function jsonFrom(field: string, given: string): unknown {

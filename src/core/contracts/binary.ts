@@ -244,7 +244,7 @@ export class BinaryReader {
   }
 
   end(): void {
-    if (this.#at !== this.#end) throw this.corrupt('goes on after its end')
+    if (this.#at !== this.#end) throw this.corrupt('has trailing bytes')
   }
 
   corrupt(why: string): AlthingError {

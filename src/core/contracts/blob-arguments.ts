@@ -15,7 +15,7 @@ import { wholeNumber } from './whole-number.ts'
 /** The checks that all engines of `Blobs` make alike. Each throws `invalid-argument` or `too-large`. */
 export function checkBlobKey(key: unknown, field = 'key', mayBeEmpty = false): string {
   if (typeof key !== 'string' || (key === '' && !mayBeEmpty) || /\p{Surrogate}|\0/u.test(key))
-    throw invalidArgument(field, key, 'a text of one character or more, without U+0000')
+    throw invalidArgument(field, key, 'a non-empty string without U+0000')
   const bytes = Buffer.byteLength(key)
   if (bytes > blobLimits.keyBytesMax) throw tooLarge(field, bytes, blobLimits.keyBytesMax)
   return key
@@ -32,14 +32,14 @@ export function checkAttributes({ contentType, metadata }: BlobAttributes): Blob
     metadata !== undefined &&
     (typeof metadata !== 'object' || metadata === null || Array.isArray(metadata))
   )
-    throw invalidArgument('metadata', metadata, 'an object of texts')
+    throw invalidArgument('metadata', metadata, 'an object with string values')
   const entries = Object.entries(metadata ?? {})
   let bytes = contentType?.length ?? 0
   for (const [name, value] of entries) {
     if (!/^[a-z0-9][a-z0-9_-]*$/.test(name))
       throw invalidArgument('a name in metadata', name, "of a-z, 0-9, '_' and '-'")
     if (typeof value !== 'string' || /\p{Surrogate}/u.test(value))
-      throw invalidArgument(`metadata.${name}`, value, 'a text')
+      throw invalidArgument(`metadata.${name}`, value, 'a string')
     bytes += name.length + Buffer.byteLength(value)
   }
   if (bytes > blobLimits.attributeBytesMax) throw tooLarge('metadata', bytes, blobLimits.attributeBytesMax)
@@ -55,7 +55,7 @@ export function checkConditions({ ifMatch, ifAbsent }: BlobConditions): void {
   if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
     throw invalidArgument('ifAbsent', ifAbsent, 'true or false')
   if (ifMatch !== undefined && ifAbsent === true)
-    throw invalidArgument('ifAbsent', true, 'left out where ifMatch is given')
+    throw invalidArgument('ifAbsent', true, 'omitted when ifMatch is set')
 }
 
 /** Throws `conflict` unless the conditions hold for a blob with this etag; `undefined`: there is none. */
@@ -112,7 +112,7 @@ export function checkPartNames(parts: readonly PartName[]): void {
     checkPartNumber(part?.number, `parts[${i}].number`)
     if (part.number <= before)
       throw invalidArgument(`parts[${i}].number`, part.number, `greater than ${before}`)
-    if (typeof part.etag !== 'string') throw invalidArgument(`parts[${i}].etag`, part.etag, 'a text')
+    if (typeof part.etag !== 'string') throw invalidArgument(`parts[${i}].etag`, part.etag, 'a string')
     before = part.number
   }
 }
@@ -126,7 +126,7 @@ export function chosenParts<Part extends BlobPart>(
   return names.map(({ number, etag }, i) => {
     const part = byNumber.get(number)
     if (part === undefined)
-      throw invalidArgument(`parts[${i}].number`, number, 'that of a part of the upload')
+      throw invalidArgument(`parts[${i}].number`, number, 'the number of an uploaded part')
     if (part.etag !== etag) throw invalidArgument(`parts[${i}].etag`, etag, part.etag)
     return part
   })

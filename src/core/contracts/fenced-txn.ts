@@ -34,7 +34,7 @@ export async function fencedTxn(
   options?: CallOptions,
 ): Promise<TxnReply> {
   if (request.else?.some((operation) => operation.op !== 'range') === true) {
-    throw invalidArgument('else', request.else, 'reads only in a fenced transaction')
+    throw invalidArgument('else', request.else, 'read-only in a fenced transaction')
   }
   const fences = fencesOf(fence)
   const reply = await store.txn(
@@ -60,7 +60,7 @@ export async function fencedTxn(
 export function staleToken(fence: Fence): AlthingError {
   return refusal(
     'stale-token',
-    `the right with token ${fence.token} (${fence.key}) has ended: the store refused the transaction, nothing was changed`,
+    `fencing token ${fence.token} (${fence.key}) is stale: the store refused the transaction, nothing was changed`,
     { token: fence.token, key: fence.key },
   )
 }

@@ -102,7 +102,7 @@ function checkRecords(records: readonly NewRecord[]): void {
   if (bytes > logLimits.batchBytesMax)
     throw refusal(
       'too-large',
-      `the records have ${bytes} bytes, but an append at most ${logLimits.batchBytesMax}`,
+      `the records have ${bytes} bytes, but one append allows at most ${logLimits.batchBytesMax}`,
     )
 }
 
@@ -115,7 +115,7 @@ function checkRecord(record: NewRecord): void {
   if (headers === undefined) return
   const isObject = typeof headers === 'object' && headers !== null && !Array.isArray(headers)
   if (!isObject || !Object.values(headers).every((text) => typeof text === 'string'))
-    throw invalidArgument('headers', headers, 'an object whose values are texts')
+    throw invalidArgument('headers', headers, 'an object with string values')
 }
 
 export function checkStamp({ id, epoch, sequence }: ProducerStamp): void {

@@ -96,7 +96,7 @@ export function many<In, Out>(
       return before
     },
     fromJson: (values) => {
-      if (!Array.isArray(values)) throw malformed('no list where one belongs')
+      if (!Array.isArray(values)) throw malformed('expected a list')
       return values.map((value) => type.fromJson(value) as NonNullable<Out>)
     },
   }
@@ -262,7 +262,7 @@ export function message<F extends Fields>(fields: F): Message<MessageIn<F>, Mess
     decode: (data) => decoded(() => readFields(new BinaryReader(data), data.byteLength)),
     fromJson(json) {
       if (typeof json !== 'object' || json === null || Array.isArray(json))
-        throw malformed('no object where one belongs')
+        throw malformed('expected an object')
       const value: Record<string, unknown> = {}
       for (const [name, field] of all) {
         const given = (json as Readonly<Record<string, unknown>>)[name] ?? undefined
@@ -287,7 +287,7 @@ export function later<In, Out>(type: () => Message<In, Out>): FieldType<In, Out 
 
 function given<T>(isRight: (value: unknown) => value is T, value: unknown): T {
   if (isRight(value)) return value
-  throw malformed(`a value of type ${typeof value} is not what its field takes`)
+  throw malformed(`a value of type ${typeof value} does not match its field`)
 }
 
 const isText = (value: unknown): value is string => typeof value === 'string'
@@ -312,5 +312,5 @@ function decoded<T>(read: () => T): T {
 }
 
 function malformed(what: string): AlthingError {
-  return new AlthingError('corrupt', `not a protocol-buffer message of the form expected: ${what}`)
+  return new AlthingError('corrupt', `malformed protocol-buffer message: ${what}`)
 }

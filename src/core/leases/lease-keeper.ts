@@ -102,7 +102,7 @@ export class LeaseKeeper {
     if (idle !== undefined) return idle
     const slot = this.size + this.#granting < this.#leasesMax ? this.#freeSlots.pop() : undefined
     if (slot === undefined) {
-      throw refusal('overloaded', 'the keeper holds as many leases as it may (leasesMax)')
+      throw refusal('overloaded', 'this process holds too many leases; release some, or raise leasesMax')
     }
     this.#granting += 1
     try {
@@ -162,7 +162,7 @@ export class LeaseKeeper {
     if (this.#isClosed || isLate) {
       void this.#revokeQuietly(lease)
       this.#assertOpen()
-      throw refusal('timeout', `the store took longer to grant the lease than its ${ttlMs} ms`)
+      throw refusal('timeout', `granting the lease took longer than its TTL of ${ttlMs} ms; use a longer TTL`)
     }
     const renewer = (this.#renewer ??= detached(() => this.#startRenewer()))
     this.#slots.setSentMs(slot, sentMs)
@@ -254,7 +254,7 @@ export class LeaseKeeper {
     try {
       await this.#revoke(lease, options)
     } catch (error) {
-      this.#world.logger.log('debug', 'a lease that nobody wanted could not be revoked; it ends by itself', {
+      this.#world.logger.log('debug', 'could not revoke an unused lease; it will expire', {
         lease,
         error: String(error),
       })

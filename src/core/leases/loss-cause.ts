@@ -52,11 +52,9 @@ export function lapseError(circumstances: LapseCircumstances): AlthingError {
 }
 
 export function revokedError(lease: number): AlthingError {
-  return lostError(
-    'lease-revoked',
-    `the store has lease ${lease} no more: it was revoked, or ended by the store's clock`,
-    { lease },
-  )
+  return lostError('lease-revoked', `lease ${lease} no longer exists: it was revoked or has expired`, {
+    lease,
+  })
 }
 
 export function lostError(

@@ -6,7 +6,7 @@ export async function releaseQuietly({ logger }: Pick<World, 'logger'>, lease: K
   try {
     await lease.release({ timeoutMs: 1_000 })
   } catch (error) {
-    logger.log('debug', 'a lease could not be revoked; it ends by itself', {
+    logger.log('debug', 'could not revoke a lease; it will expire', {
       lease: lease.id,
       error: String(error),
     })

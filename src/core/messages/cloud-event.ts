@@ -62,7 +62,7 @@ export function toCloudEvent(
 export function fromCloudEvent(event: CloudEvent): MessageOptions & { readonly data: unknown } {
   for (const field of ['id', 'source', 'type'] as const)
     if (typeof event[field] !== 'string' || event[field] === '')
-      throw invalidArgument(field, event[field], 'a text that is not empty, as CloudEvents asks for')
+      throw invalidArgument(field, event[field], 'a non-empty string, as CloudEvents requires')
   if (event.specversion !== '1.0') throw invalidArgument('specversion', event.specversion, "'1.0'")
   const { type, source, subject, data, datacontenttype: contentType } = event
   const { version, correlationId, priority, ttlMs: ttl, traceparent } = extensions

@@ -91,7 +91,7 @@ export function decodeClientCommand(bytes: Uint8Array, values: ValuesAre = 'copi
   if (bytes[0] !== wideFormat) return decodeCommand(bytes, values)
   const reader = new BinaryReader(bytes, 'a wide transaction', values)
   reader.byte()
-  if (reader.byte() !== txnCode) throw reader.corrupt('is no transaction')
+  if (reader.byte() !== txnCode) throw reader.corrupt('is not a transaction')
   const txn = readTxn(reader, wideLimits.txnOperationsMax)
   const numberings = readList(reader, readNumbering)
   reader.end()

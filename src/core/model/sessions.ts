@@ -199,7 +199,7 @@ export function replyBytes(reply: StoreReply): number {
 function alreadyAcknowledged(stamp: SessionStamp, acknowledged: number): StoreReply {
   return refuse(
     'session-expired',
-    `command ${stamp.sequence} of session ${stamp.session} comes after all up to ${acknowledged} were acknowledged: its reply is gone`,
+    `command ${stamp.sequence} of session ${stamp.session} was repeated too late: replies up to ${acknowledged} were acknowledged and discarded`,
     'unknown',
   )
 }

@@ -67,8 +67,7 @@ export class SnapshotReader implements VersionHolder {
   }
 
   #checkSum(before: Buffer): void {
-    if (this.#builder.checksum !== crc32(before, this.#checksum))
-      throw corrupt('has another checksum than its last record says')
+    if (this.#builder.checksum !== crc32(before, this.#checksum)) throw corrupt('has a checksum mismatch')
   }
 
   /** Chunks in their order, each to its end before the next. They must not change later: the values are views of them. */
@@ -77,7 +76,7 @@ export class SnapshotReader implements VersionHolder {
     const reader = new BinaryReader(bytes, 'a record of a snapshot', 'views')
     let start = 0
     for (let end = recordEnd(bytes, 0); end <= bytes.length; end = recordEnd(bytes, start)) {
-      if (this.#builder.checksum !== undefined) throw corrupt('goes on after its end')
+      if (this.#builder.checksum !== undefined) throw corrupt('has trailing bytes')
       reader.narrow(start + lengthBytes, end)
       this.#builder.add(reader)
       if (this.#builder.checksum !== undefined) this.#checkSum(bytes.subarray(0, start))
@@ -182,7 +181,7 @@ class StateBuilder {
     const kind = reader.byte()
     const goesBack = kind === recordKinds.session && this.#kind === recordKinds.reply
     if (kind < this.#kind && !goesBack)
-      throw reader.corrupt(`of kind ${kind} stands after one of kind ${this.#kind}`)
+      throw reader.corrupt(`of kind ${kind} follows one of kind ${this.#kind}`)
     this.#kind = kind
     return kind
   }
@@ -251,7 +250,7 @@ class StateBuilder {
     if (revision === this.#lastRevision) {
       if (key <= (this.#lastKey as ByteString)) throw reader.corrupt('has events out of order')
     } else if (revision !== expected)
-      throw reader.corrupt(`has revision ${revision} where ${expected} is due`)
+      throw reader.corrupt(`has revision ${revision} where ${expected} was expected`)
     this.#lastRevision = revision
     this.#lastKey = key
   }

@@ -79,5 +79,5 @@ function clientOperations(operations: readonly Operation[]): readonly Operation[
 }
 
 function systemKeyRefused(): AlthingError {
-  return refusal('permission-denied', "keys that begin with the byte 0x00 are the cluster's own")
+  return refusal('permission-denied', 'keys that begin with the byte 0x00 are reserved for the cluster')
 }

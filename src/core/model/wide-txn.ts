@@ -81,7 +81,7 @@ export function counterFrom(kv: Pick<KeyValue, 'key' | 'value'> | undefined): Co
   const { cversion, next, at = 0, ...rest } = objectFromBytes<Counter>(kv.value) ?? {}
   if ([cversion, next, at].every(Number.isSafeInteger))
     return { ...rest, cversion, next, ...(at === 0 ? {} : { at }) } as Counter
-  throw refusal('corrupt', `${kv.key} is no counter of children`, { key: kv.key })
+  throw refusal('corrupt', `${kv.key} does not contain a valid sequence counter`, { key: kv.key })
 }
 
 /** The next number that the counter gives. Throws `corrupt`. */

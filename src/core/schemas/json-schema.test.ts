@@ -48,7 +48,7 @@ describe('schemas stored with a configuration', () => {
     [{ type: 'array' }, /schema.type is "array"/],
     [{ properties: { a: { type: 'strin' } } }, /schema.properties.a.type is "strin"/],
     [{ properties: { a: { pattern: '(' } } }, /schema.properties.a.pattern/],
-    [{ properties: { a: { pattern: '(a+)+$' } } }, /could take for ever/],
+    [{ properties: { a: { pattern: '(a+)+$' } } }, /can make matching hang/],
     [{ properties: { a: { $ref: 'https://example.com/s' } } }, /\$ref/],
     [{ properties: { a: { $ref: '#/$defs/none' } } }, /a part that is there/],
     [{ description: 'x'.repeat(70_000) }, /at most 65536/],

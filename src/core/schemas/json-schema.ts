@@ -131,12 +131,12 @@ export function jsonSchemaFrom(schema: JsonSchema | StandardSchema): JsonSchema 
 function derived(schema: StandardSchema): unknown {
   const { jsonSchema, vendor } = schema['~standard']
   if (jsonSchema === undefined)
-    throw invalidArgument('schema', vendor, 'a schema that can tell its JSON Schema, or a JSON Schema itself')
+    throw invalidArgument('schema', vendor, 'a JSON Schema, or a schema that can be converted to one')
   try {
     return jsonSchema.input({ target: 'draft-2020-12' })
   } catch (cause) {
     const problem = errorText(cause)
-    throw invalidArgument('schema', problem, 'a schema that JSON Schema can say')
+    throw invalidArgument('schema', problem, 'a schema that JSON Schema can express')
   }
 }
 
@@ -204,6 +204,6 @@ function checkPattern(field: string, pattern: JsonValue): void {
     throw invalidArgument(
       field,
       pattern,
-      'without repeated groups that repeat or branch themselves: matching could take for ever',
+      'free of nested repetition and repeated alternatives, which can make matching hang',
     )
 }

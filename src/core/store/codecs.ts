@@ -43,7 +43,7 @@ export const plainCodec: Codec<unknown> = {
 export const textCodec: Codec<string> = {
   encode: (value: unknown) => {
     if (['number', 'bigint', 'boolean'].includes(typeof value)) return bytesFromText(String(value))
-    if (typeof value !== 'string') throw invalidArgument('value', value, 'a text')
+    if (typeof value !== 'string') throw invalidArgument('value', value, 'a string')
     // UTF-8 has no form for half a surrogate pair.
     if (/\p{Surrogate}/u.test(value)) throw invalidArgument('value', value, 'well-formed Unicode')
     return bytesFromText(value)

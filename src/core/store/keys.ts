@@ -16,7 +16,7 @@ const escapeBase = 0xdc00
 
 /** Throws `invalid-argument`. */
 export function keyFrom(key: string): ByteString {
-  if (typeof key !== 'string') throw invalidArgument('key', key, 'a text')
+  if (typeof key !== 'string') throw invalidArgument('key', key, 'a string')
   // UTF-8 has no form for half a surrogate pair: two such keys would become one.
   if (loneSurrogate.test(key)) throw invalidArgument('key', key, 'well-formed Unicode (no lone surrogates)')
   return byteStringFromText(key)

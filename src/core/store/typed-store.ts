@@ -323,7 +323,10 @@ export class TypedStore<Value = unknown> {
         if (!isAlthingError(error, 'conflict')) throw error
       }
     }
-    throw refusal('conflict', `${key} was changed by others each of ${updateAttemptsMax} times`)
+    throw refusal(
+      'conflict',
+      `could not update ${key}: all ${updateAttemptsMax} attempts conflicted with other writes`,
+    )
   }
 
   /** The options of the next of several calls that share one time limit. Throws `timeout` when it is over. */
@@ -335,7 +338,7 @@ export class TypedStore<Value = unknown> {
     return () => {
       const timeoutMs = endMs - clock.monotonicMs()
       if (timeoutMs > 0) return { ...options, timeoutMs }
-      const problem = `${key} was changed by others, again and again, for ${limitMs} ms`
+      const problem = `could not update ${key} within ${limitMs} ms: every attempt conflicted with another write`
       throw refusal('timeout', problem)
     }
   }
@@ -545,7 +548,7 @@ export function itemFrom<Value>(kv: KeyValue, codec: Codec<Value>): Item<Value> 
   try {
     value = codec.decode(kv.value)
   } catch (cause) {
-    throw new AlthingError('corrupt', `the value of ${key} is not of the form its reader expects`, {
+    throw new AlthingError('corrupt', `the value of ${key} cannot be decoded with this codec`, {
       cause,
       details: { key },
     })

@@ -76,7 +76,7 @@ export function assertSameStore(
         if (kvs[0]?.createRevision === fence.token) return
         throw refusal(
           'stale-token',
-          `the transaction's store does not have ${fence.key}: it is another store, or the right has ended`,
+          `the transaction's store does not have ${fence.key}: it is another store, or the fencing token is stale`,
         )
       },
       (error: unknown) => {

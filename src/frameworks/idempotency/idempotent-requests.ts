@@ -82,7 +82,8 @@ export class IdempotentRequests<Native> {
       'timeout',
     ])
     const { althing, caller, keepFor = '1d', waitTimeout = 0, timeout = '5m' } = options
-    if (althing?.transactions === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+    if (althing?.transactions === undefined)
+      throw invalidArgument('althing', althing, 'the result of `open()`')
     if (typeof caller !== 'function')
       throw invalidArgument('caller', caller, 'a function that says who sends the request')
     this.#options = options
@@ -113,7 +114,7 @@ export class IdempotentRequests<Native> {
       return refuse(401, refusal('unauthenticated', 'an Idempotency-Key needs a known caller'))
     // As text, all objects would be the same caller.
     if (typeof caller !== 'string' && typeof caller !== 'number')
-      throw invalidArgument('the result of caller', typeof caller, 'a text or a number')
+      throw invalidArgument('the result of caller', typeof caller, 'a string or a number')
     const isUpload = /^multipart\//i.test(String(headers['content-type']))
     const body =
       fingerprint === undefined
@@ -187,7 +188,9 @@ export class IdempotentRequests<Native> {
       )
     }
     handling.then(storeLate).catch((error: unknown) => {
-      world.logger.log('warn', 'a late answer could not be stored', { error: errorText(error) })
+      world.logger.log('warn', 'could not store a late response for an idempotency key', {
+        error: errorText(error),
+      })
     })
     if (freesKey) throw unanswered()
     return { ...storable(refuse(409, unanswered())), isPending: true }

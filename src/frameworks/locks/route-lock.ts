@@ -28,7 +28,7 @@ export interface LockFailure {
 /** Throws `invalid-argument`. */
 export function checkLockRules(name: unknown, { mode, ttl, waitTimeout }: LockRules): void {
   if (typeof name !== 'function' && (typeof name !== 'string' || name === ''))
-    throw invalidArgument('name', name, 'a text, or a function that gives one')
+    throw invalidArgument('name', name, 'a string, or a function that returns one')
   if (mode !== undefined && mode !== 'read' && mode !== 'write')
     throw invalidArgument('mode', mode, "'read' or 'write'")
   if (ttl !== undefined) leaseTtlMs('ttl', ttl)
@@ -43,7 +43,7 @@ export class RouteLock<Native> {
   constructor(options: RouteLockOptions<Native>) {
     assertKnownOptions(options, ['althing', 'name', 'mode', 'ttl', 'waitTimeout'])
     const { althing, name } = options
-    if (althing?.locks === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+    if (althing?.locks === undefined) throw invalidArgument('althing', althing, 'the result of `open()`')
     checkLockRules(name, options)
     this.#options = options
   }
@@ -55,7 +55,7 @@ export class RouteLock<Native> {
   ): Promise<{ readonly value: T } | LockFailure> {
     const { althing, name: nameOf, waitTimeout = '10s', ...rules } = this.#options
     const name: unknown = typeof nameOf === 'string' ? nameOf : await nameOf(native)
-    if (typeof name !== 'string') throw invalidArgument('the result of name', typeof name, 'a text')
+    if (typeof name !== 'string') throw invalidArgument('the result of name', typeof name, 'a string')
     let state = 'waiting' as 'waiting' | 'handling' | 'handled'
     try {
       const options = { ...rules, waitTimeout, signal: currentScope()?.signal }
@@ -77,8 +77,10 @@ export class RouteLock<Native> {
 
 /** The lock's own errors name its holder and the servers, which are not for clients. */
 function notAcquired({ code, details }: AlthingError): LockFailure {
-  if (code === 'invalid-argument') return { status: 400, error: refusal(code, 'this is no name for a lock') }
-  if (code === 'aborted') return { status: 504, error: refusal('timeout', 'the wait for a lock was ended') }
+  if (code === 'invalid-argument')
+    return { status: 400, error: refusal(code, 'the lock name for this request is invalid') }
+  if (code === 'aborted')
+    return { status: 504, error: refusal('timeout', 'the wait for a lock was cancelled') }
   if (code === 'overloaded' || details?.['waitTimeoutMs'] !== undefined)
     return { status: 409, error: refusal('timeout', 'another request holds the lock') }
   return { status: 503, error: refusal('unavailable', 'the lock cannot be acquired now') }

@@ -196,7 +196,7 @@ function remember<Value>(recent: Map<string, Value>, key: string, value: Value):
 }
 
 function hashOf(id: string): string {
-  if (typeof id !== 'string' || id === '') throw invalidArgument('session id', typeof id, 'a text')
+  if (typeof id !== 'string' || id === '') throw invalidArgument('session id', typeof id, 'a string')
   return createHash('sha256').update(id).digest('base64url')
 }
 

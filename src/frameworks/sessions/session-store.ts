@@ -43,7 +43,7 @@ export interface SessionStore {
 export function createSessionStore(options: SessionStoreOptions): SessionStore {
   assertKnownOptions(options, [...Object.keys(sessionStoreDefaults), 'althing'])
   const { althing, name, idle, bytesMax } = withDefaults(sessionStoreDefaults, options)
-  if (althing?.raw === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+  if (althing?.raw === undefined) throw invalidArgument('althing', althing, 'the result of `open()`')
   const { raw, world } = althing
   const records = new SessionRecords(raw, world, {
     name,

@@ -43,7 +43,8 @@ const exitMs = 1_000
 export function shutdown(options: ShutdownOptions): Stop {
   assertKnownOptions(options, ['althing', 'servers', 'drain', 'close', 'delay', 'grace', 'signals'])
   const { althing, delay = 0, grace = '25s' } = options
-  if (typeof althing?.drain !== 'function') throw invalidArgument('althing', althing, 'what `open()` gives')
+  if (typeof althing?.drain !== 'function')
+    throw invalidArgument('althing', althing, 'the result of `open()`')
   const delayMs = durationArgument('delay', delay)
   const graceMs = durationArgument('grace', grace, 1)
   if (delayMs >= graceMs) throw invalidArgument('delay', delay, `shorter than grace (${graceMs} ms)`)

@@ -32,7 +32,7 @@ export function deliveriesOf({ id, author, text, atMs, replyTo }: Post): Deliver
 export const startNotifications: Start = (parts) => {
   const { althing, agents, background } = parts
   const queue = atFirstUse(() =>
-    althing.queues.open<Delivery[]>('agora.notifications', { attempts: 10, jobsMax: 1_000 }),
+    althing.queues.open<Delivery[]>('agora.notifications', { attempts: 10, maxJobs: 1_000 }),
   )
   background.repeat(async (signal) => {
     const jobs = queue()

@@ -124,7 +124,7 @@ export class Caller implements CallOwner {
     this.#parts.kind.assertMethod(method)
     if (options !== undefined) checkOptions(options)
     if (this.#calls.size >= actorLimits.callsMax)
-      throw refusal('overloaded', `${actorLimits.callsMax} calls of actors wait for their answers already`)
+      throw refusal('overloaded', `${actorLimits.callsMax} actor calls are already in flight; retry later`)
   }
 
   #closedError(): AlthingError {

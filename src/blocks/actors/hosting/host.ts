@@ -193,7 +193,7 @@ export class Host implements ActorHost, LocalHost {
   async #serve(): Promise<void> {
     const { world, kind } = this.#parts
     const { signal } = this.#closing
-    const message = 'a host cannot join again, and keeps trying'
+    const message = 'an actor host could not rejoin; retrying'
     const subject = { actors: kind.name }
     let isFailureLogged = false
     for (;;) {
@@ -201,7 +201,7 @@ export class Host implements ActorHost, LocalHost {
       if (tenure !== undefined) await untilFired(anySignal([signal, tenure.ended]))
       if (signal.aborted) return
       if (tenure !== undefined)
-        world.logger.log('warn', 'a host has lost its actors, and joins again', {
+        world.logger.log('warn', 'an actor host lost ownership of its actors; rejoining', {
           actors: kind.name,
           cause: tenure.ended.reason,
         })

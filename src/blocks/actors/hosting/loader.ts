@@ -64,7 +64,7 @@ export class Loader {
 
   close(): void {
     this.#batcher.clear()
-    this.#queue.refuseAll(refusal('closed', 'the host has ended'))
+    this.#queue.refuseAll(refusal('closed', 'the actor host has stopped'))
   }
 
   async #load(cells: readonly Cell[]): Promise<void> {

@@ -70,7 +70,7 @@ export class Monitors {
         if (end !== 'turned-away') gapMs = redialMs.min
         if (end === 'closed' && (await this.#isRefused(host, signal))) {
           await insist(world, signal, () => store.revokeLease(host.lease))
-          return world.logger.log('info', 'a host has died, so its actors move now', fields)
+          return world.logger.log('info', 'an actor host died; moving its actors to other hosts', fields)
         }
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'lease-not-found')) return

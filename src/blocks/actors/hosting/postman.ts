@@ -157,7 +157,7 @@ export class Postman {
     const { id, method, input, traceparent, hops } = objectFromBytes<MailRecord>(value) ?? {}
     box.taken.add(key)
     if (typeof id !== 'string' || typeof method !== 'string')
-      return this.#log('warn', 'a stored tell is damaged; delete its key', { key })
+      return this.#log('warn', 'a stored message to an actor is corrupt; delete its key', { key })
     if (box.held.has(id)) return void box.putOff.push(key)
     const done = (): void => {
       box.done.push(key)
@@ -185,15 +185,26 @@ export class Postman {
         ),
       succeed: done,
       fail: (error) => {
-        logUserError(this.#parts.world, 'warn', 'the method of a tell threw, and is not run again', error, {
-          actors: subject,
-          id,
-          method,
-        })
+        logUserError(
+          this.#parts.world,
+          'warn',
+          'an actor method called by tell() threw; it will not be retried',
+          error,
+          {
+            actors: subject,
+            id,
+            method,
+          },
+        )
         done()
       },
       refuse: (error) => {
-        if (!box.held.has(id)) this.#log('warn', 'a tell must wait', { id, method, error: errorText(error) })
+        if (!box.held.has(id))
+          this.#log('warn', 'could not deliver a message to an actor; retrying', {
+            id,
+            method,
+            error: errorText(error),
+          })
         putOff()
       },
       again: putOff,

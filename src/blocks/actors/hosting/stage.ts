@@ -121,7 +121,7 @@ export class Stage {
         'timeout',
         `${what} did not end within ${actorLimits.methodMsMax} ms, and was given up`,
       )
-      this.#warn('a method of an actor was given up', cell, error)
+      this.#warn('an actor method timed out and was abandoned', cell, error)
       this.running.delete(running)
       request?.refuse(error)
       this.#drop(cell, request === undefined ? error : undefined)

@@ -118,7 +118,12 @@ export class Tenure implements Receiver {
     if (partition.early === undefined || (!request.isRepeat && request.key === undefined))
       return this.#stage.deliver(request, partition)
     if (this.#earlyCount >= actorLimits.callsMax)
-      return request.refuse(refusal('overloaded', `${actorLimits.callsMax} calls wait for a takeover`))
+      return request.refuse(
+        refusal(
+          'overloaded',
+          `${actorLimits.callsMax} calls are already waiting for actors to move to this host; retry later`,
+        ),
+      )
     this.#earlyCount++
     partition.early.push(request)
   }

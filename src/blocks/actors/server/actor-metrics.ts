@@ -15,7 +15,7 @@ export const plugin = blockMetrics({
     ],
     'actor_awake{actor}': ['Actors in the memory of their hosts', (actors) => byName(actors, 'awake')],
     'actor_tells{actor}': [
-      'Tells that are stored and not yet carried out',
+      'One-way messages to actors that are not yet delivered',
       (actors) => byName(actors, 'tells'),
     ],
   },

@@ -348,7 +348,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '5m',
     summary: '{value} jobs wait in queue {queue}',
     advice:
-      'Run more workers, or find out why they are slow. The queue refuses new jobs at its jobsMax, or when the store is full.',
+      'Run more workers, or find out why they are slow. The queue refuses new jobs at its maxJobs, or when the store is full.',
   },
   {
     name: 'AlthingJobsDead',

@@ -276,7 +276,7 @@ function checkOptions(options: Defaulted<typeof memoryCacheDefaults, MemoryCache
 function checkEntry(key: string, value: unknown, weight: number, ttlMs: number, idleMs: number): void {
   if (typeof key !== 'string') throw invalidArgument('key', key, 'text')
   if (value === undefined)
-    throw invalidArgument('value', value, 'anything else: `get` returns it for a missing entry')
+    throw invalidArgument('value', value, 'defined, because `get` returns undefined for a missing entry')
   if (!(Number.isInteger(weight) && weight >= 1 && weight <= entryWeightMax))
     wholeNumber('weight', weight, 1, entryWeightMax)
   checkTimes(ttlMs, idleMs)

@@ -141,7 +141,7 @@ describe('a replicated cache', () => {
     await expect.poll(() => members.self.tags).toEqual({ role: 'worker', ...tags })
     // No room is left for its own: it goes on all the same.
     members.setTags({ role: 'x'.repeat(390) })
-    await expect.poll(() => warnings.join()).toContain('cannot tell where it is')
+    await expect.poll(() => warnings.join()).toContain('could not advertise the address')
   })
 
   test('ends together with its membership', async () => {

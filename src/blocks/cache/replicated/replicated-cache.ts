@@ -363,7 +363,7 @@ export class ReplicatedCache<V, Read = V> {
       if (received.message.kind === 'entries') this.#asked.get(received.message.answers)?.()
     } catch (error) {
       const reason = asAlthingError(error).message
-      this.#world.logger.log('warn', 'a message that is none of a replicated cache', { reason })
+      this.#world.logger.log('warn', 'received a malformed message for a replicated cache', { reason })
     }
   }
 
@@ -391,7 +391,7 @@ export class ReplicatedCache<V, Read = V> {
   #meetAgain(): void {
     this.#meet().catch((error: unknown) => {
       const reason = asAlthingError(error).message
-      this.#world.logger.log('warn', 'a replicated cache cannot tell where it is', { reason })
+      this.#world.logger.log('warn', 'could not advertise the address of a replicated cache', { reason })
     })
   }
 
@@ -455,7 +455,7 @@ function checkKey(key: string): void {
 
 function jsonOf(value: unknown): string {
   const text = valueJson('value', value)
-  if (text === '') throw invalidArgument('value', value, 'something that JSON can hold')
+  if (text === '') throw invalidArgument('value', value, 'a JSON value')
   const bytes = Buffer.byteLength(text)
   const { valueBytesMax } = replicatedCacheLimits
   if (bytes > valueBytesMax)

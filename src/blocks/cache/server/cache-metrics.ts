@@ -6,7 +6,7 @@ export const plugin = blockMetrics({
   read: ({ store, world, timeoutMs }) => new CacheOverview(store, world).list({ timeoutMs }),
   table: {
     'cache_answers{cache,from}': [
-      'Answers of the processes that have the cache open, by where the value was',
+      'Cache reads, by where the value was found',
       (caches) =>
         caches.flatMap(({ name, hits, sharedHits, misses }): Series[] => [
           [name, 'process', hits],
@@ -17,13 +17,13 @@ export const plugin = blockMetrics({
     'cache_entries{cache}': ['Entries in the shared level', (caches) => byName(caches, 'entries')],
     'cache_processes{cache}': ['Processes that have the cache open', (caches) => byName(caches, 'processes')],
     'cache_stale_answers{cache}': [
-      'Answers with a value past its time',
+      'Cache reads that returned an expired value',
       (caches) => byName(caches, 'staleHits'),
     ],
     'cache_loads{cache}': ['Loads from the source', (caches) => byName(caches, 'loads')],
     'cache_loads_failed{cache}': ['Loads that failed', (caches) => byName(caches, 'loadsFailed')],
     'cache_staleness_seconds_max{cache}': [
-      'The longest time for which an answer was not known to be current',
+      'The highest possible staleness of a served value',
       (caches) => caches.map(({ name, stalenessMsMax }) => [name, seconds(stalenessMsMax)]),
     ],
   },

@@ -114,7 +114,7 @@ export class ElectionTransport<Message extends Addressed> {
         (connection) => this.#opened(to, connection),
         (error: unknown) => {
           this.#waiting.delete(to)
-          this.#world.logger.log('debug', 'a member of an election is not reached', {
+          this.#world.logger.log('debug', 'could not reach a member of an election', {
             to,
             error: String(error),
           })
@@ -180,7 +180,7 @@ export class ElectionTransport<Message extends Addressed> {
       this.#receive(message)
       return
     }
-    this.#world.logger.log('warn', 'closing a connection: no message for this election', {
+    this.#world.logger.log('warn', 'closing a connection that sent an invalid message for this election', {
       remote: connection.remoteAddress,
     })
     connection.close()

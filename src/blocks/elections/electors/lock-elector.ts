@@ -49,7 +49,7 @@ export class LockElector implements Elector {
     const closing = this.#closing.signal
     if (closing.aborted) throw closing.reason
     if (this.#isCampaigning || this.#held?.isLeader === true)
-      throw refusal('conflict', 'this node campaigns or leads already')
+      throw refusal('conflict', 'this node is already a candidate or the leader')
     this.#isCampaigning = true
     try {
       const { elections, election, node, ttl } = this.#options

@@ -99,7 +99,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
     if (signal?.aborted === true) throw abortedError(signal)
     if (this.#end !== undefined) throw this.#end
     if (this.#waiting !== undefined || this.#held !== undefined)
-      throw refusal('conflict', 'this node campaigns or leads already')
+      throw refusal('conflict', 'this node is already a candidate or the leader')
     const waiting = createDeferred<ElectedTerm>()
     this.#waiting = waiting
     this.step({ type: 'setEligible', eligible: true })
@@ -169,7 +169,10 @@ export class MachineElector<Message extends Addressed> implements Elector {
     const { term, leader } = state
     if (this.#held !== undefined && (state.role !== 'leader' || term !== this.#held.term)) {
       this.#held.lose(
-        new AlthingError('lost', `node ${this.node} leads no more: the election has another result`),
+        new AlthingError(
+          'lost',
+          `node ${this.node} is no longer the leader: the election result has changed`,
+        ),
       )
       this.#held = undefined
     }
@@ -210,7 +213,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
 
   /** Found before anything else is handled: the others may have a leader by now. */
   #stoodStill(nowMs: number): void {
-    const message = `node ${this.node} stood still for so long that the others may have elected another leader`
+    const message = `node ${this.node} was paused for so long that the others may have elected another leader`
     this.#held?.lose(new AlthingError('lost', message, { details: { cause: 'event-loop-blocked' } }))
     this.#held = undefined
     this.#effects.push(...this.#parts.machine.step({ type: 'suspect' }, nowMs))

@@ -64,7 +64,7 @@ export async function openElector(options: ElectorOptions): Promise<Elector> {
   if (!members.some((member) => member.id === id))
     throw invalidArgument('id', id, 'the id of one of the members')
   if (options.algorithm === 'raft' && folder === undefined)
-    throw invalidArgument('folder', folder, 'a folder, for raft must not forget its vote')
+    throw invalidArgument('folder', folder, 'a folder in which Raft can persist its vote')
   const peerKeys = secret === undefined ? [] : peerKeysOf(`election/${options.election}`, secret)
   if (secret !== undefined && world.network.supportsPeerKeys !== true)
     throw invalidArgument('secret', 'given', 'absent on a runtime whose TLS has no pre-shared keys')

@@ -17,7 +17,7 @@ import { textLines } from '../../../core/base/text-lines.ts'
 
 const takes = {
   '<name>': '',
-  '<command...>': 'after --',
+  '<command...>': 'the command to run, after --',
   '--ttl <duration>': ['if this process dies, the lock is free after this time', '30s'],
   '--wait <duration>': ['wait for the lock for at most this time', '1h'],
   '--accept <guarantee...>': ['run even if the store lacks this guarantee', undefined, guarantees],

@@ -7,8 +7,8 @@ import { wholeNumber } from '../../../cli/arguments.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 
 export const release = {
-  '--release': 'take it from its holder (needs --by and --reason)',
-  '--token <number>': 'only from the holder with this token; needed if there are several',
+  '--release': 'force a release (needs --by and --reason)',
+  '--token <number>': 'release only the holder with this token; required if there are several',
   '--by <who>': 'your name, for the record',
   '--reason <text>': 'the reason, for the record',
   '--releases': 'show what was released by force',
@@ -18,7 +18,7 @@ export const release = {
 export function registerLocksCommand(program: Command): void {
   addCommand(program, 'locks', {
     about,
-    takes: { '[name]': 'this lock only', ...release },
+    takes: { '[name]': 'show only this lock', ...release },
     run: (typed) => showOrRelease(operations, typed),
   })
 }

@@ -47,7 +47,11 @@ export class GuardedFile {
   async write(stamp: FenceStamp, content: Uint8Array): Promise<void> {
     checkStamp(stamp)
     if (stamp.kind !== undefined) {
-      throw invalidArgument('stamp.kind', stamp.kind, 'absent: a lock held to write, or a leadership')
+      throw invalidArgument(
+        'stamp.kind',
+        stamp.kind,
+        'omitted: a guarded file needs a write lock or a leadership',
+      )
     }
     const writing = this.#writing.then(() => this.#write(stamp, content))
     this.#writing = writing.catch(() => {})

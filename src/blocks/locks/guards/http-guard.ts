@@ -40,7 +40,10 @@ export class ProcessFenceMemory implements FenceMemory {
   admit(resource: string, stamp: FenceStamp): boolean {
     const before = this.#states.get(resource)
     if (before === undefined && this.#states.size >= this.#resourcesMax) {
-      throw refusal('overloaded', `the tokens of ${this.#resourcesMax} resources are kept already`)
+      throw refusal(
+        'overloaded',
+        `the guard already tracks ${this.#resourcesMax} resources; raise resourcesMax, or forget deleted ones`,
+      )
     }
     const after = admit(before ?? initialFenceState, stamp)
     if (after === undefined) return false

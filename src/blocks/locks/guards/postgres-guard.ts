@@ -50,9 +50,13 @@ export class PostgresGuard {
     const { rowCount } = await client.query(text, values)
     if (rowCount === 1) return
     if (rowCount !== 0) {
-      throw new AlthingError('internal', `PostgreSQL told of ${rowCount} rows instead of one or none`, {
-        outcome: 'unknown',
-      })
+      throw new AlthingError(
+        'internal',
+        `PostgreSQL reported ${rowCount} rows for a fence, but at most one was expected`,
+        {
+          outcome: 'unknown',
+        },
+      )
     }
     throw refusedStamp(resource, stamp)
   }

@@ -8,7 +8,7 @@ const nameCharsMax = 1_024
 
 /** Throws `invalid-argument` unless it is what `hold.stamp`, or the fence of a leadership, is. */
 export function checkStamp(stamp: FenceStamp): void {
-  const allowed = 'the stamp of a hold, or the fence of a leadership'
+  const allowed = 'the stamp of a lock or permit, or the fence of a leadership'
   if (typeof stamp !== 'object' || stamp === null || !isToken(stamp.token)) {
     throw invalidArgument('stamp', stamp, allowed)
   }
@@ -40,7 +40,7 @@ export function isToken(token: unknown): token is number {
 export function refusedStamp(resource: string, { token }: FenceStamp, what = `"${resource}"`): AlthingError {
   return refusal(
     'stale-token',
-    `token ${token} is refused, and nothing was changed: a higher one has used ${what} before. A later holder was faster, or the store of the locks began anew`,
+    `token ${token} is refused, and nothing was changed: a higher one has used ${what} before. Either a newer holder took over, or the lock store was reset`,
     { token, resource },
   )
 }

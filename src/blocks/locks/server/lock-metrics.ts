@@ -6,7 +6,7 @@ export const plugin = blockMetrics({
   read: ({ store, timeoutMs }) => lastRefusedToken(store, { timeoutMs }),
   table: {
     fencing_refused_timestamp_seconds: [
-      'When the store last refused a write under a right that had ended; absent: never',
+      'When the store last rejected a write with a stale fencing token',
       (refused) => seconds(refused?.atMs),
     ],
   },

@@ -68,7 +68,7 @@ export class Bridge {
     const mayRepeat = (error: unknown): boolean => {
       if (isRefused(error) || lost.aborted) return false
       if (!this.#isStuck)
-        logUserError(this.#world, 'warn', 'a bridge cannot deliver, and tries again', error, {
+        logUserError(this.#world, 'warn', 'a bridge could not deliver a message; retrying', error, {
           id: message.id,
         })
       this.#isStuck = true
@@ -119,7 +119,10 @@ async function connected(
     backoff,
     mayRepeat: (error) => {
       const mayPass = isAlthingError(error) && error.retryable
-      if (mayPass) world.logger.log('warn', 'a bridge waits for a broker', { error: error.message })
+      if (mayPass)
+        world.logger.log('warn', 'a bridge could not connect to its broker; retrying', {
+          error: error.message,
+        })
       return mayPass
     },
     signal,

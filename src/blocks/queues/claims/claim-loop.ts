@@ -163,7 +163,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     const fields = { queue: keys.name, job: nameOfSegment(claim.job.id) }
     world.logger.log(
       'warn',
-      'the store is full: the worker waits until it can store the end of a job',
+      'the store is full: the worker waits until it can store the outcome of a job',
       fields,
     )
     this.#unstoredEnds += 1
@@ -210,7 +210,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
 
   #report(error: unknown): number {
     const { world, keys } = this.link
-    return reportFailure(world, 'a worker cannot take jobs, and tries again', error, { queue: keys.name })
+    return reportFailure(world, 'a worker could not fetch jobs; retrying', error, { queue: keys.name })
   }
 
   async #serve(lease: KeptLease, signal: AbortSignal, over: AbortController): Promise<void> {

@@ -130,7 +130,7 @@ export class Membership {
   async #recoverIfGone(worker: string, jobs: number): Promise<void> {
     const { store, world, keys } = this.#parts.link
     if ((await store.range({ key: keys.of('members', worker), countOnly: true })).count > 0) return
-    world.logger.log('warn', 'a worker is gone, and its jobs are taken back', {
+    world.logger.log('warn', 'a worker has disappeared; recovering its jobs', {
       queue: keys.prefix,
       worker,
       jobs,

@@ -91,7 +91,11 @@ export class QueueDuty implements NodeDuty {
 
   /** `incompatible-peer` tells the client to evaluate by itself. */
   #assertBulk(host: StoreHost): void {
-    if (host.mayHaveLiars) throw refusal('incompatible-peer', 'a leader that may lie runs no queue')
+    if (host.mayHaveLiars)
+      throw refusal(
+        'incompatible-peer',
+        'queues cannot run on the leader of a Byzantine fault-tolerant group',
+      )
     try {
       this.#cluster.membership.assertAllSpeak(bulkPeerVersion)
     } catch (error) {

@@ -6,13 +6,13 @@ export const plugin = blockMetrics({
   read: ({ store, world, timeoutMs }) => new QueueOverview(store, world).list({ timeoutMs }),
   table: {
     'queue_jobs{queue,state}': [
-      'Jobs of a queue',
+      'Jobs in the queue, by state',
       (queues) => byField(queues, ['waiting', 'delayed', 'active', 'retrying', 'dead']),
     ],
     'queue_workers{queue}': ['Workers that take jobs of a queue', (queues) => byName(queues, 'workers')],
-    'queue_paused{queue}': ['1: no job of the queue is started', (queues) => byName(queues, 'isPaused')],
+    'queue_paused{queue}': ['1 if the queue is paused', (queues) => byName(queues, 'isPaused')],
     'queue_due_timestamp_seconds{queue}': [
-      'Since when the oldest job is due that has not ended',
+      'When the oldest unfinished job became due',
       (queues) => queues.map(({ name, dueSinceMs }) => [name, seconds(dueSinceMs)]),
     ],
     'queue_jobs_per_second{queue,event}': [

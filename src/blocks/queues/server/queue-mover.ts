@@ -24,7 +24,7 @@ export class QueueMover implements JobMover {
     if (queue !== undefined)
       throw refusal(
         'conflict',
-        `the new store has the queue ${nameOfSegment(queue)} already: give an empty one, or let its jobs make way (replace)`,
+        `the new store has the queue ${nameOfSegment(queue)} already: use an empty store, or overwrite its jobs with replace`,
       )
   }
 

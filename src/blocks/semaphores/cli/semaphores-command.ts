@@ -10,7 +10,7 @@ export function registerSemaphoresCommand(program: Command): void {
   addCommand(program, 'semaphores', {
     about,
     takes: {
-      '[name]': 'this semaphore only',
+      '[name]': 'show only this semaphore',
       ...release,
       '--set-limit <number>':
         "set the limit for all programs, or 'none' to undo that (needs --by and --reason)",

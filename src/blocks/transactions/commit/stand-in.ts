@@ -34,7 +34,13 @@ export async function standIn(parts: StandIn): Promise<void> {
       await Promise.all(overdue.map((branch) => terminate(parts, branch)))
     } catch (error) {
       if (!signal.aborted)
-        logUserError(world, 'warn', 'a stand-in cannot read its branches', error, { party })
+        logUserError(
+          world,
+          'warn',
+          'three-phase commit recovery could not read the undecided branches',
+          error,
+          { party },
+        )
     }
   }
 }
@@ -58,10 +64,16 @@ async function terminate(
     })
     for (const [at, end] of (await Promise.allSettled(asked)).entries())
       if (end.status === 'rejected')
-        logUserError(world, 'warn', 'a party did not answer a stand-in', end.reason, {
-          party: names[at],
-          branch: own.id,
-        })
+        logUserError(
+          world,
+          'warn',
+          'a participant did not answer during three-phase commit recovery',
+          end.reason,
+          {
+            party: names[at],
+            branch: own.id,
+          },
+        )
     return answers
   }
   const states = await ask(own.parties ?? [], (each, branch) => each.state?.(branch))

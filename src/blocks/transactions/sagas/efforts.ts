@@ -161,7 +161,9 @@ export class Efforts {
     try {
       const interruptions = (effort.unended ?? 1) - 1
       if (interruptions >= Math.max(interruptionsMax, this.#parkAfter))
-        throw reject(`it was interrupted ${interruptions} times in a row, and may be what ends its process`)
+        throw reject(
+          `the step was interrupted ${interruptions} times in a row, and may be crashing its process`,
+        )
       if (work.isAtomic === true) return await this.#commitAtomically(task)
       const result = await this.#call(task, (context) => work.run(context, undefined as never))
       if (effort.state === 'open') this.#succeed(task, result)

@@ -93,7 +93,7 @@ export class SagaDriver {
     }
     this.parts.jobs.work(queue, concurrency, async (job) => {
       // The saga `a/b` shares its queue with the step `b` of the choreography `a`.
-      if (!job.data.startsWith(ownPaths)) throw new Error('it belongs to another saga')
+      if (!job.data.startsWith(ownPaths)) throw new Error('the job belongs to another saga')
       const fresh = this.#fresh.get(job.id)
       if (fresh === undefined) await this.#resume(job, queue, definition)
       else await this.#begin(job, fresh, definition)

@@ -66,7 +66,7 @@ export async function searchSagas({ store, world }: SagaParts, query: SagaQuery)
   const own = name === undefined ? '' : `${keySegment('name', name)}/`
   const [, after, afterPath] = /^(open|ended)\/([!-~]+)$/.exec(cursor ?? '') ?? []
   if (cursor !== undefined && after === undefined)
-    throw invalidArgument('cursor', cursor, 'that of an earlier page')
+    throw invalidArgument('cursor', cursor, 'the cursor of an earlier page')
   const transactions: SagaStatus[] = []
   let reads = 0
   for (const [place, prefix] of Object.entries(places)) {

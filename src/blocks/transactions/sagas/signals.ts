@@ -122,5 +122,5 @@ async function assertRoom(
   const { count } = await store.range({ ...prefixRange(mailKey(path, 'signal-')), countOnly: true }, options)
   const { name, id } = placeOf(path)
   if (count >= waitingMax)
-    throw refusal('overloaded', `${name} ${id} has ${waitingMax} signals that it has not taken yet`)
+    throw refusal('overloaded', `${name} ${id} already has ${waitingMax} unread signals; retry later`)
 }

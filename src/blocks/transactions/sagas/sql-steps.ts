@@ -34,7 +34,7 @@ export class SqlSteps<Connection> {
 
   run(key: string, signal: AbortSignal, work: (connection: Connection) => unknown): Promise<unknown> {
     return this.#withRow(key, async (connection, row) => {
-      if (row?.result === null) throw reject('it was given up')
+      if (row?.result === null) throw reject('the SQL step was abandoned, and can no longer commit')
       if (row !== undefined) return valueIn(row.result)
       const result = resultOfTransaction(await work(connection))
       await this.#table.query(connection, 'update TABLE set result = ? where id = ?', result, digestOf(key))

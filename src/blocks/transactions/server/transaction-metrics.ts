@@ -6,7 +6,7 @@ export const plugin = blockMetrics({
   read: async ({ store, timeoutMs }) => (await readUnfinished(store, 0, { timeoutMs })).counts,
   table: {
     'transactions{name,state}': [
-      'Unfinished sagas and transactions; open counts all',
+      'Unfinished sagas and transactions; the state open is their total',
       (transactions) => byField(transactions, ['open', 'failing', 'parked']),
     ],
   },

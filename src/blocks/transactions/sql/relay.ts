@@ -89,7 +89,7 @@ export class Relay<Connection> {
         if (rows.length < batchMax) await pause(table.world, this.#everyMs, ended)
       }
     } catch (error) {
-      reportFailure(table.world, 'the outbox cannot be relayed for now', error, { table: table.name })
+      reportFailure(table.world, 'could not relay the outbox; retrying', error, { table: table.name })
       throw error
     } finally {
       over.abort()
@@ -120,7 +120,14 @@ export class Relay<Connection> {
     const isParked = failures >= this.#attempts || reason === 'rejected'
     const text = failureText(error).slice(0, 1_000).replaceAll('\0', '')
     const subject = { table: table.name, seq: row.seq }
-    if (isParked) logUserError(table.world, 'error', 'a message of the outbox is parked', error, subject)
+    if (isParked)
+      logUserError(
+        table.world,
+        'error',
+        'an outbox message failed all its attempts and is parked; retry or discard it',
+        error,
+        subject,
+      )
     else if (failures > row.failures)
       logUserError(table.world, 'warn', 'a message of the outbox was not sent', error, subject)
     await table.alone(

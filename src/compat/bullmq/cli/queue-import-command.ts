@@ -14,7 +14,7 @@ export function registerQueueImportCommand(queues: Command): void {
       '<redis>': 'URL of the Redis, such as redis://HOST:PORT',
       '<queue>': 'name of the queue in BullMQ',
       '--to <queue>': 'name of the queue here (default: the same)',
-      '--prefix <prefix>': ['what the keys of BullMQ begin with', 'bull'],
+      '--prefix <prefix>': ['the key prefix that BullMQ uses', 'bull'],
       '--dry-run': 'change nothing, and show what would be moved',
     },
     run: ({ redis, queue, to, prefix, dryRun, ...target }) =>

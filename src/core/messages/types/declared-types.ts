@@ -94,7 +94,7 @@ function common(type: string, version: number, known: JsonSchema, form: JsonSche
     if (!isAlthingError(error, 'conflict')) throw error
     throw refusal(
       'conflict',
-      `${type} has another form of version ${version} already. ${error.message}. Declare it as version ${version + 1}, with from[${version}]`,
+      `${type} already has a different schema for version ${version}. ${error.message}. Declare it as version ${version + 1}, with from[${version}]`,
       { ...error.details, type, version },
     )
   }

@@ -78,7 +78,7 @@ function commonFields(known: JsonSchema, declared: JsonSchema, field: string): J
       if (wasRequired || isRequired) throw broken(place, `${change}, and required`)
       const other = given === undefined ? declared : known
       if (other['additionalProperties'] === false)
-        throw broken(place, `${change}, and the other form allows no further fields`)
+        throw broken(place, `${change}, and the other schema allows no further fields`)
       return [name, (given ?? old) as JsonValue]
     }),
   )

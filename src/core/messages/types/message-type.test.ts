@@ -93,7 +93,10 @@ describe('a message type', () => {
   test.each([
     [{ version: 0 }, 'version is 0, but must be a whole number from 1'],
     [{ version: 3, from: { 1: (old: unknown) => old } }, 'from.2 is undefined, but must be a function'],
-    [{ version: 2, from: { 2: (old: unknown) => old } }, 'from is 2, but must be versions below 2'],
+    [
+      { version: 2, from: { 2: (old: unknown) => old } },
+      'from is 2, but must be keyed by versions below the current one, 2',
+    ],
   ])('refuses %o', (options, message) => {
     expect(() => messageType('order.placed', options)).toThrow(message)
   })
@@ -115,7 +118,7 @@ describe('what programs declare', () => {
       ] as const
       for (const [fields, message] of refusals)
         await expect(declareType(store, object(fields))).rejects.toThrow(
-          `order.placed has another form of version 1 already. ${message}. Declare it as version 2, with from[1]`,
+          `order.placed already has a different schema for version 1. ${message}. Declare it as version 2, with from[1]`,
         )
       await expect(declareType(store, object({}, 2))).rejects.toThrow('add from[1]')
       expect((await store.range({ key: 'x' })).revision).toBe(revision)

@@ -50,7 +50,7 @@ export class MessageType<Data = unknown> {
       if (typeof from[old] !== 'function') throw invalidArgument(`from.${old}`, from[old], 'a function')
     const wrong = versions.find((old) => !(Number.isInteger(old) && old >= 1 && old < version))
     if (wrong !== undefined)
-      throw invalidArgument('from', wrong, `versions below ${version}, which this program has`)
+      throw invalidArgument('from', wrong, `keyed by versions below the current one, ${version}`)
   }
 
   /** What to store or send. Throws `invalid-argument`, naming the field, for data that readers would refuse. */

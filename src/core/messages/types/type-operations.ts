@@ -11,7 +11,7 @@ const declaredType = z
     versions: z.array(
       z.object({
         version: whole,
-        form: z.record(z.string(), z.any()).optional().describe('of its data, as JSON Schema'),
+        form: z.record(z.string(), z.any()).optional().describe('the JSON Schema of the payload'),
       }),
     ),
   })
@@ -22,7 +22,7 @@ const { read, change } = operationsOn(({ store }) => store)
 export const typeOperations = {
   types: read({
     http: 'GET /queues/types',
-    summary: 'show the message types that programs have declared; with --json also their forms',
+    summary: 'list the declared message types; --json includes their schemas',
     answer: z.array(declaredType),
     run: (store, _, call) => declaredTypes(store, call),
     show: (types) =>
@@ -33,9 +33,9 @@ export const typeOperations = {
   }),
   forgetType: change({
     http: 'DELETE /queues/types/{type}',
-    summary: 'forget the forms of a message type that was only tried out',
-    input: { type: text(256).describe('its name') },
-    answer: z.object({ forgotten: z.boolean().describe('false: there is none of this name') }),
+    summary: 'delete the stored schemas of a message type that is no longer used',
+    input: { type: text(256).describe('the name of the message type') },
+    answer: z.object({ forgotten: z.boolean().describe('false if there was no such type') }),
     run: async (store, { type }, call) => ({ forgotten: await forgetType(store, type, call) }),
     show: ({ forgotten }, { type }) =>
       textLines([forgotten ? `${type} is forgotten` : `there is no type ${type}`]),

@@ -154,6 +154,9 @@ class InterimJobs implements SqlJobStore {
   async #sql(): Promise<SqlJobs> {
     await this.#lookIfChanged()
     if (this.#tables !== undefined) return this.#tables.sql
-    throw refusal('incompatible-peer', `a job can join an SQL transaction only from its tables: ${advice}`)
+    throw refusal(
+      'incompatible-peer',
+      `a job can join an SQL transaction only after the job tables exist: ${advice}`,
+    )
   }
 }

@@ -113,7 +113,10 @@ export function stepReplyOf({ commands }: JobStep, [head, ...rest]: RawStepReply
   if (name === 'keys' || name === 'job' || name === 'compare') return { refused: name }
   const error =
     name === 'malformed'
-      ? refusal('invalid-argument', 'a text of a job has half of a surrogate pair, but must be well-formed')
+      ? refusal(
+          'invalid-argument',
+          'a job contains a string with a lone surrogate; strings must be well-formed Unicode',
+        )
       : refusalOf(name, ...(rest as [number?, number?]))
   return { refused: 'error', error }
 }

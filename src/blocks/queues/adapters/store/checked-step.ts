@@ -33,7 +33,7 @@ export function checkedStep({ commands, isAtomic, txn, unlessKeysIn, orKeysIn }:
     if (orKeysIn !== undefined) validateKeyRange(orKeysIn, 'orKeysIn')
     const isWhole = isAtomic === true || txn !== undefined
     if (isWhole && commands.some(({ type }) => type === 'claim'))
-      throw invalidArgument('type', 'claim', 'another in an atomic step')
+      throw invalidArgument('type', 'claim', 'a command that is allowed in an atomic step')
     const jobs = commands.reduce((sum, command) => sum + checkCommand(command), 0)
     if (jobs <= atomicJobsMax || !isWhole) return { commands, isAtomic, txn, unlessKeysIn, orKeysIn }
     throw refusal('too-large', `an atomic step has ${jobs} jobs, but at most ${atomicJobsMax} are allowed`, {

@@ -71,7 +71,7 @@ export class StepRunner {
     stamp?: Stamp,
   ): Promise<readonly JobStepReply[]> {
     if (this.#calls.size >= callsMax)
-      return Promise.reject(refusal('overloaded', `${callsMax} calls of queues are waiting already`))
+      return Promise.reject(refusal('overloaded', `${callsMax} queue calls are already waiting; retry later`))
     const { timeoutMs = callMsMax } = options
     const endMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? Infinity)
     let call: Call
