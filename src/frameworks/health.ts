@@ -8,7 +8,7 @@ import type { ResilienceService } from '../blocks/resilience/resilience-service.
 import { type RequestStep, textReply, type Visit, type WebReply } from './visit.ts'
 
 export interface HealthRules<Native> {
-  /** Whether this client may see what is wrong. Default: nobody. */
+  /** Decides whether a request may see why a health check fails. By default, none may. */
   readonly details?: (request: Native) => boolean
 }
 

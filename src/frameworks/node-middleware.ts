@@ -5,12 +5,15 @@ import type { WebClient } from './request-admission.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
 import { bodyFields, Visit, type WebRequest } from './visit.ts'
 
-/** For frameworks whose handlers get the request and the response of Node.js: Express, Connect, NestJS. */
+/** Middleware for Express, Connect, NestJS and plain Node.js. */
 export type NodeMiddleware<Native extends IncomingMessage = IncomingMessage> = {
   (request: Native, response: ServerResponse, next: (error?: unknown) => void): void
 } & Drainable
 
-/** Throws `invalid-argument`. */
+/**
+ * Creates Node.js middleware for deadlines, rate limits, load shedding and health checks. Throws
+ * `invalid-argument` if an option is invalid.
+ */
 export function createNodeMiddleware<Native extends IncomingMessage = IncomingMessage>(
   options: MiddlewareOptions<Native>,
 ): NodeMiddleware<Native> {

@@ -7,9 +7,15 @@ import { limitsInHeaders } from '../blocks/resilience/scope-headers.ts'
 import { type RequestStep, tooLate, type Visit, type WebReply } from './visit.ts'
 
 export interface DeadlineRules {
-  /** No request may take longer, whatever its client says. Default: as long as the client says. */
+  /**
+   * The time limit for each request. A client can ask for a shorter one. Default: only the client's deadline
+   * applies.
+   */
   readonly deadline?: Duration
-  /** Retries of all calls on behalf of one request together. Default: as many as the client says. */
+  /**
+   * The retry budget shared by all downstream calls of one request. Default: the budget that the client
+   * sends.
+   */
   readonly retries?: number
 }
 

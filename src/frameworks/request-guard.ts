@@ -13,19 +13,22 @@ import { type DeadlineRules, RequestDeadline } from './request-deadline.ts'
 import { RequestLimit, type RequestLimitRules } from './request-limit.ts'
 import { type RequestStep, Visit, type WebReply, type WebRequest } from './visit.ts'
 
-/** `Native`: the request as the framework has it. */
+/** Options for the middleware. `Native` is the framework's request type. */
 export interface MiddlewareOptions<Native> extends DeadlineRules {
-  /** From `open()`. */
+  /** The instance returned by `open()`. */
   readonly althing: Pick<Althing, 'world' | 'raw' | 'resilience'> & { readonly isLeaving?: boolean }
-  /** Answers 429 to who sends more. Default: no limit. */
+  /** A per-client rate limit. Excess requests get 429. Default: no limit. */
   readonly limit?: RequestLimitRules<Native>
-  /** Answers `/livez` and `/readyz`. Default: these go to your handlers. */
+  /** Serves `/livez` and `/readyz`. By default, these paths reach your own handlers. */
   readonly health?: HealthRules<Native>
   /** Proxies whose `X-Forwarded-For` is believed, as addresses and networks (`10.0.0.0/8`). Default: none. */
   readonly trustedProxies?: readonly string[]
-  /** Answers 503 when requests keep arriving faster than they are served. Default true. */
+  /** Responds with 503 under sustained overload. Default true, or false with `compatibility: '0.1'`. */
   readonly shedLoad?: boolean
-  /** Work that outlives a request keeps its scope. Default true. Before Node.js 24, false makes promises cheaper between requests. */
+  /**
+   * Whether work that outlives a request keeps its deadline and trace. Before Node.js 24, false makes
+   * promises cheaper between requests. Default true.
+   */
   readonly keepScope?: boolean
 }
 
@@ -44,7 +47,7 @@ export const middlewareOptionNames = [
 export const drainMs = 30_000
 
 export interface Drainable {
-  /** From now on `/readyz` says no. Resolves when no request is being handled any more, or after this time (default '30s'). */
+  /** Makes `/readyz` return 503, and waits up to `within` (default `'30s'`) for the requests in flight. */
   drain(within?: Duration): Promise<void>
 }
 

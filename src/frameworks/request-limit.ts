@@ -9,11 +9,14 @@ import { clientAddress } from '../blocks/gateway/clients/client-identity.ts'
 import type { IpNetworks } from '../blocks/gateway/clients/ip-address.ts'
 import type { RequestStep, Visit, WebReply } from './visit.ts'
 
-/** How many requests each client may send in a length of time. With `shared`, to all instances together. */
+/** A per-client rate limit. With `shared`, it applies across all instances. */
 export interface RequestLimitRules<Native> extends Omit<LimitRules, 'wait'> {
-  /** Who a request counts for, such as a user's id. Default, and where it gives nothing: the client's address. */
+  /**
+   * Returns the rate-limit key of a request, such as a user id. The default and fallback is the client's
+   * address.
+   */
   readonly by?: (request: Native) => string | undefined | Promise<string | undefined>
-  /** Clients see it in `RateLimit` fields, and instances share the limits of one name. Default 'default'. */
+  /** The limit's name in `RateLimit` headers. Instances share limits by name. Default `'default'`. */
   readonly name?: string
 }
 

@@ -1,3 +1,3 @@
-/** BullMQ leaves the data of jobs untyped unless a program says more, and so does what programs bring from there. */
+/** The default type of job data and results. It is `any`, as in BullMQ. */
 // oxlint-disable-next-line typescript/no-explicit-any -- see above
 export type Any = any

@@ -3,7 +3,7 @@ import { type Althing, open } from '../../blocks/althing.ts'
 import type { Any } from './any.ts'
 import { refuseUnknown } from './lacking.ts'
 
-/** As programs with BullMQ have it: the jobs are kept in this Redis, under Althing's own keys. */
+/** BullMQ-style connection options. Jobs are stored in this Redis, under Althing's own keys. */
 export interface RedisAddress {
   /** Any address for `open()`, in place of the other fields. */
   readonly url?: string
@@ -14,17 +14,19 @@ export interface RedisAddress {
   readonly db?: number
   /** `{}` for a connection with TLS. */
   readonly tls?: object
-  /** BullMQ asks for `null` here. Calls are repeated as Althing does it. */
+  /** Accepted for compatibility with BullMQ. Althing applies its own retry policy. */
   readonly maxRetriesPerRequest?: null
 }
 
-/** Only its address is used. */
+/** An ioredis client. Althing reads its address, and opens its own connection. */
 interface IoredisClient {
   readonly isCluster: boolean
   readonly options: Record<string, Any>
 }
 
-/** An address for `open()`, such as `'file:./data'`; what `open()` returned; or the address of a Redis. */
+/**
+ * Where jobs are stored: an engine URL such as `'file:./data'`, the result of `open()`, or a Redis address.
+ */
 export type ConnectionOptions = string | Althing | RedisAddress | IoredisClient
 
 interface SharedStore {

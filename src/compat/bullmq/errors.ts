@@ -1,6 +1,6 @@
 import { refusal } from '../../core/contracts/errors.ts'
 
-/** Throw it to have a job fail at once, whatever attempts are left. */
+/** Throw this to fail a job immediately, even if it has attempts left. */
 export class UnrecoverableError extends Error {
   override readonly name = 'UnrecoverableError'
 

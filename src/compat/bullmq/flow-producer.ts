@@ -17,12 +17,12 @@ export interface FlowJob {
   readonly prefix?: string
   readonly data?: Any
   readonly opts?: JobsOptions
-  /** They end before it begins. */
+  /** Jobs that must finish before this one starts. */
   readonly children?: readonly FlowJob[]
 }
 
 export interface FlowOpts {
-  /** By the name of the queue. */
+  /** Default job options, by queue name. */
   readonly queuesOptions?: Readonly<Record<string, { readonly defaultJobOptions?: DefaultJobOptions }>>
 }
 
@@ -31,12 +31,16 @@ interface Plan extends FlowOpts {
   readonly jobs: Map<Job, NewJob>
 }
 
-/** Adds jobs that wait for others, in any queues. Each call is atomic if it fits one step of the engine. */
+/**
+ * Adds trees of dependent jobs across queues. A call is atomic if it fits in one of the engine's
+ * transactions.
+ */
 export class FlowProducer extends QueueBase {
   constructor(options: QueueBaseOptions) {
     super('flows', options)
   }
 
+  /** Adds a job with its children, and returns the tree of jobs. */
   add(flow: FlowJob, options?: FlowOpts): Promise<JobNode>
   add(flow: FlowJob, ...rest: unknown[]): Promise<JobNode>
   async add(flow: FlowJob, options?: unknown): Promise<JobNode> {
@@ -47,6 +51,7 @@ export class FlowProducer extends QueueBase {
     return root as JobNode
   }
 
+  /** Adds several flows. */
   async addBulk(flows: readonly FlowJob[]): Promise<JobNode[]> {
     const attributes = {
       'job.bulk.count': flows.length,
@@ -57,6 +62,7 @@ export class FlowProducer extends QueueBase {
     )
   }
 
+  /** Returns a job with its descendants, or `undefined` if it does not exist. */
   getFlow(node: NodeOpts): Promise<JobNode | undefined> {
     return readFlow(this, node)
   }

@@ -12,9 +12,9 @@ export interface NodeOpts {
   readonly id: string
   readonly queueName: string
   readonly prefix?: string
-  /** Default 10. */
+  /** The number of levels to read. Default 10. */
   readonly depth?: number
-  /** Of each outcome. Default 20. */
+  /** The maximum number of children to read per job, for each outcome. Default 20. */
   readonly maxChildren?: number
 }
 

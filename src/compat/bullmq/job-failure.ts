@@ -7,7 +7,7 @@ import { UnrecoverableError } from './errors.ts'
 import type { Job } from './job.ts'
 import { backoffOf } from './job-options.ts'
 
-/** Gives the delay before the next attempt, or -1 for none. */
+/** Returns the delay before the next attempt in milliseconds, or -1 to stop retrying. */
 export type BackoffStrategy = (
   attemptsMade: number,
   type?: string,

@@ -24,7 +24,7 @@ export class JobFields<DataType, ReturnType, NameType extends string> {
   priority: number
   timestamp: number
   attemptsStarted = 0
-  /** Attempts that have ended. */
+  /** The number of finished attempts. */
   attemptsMade = 0
   stalledCounter = 0
   failedReason: string | undefined

@@ -9,31 +9,41 @@ import { lacking } from './lacking.ts'
 export interface BackoffOptions {
   /** `fixed`, `exponential`, or one that `settings.backoffStrategy` of the worker knows. */
   readonly type: 'fixed' | 'exponential' | (string & {})
-  /** In milliseconds. */
+  /** The base delay between attempts, in milliseconds. Default 0. */
   readonly delay?: number
   /** The part of the delay that is random, from 0 to 1. */
   readonly jitter?: number
 }
 
 export interface KeepJobs {
-  /** In seconds. */
+  /** The maximum age of the jobs to keep, in seconds. */
   readonly age?: number
+  /** The maximum number of jobs to keep. */
   readonly count?: number
-  /** The most jobs that one end removes for their age. Default 1,000. */
+  /** The maximum number of expired jobs removed each time a job finishes. Default 1,000. */
   readonly limit?: number
 }
 
 export interface DefaultJobOptions {
   readonly timestamp?: number
-  /** Lower comes first, but 0, the default, before all others. */
+  /** Lower numbers run first. Jobs with 0, the default, run before all prioritized jobs. */
   readonly priority?: number
-  /** In milliseconds. */
+  /** How long to wait before the job may start, in milliseconds. Default 0. */
   readonly delay?: number
+  /** The maximum number of attempts. By default a job is not retried. */
   readonly attempts?: number
+  /** The delay between attempts: milliseconds, or a strategy. Default: no delay. */
   readonly backoff?: number | BackoffOptions
+  /**
+   * Removes the job when it completes (`true`), or limits how many completed jobs are kept. Default: keep
+   * all.
+   */
   readonly removeOnComplete?: boolean | number | KeepJobs
+  /** Removes the job when it fails (`true`), or limits how many failed jobs are kept. Default: keep all. */
   readonly removeOnFail?: boolean | number | KeepJobs
+  /** The maximum number of log lines to keep. */
   readonly keepLogs?: number
+  /** The maximum size of the job's data as JSON, in bytes. */
   readonly sizeLimit?: number
   /** The job goes to the front of the queue. */
   readonly lifo?: boolean
@@ -43,7 +53,7 @@ export interface DefaultJobOptions {
 
 export interface DeduplicationOptions {
   readonly id: string
-  /** For so many milliseconds. Default: until the job has ended. */
+  /** How long duplicates are ignored, in milliseconds. Default: until the job has finished. */
   readonly ttl?: number
   /** Each duplicate restarts the `ttl`. */
   readonly extend?: boolean
@@ -54,17 +64,19 @@ export interface DeduplicationOptions {
 }
 
 export interface JobsOptions extends DefaultJobOptions {
-  /** No other job of this id is added meanwhile. */
+  /** Ignores further jobs with the same deduplication id, until this job finishes or its `ttl` expires. */
   readonly deduplication?: DeduplicationOptions
+  /** A custom job id. Nothing is added if a job with this id exists. */
   readonly jobId?: string
-  /** Of a child: its parent fails with it. */
+  /** Fails the parent if this child fails. */
   readonly failParentOnFailure?: boolean
-  /** Of a child: its parent goes on without it. */
+  /** Lets the parent continue if this child fails. */
   readonly ignoreDependencyOnFailure?: boolean
+  /** Removes this child from its parent's dependencies if it fails. */
   readonly removeDependencyOnFailure?: boolean
-  /** Of a child: its parent starts as soon as it fails. */
+  /** Starts the parent as soon as this child fails. */
   readonly continueParentOnFailure?: boolean
-  /** `queue` is a qualified name, such as `bull:paint`. */
+  /** The parent job. `queue` is a qualified name, such as `bull:paint`. */
   readonly parent?: { readonly id: string; readonly queue: string } | undefined
   readonly telemetry?: { readonly metadata?: string | undefined; readonly omitContext?: boolean }
   /** Set by a job scheduler. */

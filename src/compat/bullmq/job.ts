@@ -46,7 +46,7 @@ export interface JobHome {
   emit(event: 'progress' | 'removed' | 'error', ...values: unknown[]): boolean
 }
 
-/** Version 0.1.0 asked for no more than this, and made a job from its record. */
+/** The minimal queue interface that a job needs. */
 type BareHome = Pick<JobHome, 'name' | 'data'> & {
   emit(event: 'progress' | 'removed', ...values: unknown[]): boolean
 }
@@ -64,6 +64,7 @@ export interface BulkJob<DataType = Any, NameType extends string = string> {
 
 type Change<T> = (entry: Entry, edit: Edit) => T | Promise<T>
 
+/** A job with BullMQ's API. Its properties are a snapshot from when it was read. */
 export class Job<DataType = Any, ReturnType = Any, NameType extends string = string> extends JobFields<
   DataType,
   ReturnType,
@@ -76,7 +77,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     refuseMethods(this, 'addJob toFlowEntry')
   }
 
-  /** Stores nothing: use `queue.add`. */
+  /** Creates a job object without storing it. Use `queue.add` instead. */
   constructor(queue: JobHome, name: NameType, data: DataType, opts?: JobsOptions, id?: string)
   /** @deprecated Use `Job.fromId`. */
   constructor(queue: BareHome, stored: Any, atWork?: Any)
@@ -99,6 +100,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     this.#home = home
   }
 
+  /** Adds a job to a queue. */
   static async create<T = Any, R = Any, N extends string = string>(
     queue: JobHome,
     name: N,
@@ -108,6 +110,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return (await this.createBulk<T, R, N>(queue, [{ name, data, opts }]))[0] as Job<T, R, N>
   }
 
+  /** Adds several jobs to a queue. */
   static async createBulk<T = Any, R = Any, N extends string = string>(
     queue: JobHome,
     jobs: readonly BulkJob<T, N>[],
@@ -123,6 +126,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     })
   }
 
+  /** Returns the job with this id, or `undefined` if it does not exist. */
   static async fromId<T = Any, R = Any, N extends string = string>(
     queue: BareHome,
     id: string,
@@ -160,10 +164,12 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return job.read(entry)
   }
 
+  /** Appends a line to the job's log, and returns the number of lines. */
   static async addJobLog(queue: JobHome, id: string, row: string, keepLogs?: number): Promise<number> {
     return await addLog(await queue.data(), id, row, keepLogs)
   }
 
+  /** Stores the job's progress. */
   async updateProgress(progress: JobProgress): Promise<void> {
     this.progress = progress
     await this.#edit('updateProgress', (entry) => {
@@ -173,6 +179,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     this.#home.emit('progress', this, progress)
   }
 
+  /** Replaces the job's data. */
   async updateData(data: DataType): Promise<void> {
     this.data = data
     const text = (await this.#home.data()).json('data', data)
@@ -182,17 +189,19 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     })
   }
 
-  /** Returns how many rows there are. */
+  /** Appends a line to the job's log, and returns the number of lines. */
   async log(row: string): Promise<number> {
     return await addLog(await this.#home.data(), this.id, row, this.opts.keepLogs, {
       lane: sharedLane(this.opts),
     })
   }
 
+  /** Deletes the job's log, except for the last `keepLogs` lines (default 0). */
   async clearLogs(keepLogs = 0): Promise<void> {
     await trimLogs(await this.#home.data(), this.id, keepLogs)
   }
 
+  /** Returns the job's current state, or `'unknown'` if it does not exist. */
   async getState(): Promise<JobState | 'unknown'> {
     return (await (await this.#home.data()).find(this.id))?.bullState ?? 'unknown'
   }
@@ -221,7 +230,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return (await this.getState()) === 'waiting-children'
   }
 
-  /** Throws for an active job, or one with an active child. */
+  /** Removes the job and, by default, its children. Throws if any of them is active. */
   async remove({ removeChildren = true } = {}): Promise<void> {
     if (!(await removeJob(await this.#home.data(), this.id, removeChildren)))
       throw new Error(`Job ${this.id} could not be removed because it is locked by another worker`)
@@ -232,7 +241,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     await removeUnprocessedChildren(await this.#home.data(), this.id)
   }
 
-  /** Its parent stops waiting for it. */
+  /** Detaches this job from its parent, which stops waiting for it. */
   async removeChildDependency(): Promise<boolean> {
     const isRemoved = await this.#edit('removeChildDependency', async (entry, edit) => {
       if ((await parentOf(edit, entry)) === undefined)
@@ -267,6 +276,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     this.delay = 0
   }
 
+  /** Reschedules a delayed job to start `delay` milliseconds from now. */
   async changeDelay(delay: number): Promise<void> {
     const delayMs = checkMs('delay', delay)
     await this.#editIn('delayed', 'changeDelay', (entry, { nowMs }) =>
@@ -275,6 +285,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     this.delay = delay
   }
 
+  /** Changes the job's priority. */
   async changePriority({
     priority = 0,
     lifo,
@@ -290,7 +301,10 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     this.priority = priority
   }
 
-  /** Returns 1 while the caller holds the job, and otherwise 0. */
+  /**
+   * Extends the job's lock by `duration` milliseconds. Returns 1 if the caller holds the job, and otherwise
+   * 0.
+   */
   async extendLock(token: string, duration: number): Promise<number> {
     const data = await this.#home.data()
     const entry = await data.find(this.id)
@@ -299,7 +313,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return 1
   }
 
-  /** The processor then throws a `DelayedError`. */
+  /** Delays an active job until `timestamp`. The processor must then throw a `DelayedError`. */
   async moveToDelayed(timestamp: number, token?: string): Promise<void> {
     checkMs('timestamp', timestamp)
     await this.#leave('moveToDelayed', token, 'delayed', (entry, { nowMs }) => {
@@ -308,13 +322,19 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     })
   }
 
-  /** The processor then throws a `WaitingError`. Returns how long the queue stays rate limited. */
+  /**
+   * Moves an active job back to waiting. The processor must then throw a `WaitingError`. Returns the
+   * remaining rate-limit time in milliseconds.
+   */
   async moveToWait(token?: string): Promise<number> {
     await this.#leave('moveJobFromActiveToWait', token, 'waiting', (entry) => refund(entry).toWaiting(true))
     return (await (await this.#home.data()).link.status()).heldForMs
   }
 
-  /** If it returns true, the processor throws a `WaitingChildrenError`. */
+  /**
+   * Makes an active job wait for its children. If it returns true, the processor must throw a
+   * `WaitingChildrenError`.
+   */
   moveToWaitingChildren(
     token: string,
     { child }: { readonly child?: JobsOptions['parent'] } = {},
@@ -325,7 +345,9 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     )
   }
 
-  /** It never fetches a next job, and so resolves with an empty list. */
+  /**
+   * Completes an active job. Unlike BullMQ, it never fetches the next job, and resolves with an empty array.
+   */
   moveToCompleted(returnValue: ReturnType, token: string, _fetchNext = true): Promise<Any> {
     return this.#traced('complete', async () => {
       const data = await this.#home.data()
@@ -344,7 +366,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     })
   }
 
-  /** Retries the job if it has attempts left. */
+  /** Fails the current attempt. The job is retried if it has attempts left. */
   async moveToFailed(error: Error, token: string, _fetchNext = false): Promise<Any> {
     const data = await this.#home.data()
     this.failedReason = error.message
@@ -371,7 +393,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return (await resultOf(this.#home, this, queueEvents, ttl)) as ReturnType
   }
 
-  /** What its children returned, by `PREFIX:QUEUE:ID`. */
+  /** Returns the results of the job's children, keyed by `<prefix>:<queue>:<id>`. */
   getChildrenValues<Value = Any>(): Promise<Record<string, Value>> {
     return this.#outcomes('processed')
   }
@@ -384,10 +406,12 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return this.#outcomes('ignored')
   }
 
+  /** Lists the job's children by outcome. */
   getDependencies(pages: DependenciesOpts = {}): Promise<Dependencies> {
     return this.#run((edit, place) => dependenciesOf(edit, place, pages))
   }
 
+  /** Counts the job's children by outcome. */
   getDependenciesCount(
     kinds: Partial<Record<DependencyKind, boolean>> = {},
   ): Promise<Record<DependencyKind, number>> {

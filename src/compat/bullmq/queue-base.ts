@@ -41,7 +41,7 @@ const keepAliveMs = 60_000
 
 type Events = Record<string, Any[]>
 
-/** What queues, workers and the like have in common. */
+/** The base class of queues, workers and event listeners. */
 export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> extends EventEmitter<Events> {
   readonly name: string
   readonly qualifiedName: string
@@ -71,12 +71,12 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     return `${this.qualifiedName}:${type}`
   }
 
-  /** Only reads flows, for Bull Board. It has no Redis client. */
+  /** Returns a minimal backend with which Bull Board reads flows. It has no Redis client. */
   getBackend(): Any {
     return flowBackend(this)
   }
 
-  /** A listener's exception is an `error` event, and harms no job. An error without a listener is logged. */
+  /** Emits an event. A listener's exception becomes an `error` event, which is logged if nobody listens. */
   override emit(event: string, ...values: Any[]): boolean {
     try {
       return super.emit(event, ...values)
@@ -99,11 +99,15 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     return this.#data
   }
 
+  /** Resolves once the connection is ready. */
   async waitUntilReady(): Promise<void> {
     await this.data()
   }
 
-  /** Idempotent. The store is closed with its last user, unless it was given open. */
+  /**
+   * Closes this object. The last user of a connection closes it too, unless you passed an open `Althing`.
+   * Idempotent.
+   */
   close(): Promise<void> {
     this.closing ??= this.#close()
     return this.closing

@@ -11,16 +11,16 @@ import type { JobEnd } from './job-result.ts'
 import { QueueBase, type QueueBaseOptions } from './queue-base.ts'
 
 export interface QueueEventsOptions extends QueueBaseOptions {
-  /** Default true. */
+  /** Whether to start immediately. If false, call `run()`. Default true. */
   readonly autorun?: boolean
-  /** Go on after this event. Default: only what happens from now on. */
+  /** Resumes after the event with this id. Default: only new events. */
   readonly lastEventId?: string
 }
 
 const retryMs = 500
 const recentMax = { ends: 1_000, chars: 16 * 1024 }
 
-/** Tells what happens in a queue, whichever process does it. */
+/** Emits the events of a queue from all processes. */
 export class QueueEvents extends QueueBase<QueueEventsOptions> {
   readonly #watching = createDeferred<void>()
   readonly #recentEnds = new Map<string, JobEnd>()
@@ -35,7 +35,7 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
     if (options.autorun !== false) this.run().catch((error: unknown) => this.report(error))
   }
 
-  /** Resolves when it is closed. */
+  /** Starts listening, and resolves when this object is closed. */
   run(): Promise<void> {
     if (this.#running !== undefined) return Promise.reject(new Error('Queue Events is already running.'))
     this.#running = detached(() => this.#run())
@@ -43,7 +43,7 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
     return this.#running
   }
 
-  /** If it runs, no event is missed from then on. */
+  /** Resolves once connected. If it is running, it receives all later events. */
   override async waitUntilReady(): Promise<void> {
     await (this.#running === undefined ? this.data() : this.#watching.promise)
   }
@@ -105,7 +105,7 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
 
 /** Publishes events of your own to every `QueueEvents` of a queue. */
 export class QueueEventsProducer extends QueueBase {
-  /** The fields arrive as texts. */
+  /** Publishes a custom event. Listeners receive its fields as strings. */
   async publishEvent<T extends { eventName: string }>(
     { eventName, ...fields }: T,
     _maxEvents?: number,

@@ -23,18 +23,19 @@ import { QueueBase, type QueueBaseOptions } from './queue-base.ts'
 import { meterCounts } from './telemetry.ts'
 import { workerNameMark } from './worker-options.ts'
 
-/** The reading half of a queue. Ranges include both ends, and -1 is the last place. */
+/** The query methods of a queue. Index ranges are inclusive, and -1 means the last job. */
 export class QueueGetters<
   Data,
   Result,
   Name extends string,
   Options extends QueueBaseOptions,
 > extends QueueBase<Options> {
+  /** Returns the job with this id, or `undefined` if it does not exist. */
   getJob(jobId: string): Promise<Job<Data, Result, Name> | undefined> {
     return Job.fromId(this, jobId)
   }
 
-  /** The range applies to each type. */
+  /** Lists the jobs in the given states. The index range applies to each state separately. */
   async getJobs(
     types?: readonly JobType[] | JobType,
     start = 0,
@@ -108,6 +109,7 @@ export class QueueGetters<
     return this.getJobCountByTypes('failed')
   }
 
+  /** Counts the jobs in each of the given states. */
   async getJobCounts(...types: JobType[]): Promise<Record<string, number>> {
     const status = await (await this.data()).link.status()
     return Object.fromEntries(typesIn(types).map((type) => [type, countOf(status, type)]))
@@ -117,12 +119,12 @@ export class QueueGetters<
     return Object.values(await this.getJobCounts(...types)).reduce((sum, count) => sum + count, 0)
   }
 
-  /** Jobs that have not begun. */
+  /** Counts the jobs that have not started. */
   count(): Promise<number> {
     return this.getJobCountByTypes('waiting', 'delayed', 'prioritized', 'waiting-children')
   }
 
-  /** Reads the jobs of each priority but 0. */
+  /** Counts the waiting jobs of each priority. For priorities other than 0, this reads the jobs. */
   async getCountsPerPriority(priorities: readonly number[]): Promise<Record<string, number>> {
     const { link } = await this.data()
     const counts: Record<string, number> = {}
@@ -135,6 +137,7 @@ export class QueueGetters<
     return counts
   }
 
+  /** Returns the job's current state, or `'unknown'` if it does not exist. */
   async getJobState(jobId: string): Promise<JobState | 'unknown'> {
     return (await (await this.data()).find(jobId))?.bullState ?? 'unknown'
   }
@@ -212,7 +215,10 @@ export class QueueGetters<
     return (await readLimits(await this.data())).rate ?? null
   }
 
-  /** How long the queue stays rate limited. If it is not: 0 with `maxJobs` or a global limit, and otherwise -2. */
+  /**
+   * Returns the remaining rate-limit time in milliseconds. If the queue is not limited now, it returns 0 when
+   * `maxJobs` or a global limit is set, and otherwise -2.
+   */
   async getRateLimitTtl(maxJobs?: number): Promise<number> {
     const { heldForMs } = await (await this.data()).link.status()
     return heldForMs > 0 || maxJobs || (await this.getGlobalRateLimit()) ? heldForMs : -2

@@ -32,6 +32,7 @@ import { checkedRepeat, type RepeatOptions, type RepeatStrategy } from './repeat
 import { type Trace, traced } from './telemetry.ts'
 
 export interface QueueOptions extends QueueBaseOptions {
+  /** Options that apply to every job, unless the job overrides them. */
   readonly defaultJobOptions?: DefaultJobOptions
   readonly settings?: { readonly repeatStrategy?: RepeatStrategy }
 }
@@ -63,6 +64,16 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     return { ...this.jobsOpts }
   }
 
+  /**
+   * Adds a job to the queue.
+   *
+   * @example
+   * ```ts
+   * import { Queue } from 'althing/bullmq'
+   * const queue = new Queue('mail', { connection: 'file:./data' })
+   * await queue.add('welcome', { to: 'ada' }, { attempts: 3 })
+   * ```
+   */
   add(name: NameType, data: DataType, opts?: JobsOptions): Promise<Job<DataType, ResultType, NameType>> {
     return traced(this, { operation: 'add', target: `${this.name}.${name}` }, async (trace) => {
       const job = await Job.create<DataType, ResultType, NameType>(
@@ -77,7 +88,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     })
   }
 
-  /** Atomic if it fits one step of the engine. */
+  /** Adds several jobs, atomically if they fit in one of the engine's transactions. */
   addBulk(jobs: readonly BulkJob<DataType, NameType>[]): Promise<Job<DataType, ResultType, NameType>[]> {
     return traced(this, { operation: 'addBulk' }, async (trace) => {
       trace?.set({ 'job.bulk.names': jobs.map(({ name }) => name), 'job.bulk.count': jobs.length })
@@ -86,7 +97,10 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     })
   }
 
-  /** Returns the next job. A schedule without any further time changes nothing, and returns nothing. */
+  /**
+   * Creates or updates a job scheduler, and returns its next job. If the schedule has no future occurrence,
+   * it changes nothing and returns `undefined`.
+   */
   upsertJobScheduler(
     id: string,
     repeatOpts: RepeatOptions,
@@ -115,6 +129,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     })
   }
 
+  /** Removes a job scheduler, and returns whether it existed. */
   async removeJobScheduler(id: string): Promise<boolean> {
     const data = await this.data()
     const wasNative = data.hasNativeSchedulers && (await removeNativeScheduler(data, id))
@@ -122,10 +137,12 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     return (await data.editor.run((edit) => removeScheduler(edit, place), schedulerLane(id))) || wasNative
   }
 
+  /** Appends a line to the job's log, and returns the number of lines. */
   addJobLog(jobId: string, logRow: string, keepLogs?: number): Promise<number> {
     return Job.addJobLog(this, jobId, logRow, keepLogs)
   }
 
+  /** Stores the job's progress. */
   async updateJobProgress(jobId: string, progress: JobProgress): Promise<void> {
     await this.#traced('updateJobProgress', (data) =>
       data.editJob(jobId, 'updateProgress', (entry) => {
@@ -135,7 +152,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     this.emit('progress', jobId, progress)
   }
 
-  /** Returns 1, or 0 if no job has this id. */
+  /** Frees a deduplication id. Returns 1, or 0 if no job has it. */
   removeDeduplicationKey(id: string): Promise<number> {
     return this.#traced('removeDeduplicationKey', async ({ editor, name }) =>
       Number(await editor.run((edit) => freeId(edit, name, id))),
@@ -152,11 +169,13 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     this.emit('paused')
   }
 
+  /** Resumes a paused queue. */
   async resume(): Promise<void> {
     await this.#traced('resume', (data) => data.configure({ isPaused: false }, 'resumed'))
     this.emit('resumed')
   }
 
+  /** Limits the number of active jobs across all workers. */
   async setGlobalConcurrency(concurrency: number): Promise<void> {
     await changeLimits(await this.data(), { concurrency: wholeNumber('concurrency', concurrency, 0) })
   }
@@ -165,6 +184,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     await changeLimits(await this.data(), { concurrency: undefined })
   }
 
+  /** Limits all workers together to `max` job starts per `duration` milliseconds. */
   async setGlobalRateLimit(max: number, duration: number): Promise<void> {
     await changeLimits(await this.data(), { rate: checkedRate({ max, duration }) })
   }
@@ -173,19 +193,19 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     await changeLimits(await this.data(), { rate: undefined })
   }
 
-  /** No worker starts a job for this long. */
+  /** Stops all workers from starting jobs for this many milliseconds. */
   rateLimit(expireTimeMs: number): Promise<void> {
     return this.#traced('rateLimit', (data) => holdQueue(data, expireTimeMs))
   }
 
-  /** Returns 1 if the queue was rate limited. */
+  /** Lifts the current rate limiting. Returns 1 if the queue was rate limited. */
   async removeRateLimitKey(): Promise<number> {
     const leftMs = await this.getRateLimitTtl()
     await this.rateLimit(0)
     return Number(leftMs > 0)
   }
 
-  /** Every job has a state here, so there are none. */
+  /** Does nothing, because Althing never leaves orphaned jobs. */
   removeOrphanedJobs(_count?: number, _limit?: number): Promise<number> {
     return Promise.resolve(0)
   }
@@ -205,7 +225,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     return withDefaults({ version, paused: await this.isPaused() }, { concurrency, ...rate })
   }
 
-  /** Returns 1, or 0 if the job or one of its children is active. */
+  /** Removes a job and, by default, its children. Returns 1, or 0 if any of them is active. */
   async remove(jobId: string, { removeChildren = true } = {}): Promise<number> {
     const isRemoved = await this.#traced('remove', (data) => removeJob(data, jobId, removeChildren))
     if (isRemoved) this.emit('removed', jobId)

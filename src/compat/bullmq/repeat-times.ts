@@ -8,7 +8,7 @@ type Moment = Date | string | number
 export interface RepeatOptions {
   /** A cron expression. */
   readonly pattern?: string | undefined
-  /** In milliseconds. The first job runs at once. */
+  /** The interval in milliseconds. The first job runs immediately. */
   readonly every?: number | undefined
   /** Time zone of the pattern. Default: that of the process. */
   readonly tz?: string | undefined
@@ -16,11 +16,11 @@ export interface RepeatOptions {
   readonly endDate?: Moment | undefined
   /** The most jobs that the scheduler adds. */
   readonly limit?: number | undefined
-  /** How many of them count as added. */
+  /** The initial iteration count, which counts towards `limit`. */
   readonly count?: number | undefined
   /** With a pattern: the first job runs at once. */
   readonly immediately?: boolean | undefined
-  /** With `every`: jobs run this long after its multiples. */
+  /** Shifts the jobs of an `every` schedule by this many milliseconds. */
   readonly offset?: number | undefined
 }
 

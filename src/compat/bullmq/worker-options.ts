@@ -10,11 +10,11 @@ import type { SandboxSettings } from './sandbox/sandbox-pool.ts'
 export interface WorkerOptions extends QueueBaseOptions, SandboxSettings {
   /** Shown in `job.processedBy` and `queue.getWorkers()`. */
   readonly name?: string
-  /** Jobs at a time in this worker. Default 1. */
+  /** The maximum number of jobs that this worker runs at once. Default 1. */
   readonly concurrency?: number
-  /** Jobs started in so many milliseconds, over all workers of the queue. */
+  /** Limits job starts to `max` per `duration` milliseconds, across all workers. */
   readonly limiter?: RateLimit
-  /** Default true. */
+  /** Whether to start immediately. If false, call `run()`. Default true. */
   readonly autorun?: boolean
   readonly removeOnComplete?: KeepJobs
   readonly removeOnFail?: KeepJobs
@@ -27,16 +27,19 @@ export interface WorkerOptions extends QueueBaseOptions, SandboxSettings {
   readonly skipLockRenewal?: boolean
   /** Leaves stalled jobs to other workers. */
   readonly skipStalledCheck?: boolean
-  /** A job that stalls more often fails. Default 1. */
+  /** How often a job may stall before it fails. Default 1. */
   readonly maxStalledCount?: number
-  /** A job that starts more often fails. */
+  /** How often a job may start before it fails. Default: no limit. */
   readonly maxStartedAttempts?: number
   /** How many seconds `getNextJob` waits. Default 5. */
   readonly drainDelay?: number
-  /** This and the following options have no effect: workers are notified, and do not poll. */
+  /** Accepted for compatibility with BullMQ. It has no effect. */
   readonly stalledInterval?: number
+  /** Accepted for compatibility with BullMQ. It has no effect. */
   readonly lockRenewTime?: number
+  /** Accepted for compatibility with BullMQ. It has no effect. */
   readonly runRetryDelay?: number
+  /** Accepted for compatibility with BullMQ. It has no effect. */
   readonly maximumRateLimitDelay?: number
 }
 

@@ -37,13 +37,22 @@ export type Processor<DataType = Any, ResultType = Any, NameType extends string 
 
 const movedErrors = new Set(['DelayedError', 'WaitingError', 'WaitingChildrenError'])
 
-/** Runs the jobs of a queue. A processor given as a file runs in child processes or threads. */
+/**
+ * Runs the jobs of a queue. A processor given as a file runs in child processes or threads.
+ *
+ * @example
+ * ```ts
+ * import { Worker } from 'althing/bullmq'
+ * const worker = new Worker('mail', async (job) => console.log(job.data), { connection: 'file:./data' })
+ * worker.on('error', console.error)
+ * ```
+ */
 export class Worker<
   DataType = Any,
   ResultType = Any,
   NameType extends string = string,
 > extends QueueBase<WorkerOptions> {
-  /** Set once the worker is ready. */
+  /** The worker's id. It is empty until the worker is ready. */
   id = ''
   readonly #processor: Processor<Any, unknown, Any> | undefined
   readonly #sandboxes: SandboxPool | undefined
@@ -93,13 +102,14 @@ export class Worker<
     this.#allow()
   }
 
+  /** Resolves once the connection is ready. */
   override async waitUntilReady(): Promise<void> {
     await this.data()
     await this.#opened
     await (this.#source ?? this.#fetcher?.source)?.joined.promise
   }
 
-  /** Resolves when the worker is closed or paused. */
+  /** Starts processing jobs, and resolves when the worker is closed or paused. */
   async run(): Promise<void> {
     if (this.#processor === undefined) throw new Error('No process function is defined.')
     if (this.isRunning()) throw new Error('Worker is already running.')
@@ -122,7 +132,7 @@ export class Worker<
     return this.#isPaused
   }
 
-  /** This worker takes no more jobs. Resolves when its active jobs have ended, unless it is not to wait. */
+  /** Stops this worker from taking jobs. Waits for its active jobs unless `doNotWaitActive` is true. */
   async pause(doNotWaitActive = false): Promise<void> {
     if (this.#isPaused) return
     this.#isPaused = true
@@ -143,13 +153,13 @@ export class Worker<
     return Promise.resolve()
   }
 
-  /** Resolves when the active jobs have ended. With `force` it resolves at once, and they stall. */
+  /** Closes the worker after its active jobs finish. With `force`, it closes immediately and they stall. */
   override close(force = false): Promise<void> {
     this.#isForced ||= force
     return super.close()
   }
 
-  /** For applications that end their jobs with `job.moveToCompleted` and `job.moveToFailed`. */
+  /** Fetches a job for manual processing. Finish it with `job.moveToCompleted` or `job.moveToFailed`. */
   async getNextJob(
     token: string,
     { block = true }: { readonly block?: boolean } = {},
@@ -172,12 +182,12 @@ export class Worker<
     for (const id of this.#source?.holds.keys() ?? []) this.cancelJob(id, reason)
   }
 
-  /** See `queue.rateLimit`. */
+  /** Stops all workers from starting jobs for this many milliseconds. */
   async rateLimit(expireTimeMs: number): Promise<void> {
     await holdQueue(await this.data(), expireTimeMs)
   }
 
-  /** Every worker recovers stalled jobs once it is ready. */
+  /** Exists for compatibility with BullMQ. Workers recover stalled jobs without this call. */
   startStalledCheckTimer(): Promise<void> {
     return this.waitUntilReady()
   }

@@ -8,14 +8,14 @@ import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 import { onOwnLease } from '../leases/own-lease.ts'
 import { randomId } from './names.ts'
 
-/** A program runs a recipe on this store without guarantees that the recipe needs, as its code has accepted. */
+/** Records that a process runs a block without guarantees that it needs, as allowed by `accept`. */
 export interface AcceptedWeakness {
   readonly recipe: string
-  /** What it needs, what the store lacks, and what was accepted. */
+  /** The required guarantees that the engine lacks. */
   readonly missing: readonly Guarantee[]
-  /** Who it is, in its own words: host and process. */
+  /** The host and process that accepted them. */
   readonly program: string
-  /** By the program's clock: milliseconds since 1970. */
+  /** When they were accepted, in Unix milliseconds on that process's clock. */
   readonly sinceMs: number
 }
 
@@ -37,7 +37,10 @@ export interface AcceptanceNoticesOptions {
   readonly program: string
 }
 
-/** Tells everybody, in the store itself, what this program has accepted, for as long as it runs: so it is seen by those who look at the store with the doctor or the console. */
+/**
+ * Publishes the missing guarantees that this process accepts, so that `althing doctor` and the console can
+ * show them.
+ */
 export class AcceptanceNotices {
   readonly #options: AcceptanceNoticesOptions
   readonly #closing = new AbortController()
@@ -47,7 +50,7 @@ export class AcceptanceNotices {
     this.#options = options
   }
 
-  /** Returns at once, and never fails: a store that is away is told when it is back. */
+  /** Publishes a notice in the background, and retries through outages. It never throws. */
   publish(recipe: string, missing: readonly Guarantee[]): void {
     const { store, world, program } = this.#options
     world.logger.log(
@@ -65,7 +68,7 @@ export class AcceptanceNotices {
     this.#told.push(this.#tell({ recipe, missing, program, sinceMs }))
   }
 
-  /** Takes everything back. Idempotent. */
+  /** Removes this process's notices. Idempotent. */
   async close(): Promise<void> {
     this.#closing.abort()
     await Promise.all(this.#told)
@@ -84,7 +87,7 @@ export class AcceptanceNotices {
   }
 }
 
-/** What programs that run now have accepted on this store. Entries that cannot be read are left out. */
+/** Lists the missing guarantees that running processes have accepted. Unreadable entries are skipped. */
 export async function acceptedWeaknesses(
   store: Store,
   options: ReadOptions = {},

@@ -2,13 +2,13 @@ import { Ambient } from '../base/ambient.ts'
 import type { TraceContext } from '../contracts/trace-context.ts'
 import { isHeadSampling } from '../contracts/tracing.ts'
 
-/** What a request brought along for all calls that are made on its behalf. */
+/** The deadline, retry budget and trace that a request passes on to all its downstream calls. */
 export interface CallScope {
-  /** On the monotonic clock. `Infinity`: none. */
+  /** The deadline in milliseconds on the monotonic clock, or `Infinity` for none. */
   readonly deadlineMs: number
-  /** Retries that all calls together may still make: else each layer would multiply those of the layer above. */
+  /** The retry budget that all downstream calls share, which prevents retry storms. */
   retriesLeft: number
-  /** Fires when nobody waits for the answer any more: the time is up, or the client has left. */
+  /** Fires when the deadline passes or the client disconnects. */
   readonly signal?: AbortSignal
   readonly trace?: TraceContext | undefined
 }
@@ -52,7 +52,7 @@ export function currentScope(): CallScope | undefined {
   return value instanceof BoundedScope ? value.scope : value
 }
 
-/** `undefined`: the work has no scope, though the code that starts it may have one. */
+/** Runs `work` in the given scope. Pass `undefined` to detach it from the current one. */
 export function withinScope<T>(scope: CallScope | undefined, work: () => T): T {
   // Before Node.js 24 every promise of the process costs more once a scope was entered.
   if (scope === scopes.value) return work()

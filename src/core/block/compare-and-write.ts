@@ -4,7 +4,7 @@ import type { Compare, Fence, KeyValue, Operation, Store, WriteOptions } from '.
 
 export type { WriteOptions }
 
-/** `althing/coordination` exports this as `WriteOptions`: programs read its `fence` as a single one. */
+/** Write options with a single fence. `althing/coordination` exports this type as `WriteOptions`. */
 export interface SingleFenceOptions extends WriteOptions {
   readonly fence?: Fence
 }

@@ -2,9 +2,9 @@ export { type FencedTxnRequest, fenceCompare, fencedTxn, staleToken } from '../c
 export type { Fence } from '../contracts/store.ts'
 
 /**
- * What a hold shows to a resource outside the store (`guards/`), so that it can tell a former holder from the present ones. A fence will do where
- * one at a time holds the right. `kind` `'shared'`: a read hold, one of many. `'member'`: a permit of a semaphore; the tokens in `live` are those that
- * held at revision `asOf`, and the only ones that the resource has to admit as far as that revision tells.
+ * A fencing token in the form that external resources check. `kind` is absent for an exclusive holder,
+ * `'shared'` for a read lock, and `'member'` for a semaphore permit. For permits, `live` lists all holders'
+ * tokens at revision `asOf`.
  */
 export type FenceStamp =
   | { readonly token: number; readonly kind?: undefined }

@@ -1,7 +1,7 @@
 import { refusal } from '../contracts/errors.ts'
 import type { Store, StoreCapabilities } from '../contracts/store.ts'
 
-/** A guarantee of a store that a recipe can need, by the name under which a caller may accept its absence. */
+/** A guarantee that a block can require of an engine. List it in `accept` to run without it. */
 export type Guarantee =
   | 'linearizable'
   | 'durable'
@@ -24,15 +24,15 @@ const holds: Readonly<Record<Guarantee, (capabilities: StoreCapabilities) => boo
 /** Every guarantee, by its name. */
 export const guarantees = Object.keys(holds) as readonly Guarantee[]
 
-/** What a recipe needs: data, so that pages and commands can show it. */
+/** The guarantees and features that a block requires of an engine. */
 export interface Requirements {
   readonly recipe: string
   readonly needs: readonly Guarantee[]
-  /** An optional part of an engine, without which it cannot run. */
+  /** An optional engine feature that the block cannot run without. */
   readonly uses?: 'openLog' | 'openBlobs' | 'openShards'
 }
 
-/** Those of its needs that an engine with these capabilities does not meet. */
+/** Returns the required guarantees that an engine with these capabilities lacks. */
 export function missingGuarantees(
   capabilities: StoreCapabilities,
   { needs }: Requirements,
@@ -46,8 +46,8 @@ export function isBestEffort({ bestEffort }: StoreCapabilities, recipe: string):
 }
 
 /**
- * Throws `missing-guarantee` when the store lacks something of `requirements.needs` that is not in `accept`. `details.missing` lists
- * the names, which are those to put into `accept` by who can live without.
+ * Throws `missing-guarantee` if the store lacks a required guarantee that is not in `accept`.
+ * `details.missing` lists their names.
  */
 export function assertGuarantees(
   store: Store,

@@ -3,28 +3,36 @@ import { endTxn, type EndWrites } from '../store/user-txn.ts'
 import type { ExclusiveHold } from './exclusive-hold.ts'
 import { type Fence, type FencedTxnRequest, fenceCompare, staleToken } from './fencing.ts'
 
-/** What a program has of a right that the store knows of: a lock, permits, a leadership, a run of a schedule. */
+/** Something held under a lease and a fencing token: a lock, permits, a leadership or a cron run. */
 export interface Right {
   /**
-   * Fires with the cause (`lost`) before another can have the right, unless an operator took it by force: then as soon as the store reports
-   * it, and transactions under the fence have been refused from that moment on. Does not fire when it is given up.
+   * Fires with a `lost` error before another process can take over. After a forced release, it fires as soon
+   * as the store reports it. It does not fire on a normal release.
    */
   readonly lost: AbortSignal
-  /** Monotonic time until which it is held as far as is known now. */
+  /** Returns the time until which ownership is currently certain, in milliseconds on the monotonic clock. */
   validUntilMs(): number
-  /** A transaction of `operations` that the store refuses once this is not held. */
+  /** Builds a transaction that applies these writes only while you are still the holder. */
   guard(operations: readonly Operation[]): TxnRequest
+  /** Builds a transaction that applies these writes only while you are still the holder. */
   guard(writes: EndWrites): TxnRequest
-  /** Applies a `store.transaction()` or a request under the fence. Rejects with `stale-token`, nothing changed, when this is not held any more. */
+  /**
+   * Runs a fenced transaction. If you are no longer the holder, it changes nothing and rejects with
+   * `stale-token`.
+   */
   txn(request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
+  /**
+   * Runs a fenced transaction. If you are no longer the holder, it changes nothing and rejects with
+   * `stale-token`.
+   */
   txn(transaction: TxnRequest, options?: CallOptions): Promise<TxnReply>
 }
 
-/** A right that is one key in the store. */
+/** A lock, permit, leadership or cron run that a single store key represents. */
 export interface KeyRight extends Right {
-  /** Key and token, for the option `fence` of a write and for resources of one's own. */
+  /** The key and fencing token. Pass it as the `fence` option of a write, or to an external resource. */
   readonly fence: Fence
-  /** Added to any transaction on the same store, makes the store refuse it once this is not held. */
+  /** Returns a transaction condition that is true only while you are the holder. */
   compare(): Compare
 }
 

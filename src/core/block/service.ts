@@ -14,28 +14,19 @@ export interface ServiceOptions {
   readonly store: Store
   /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: World
-  /** Default: one of its own, closed with the service. Share one among the services of a process. */
+  /**
+   * Renews the service's leases. Share one among a process's services. Default: a private keeper that closes
+   * with the service.
+   */
   readonly keeper?: LeaseKeeper
-  /** Missing guarantees of the store that the caller can live without. */
+  /** Guarantees that you choose to do without if the engine lacks them. Default: none. */
   readonly accept?: readonly Guarantee[]
 }
 
 /**
- * What all blocks on a store have in common. A new one says its name, what it needs of the store, and how each thing that it hands out is given up:
- *
- *     export class Parkings extends Service {
- *       constructor(options: ServiceOptions) {
- *         super('parkings', parkingRequirements, options)
- *       }
- *
- *       async park(name: string): Promise<Car> {
- *         const car = ...
- *         this.held.set(car, () => car.leave())
- *         return car
- *       }
- *     }
- *
- * Its public methods are published as operations (`althing.parkings.park`): see `core/contracts/tracing.ts`.
+ * The base class of all blocks. A subclass passes its name and requirements to `super`, and registers a
+ * cleanup function in `held` for each resource that it hands out. Its public methods are traced as
+ * `althing.<name>.<method>`.
  */
 export abstract class Service {
   protected readonly store: Store
@@ -63,7 +54,7 @@ export abstract class Service {
     for (const type of [new.target, ...handles]) traceMethods(block, type)
   }
 
-  /** Drains all that `service` has at work, and rejects with the first failure once all have ended. */
+  /** Drains all of a service's workers. Rejects with the first failure after all have ended. */
   static async drain(service: Service): Promise<void> {
     const ends = await Promise.allSettled(
       [...service.atWork].map(async (each: { drain?(): unknown }) =>
@@ -73,7 +64,7 @@ export abstract class Service {
     for (const end of ends) if (end.status === 'rejected') throw end.reason
   }
 
-  /** Ends waits (`closed`) and gives up all that is held. Idempotent. */
+  /** Releases everything that the service holds, and rejects pending calls with `closed`. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= keepingAlive(this.world, this.#close())
     return this.#closed

@@ -10,126 +10,151 @@ import type { CallOptions } from './store.ts'
  */
 export interface Blobs {
   readonly capabilities: BlobCapabilities
-  /** Reads `body` no faster than it can be stored. When `body` throws, the call rejects with that very error, and nothing is changed. `conflict` when a condition fails. */
+  /**
+   * Stores a blob, and reads `body` with backpressure. If `body` throws, the call rejects with that error and
+   * changes nothing. Rejects with `conflict` if a condition fails.
+   */
   put(key: string, body: BlobBody, options?: PutBlobOptions): Promise<BlobInfo>
+  /** Returns a blob's metadata, or `undefined` if it does not exist. */
   head(key: string, options?: CallOptions): Promise<BlobInfo | undefined>
-  /** `not-found`; `conflict` when `ifMatch` fails. */
+  /** Reads a blob. Rejects with `not-found` if it does not exist, or `conflict` if `ifMatch` fails. */
   get(key: string, options?: GetBlobOptions): Promise<BlobContent>
-  /** In the order of the keys' UTF-8. */
+  /** Lists blobs in the UTF-8 byte order of their keys. */
   list(options?: ListBlobsOptions): Promise<BlobList>
-  /** Deleting what is not there is no error, unless `ifMatch` is given (`conflict`). */
+  /** Deletes a blob. A missing blob is not an error, unless `ifMatch` is set (`conflict`). */
   delete(key: string, options?: CallOptions & Pick<BlobConditions, 'ifMatch'>): Promise<void>
 
-  /** A blob in parts, which may be sent in any order and by several programs. Calls about an upload that has ended reject with `not-found`. */
+  /**
+   * Starts a multipart upload. Several processes may send its parts, in any order. Once it ends, calls that
+   * name it reject with `not-found`.
+   */
   beginUpload(key: string, options?: CallOptions & BlobAttributes): Promise<BlobUpload>
-  /** `number` is 1 to 10,000. A part replaces an earlier one of its number. */
+  /** Uploads a part, numbered from 1 to 10,000. It replaces any earlier part with that number. */
   putPart(upload: UploadName, number: number, body: BlobBody, options?: PutPartOptions): Promise<BlobPart>
+  /** Lists the parts uploaded so far. */
   listParts(upload: UploadName, options?: CallOptions): Promise<readonly BlobPart[]>
-  /** Makes the blob of these parts, in rising order, and ends the upload. `invalid-argument` when one is missing, has another `etag`, or is too small and not the last. */
+  /**
+   * Assembles the blob from these parts, given in ascending order. Rejects with `invalid-argument` if a part
+   * is missing, has a different `etag`, or is too small and not the last.
+   */
   completeUpload(
     upload: UploadName,
     parts: readonly PartName[],
     options?: CallOptions & BlobConditions,
   ): Promise<BlobInfo>
+  /** Cancels a multipart upload, and discards its parts. */
   abortUpload(upload: UploadName, options?: CallOptions): Promise<void>
-  /** By key, and then by their start. */
+  /** Lists unfinished uploads, sorted by key and then by start time. */
   listUploads(prefix?: string, options?: CallOptions): Promise<readonly BlobUpload[]>
 
-  /** Where the engine can fence: for a day from now, writes that carry this name with a lower token are refused with `stale-token`. So is this call. */
+  /**
+   * For the next day, rejects calls that carry this fence name and a lower token with `stale-token`. Present
+   * only on engines with fencing.
+   */
   raiseFence?(fence: BlobFence, options?: CallOptions): Promise<void>
-  /** Where the engine knows: the stretches of a blob, in order, and the running machines that hold them intact. `not-found`. */
+  /**
+   * Returns a blob's byte ranges and the live hosts that store each, or rejects with `not-found`. Not all
+   * engines have it.
+   */
   locate?(key: string, options?: CallOptions): Promise<readonly BlobLocation[]>
-  /** Where the engine is a cluster's own nodes. */
+  /** Administers block storage. Present only on an Althing cluster. */
   readonly admin?: BlockAdmin
-  /** Calls under way reject with `closed`. Idempotent. */
+  /** Closes the client. Calls in flight reject with `closed`. Idempotent. */
   close(): Promise<void>
 }
 
 export interface BlobCapabilities {
-  /** Where an acknowledged blob is before the acknowledgement. */
+  /** How durably a write is stored before it is acknowledged. */
   readonly durability: 'memory' | 'disk' | 'replicated'
   /** `ifMatch` and `ifAbsent` are checked at the moment of the write. Otherwise they are refused with `missing-guarantee`. */
   readonly conditionalWrites: boolean
   /** Damaged bytes never reach a reader: a read fails with `corrupt` instead. */
   readonly verifiesReads: boolean
-  /** Of each part but the last. */
+  /** The minimum size of each upload part except the last, in bytes. */
   readonly partBytesMin: number
 }
 
-/** The engine does not keep a chunk once it has asked for the next one, or the call has ended. */
+/**
+ * A blob's content. You may reuse a chunk's buffer once the engine asks for the next chunk, or the call ends.
+ */
 export type BlobBody = Uint8Array | AsyncIterable<Uint8Array>
 
 export interface BlobAttributes {
-  /** Printable ASCII. */
+  /** The media type, such as `image/png`, in printable ASCII. */
   readonly contentType?: string
-  /** Names of `a-z`, `0-9`, `_` and `-`; values of any text. */
+  /** Custom metadata. Names may contain `a-z`, `0-9`, `_` and `-`. */
   readonly metadata?: Readonly<Record<string, string>>
 }
 
 export interface BlobInfo extends BlobAttributes {
   readonly key: string
   readonly size: number
-  /** Differs between different contents. Without quotes. */
+  /** An unquoted entity tag, which changes with the content. */
   readonly etag: string
-  /** Wall clock. */
+  /** When the blob was written, in Unix milliseconds. */
   readonly modifiedMs: number
 }
 
 export interface BlobConditions {
-  /** Only if the blob exists and has this `etag`. */
+  /** Proceeds only if the blob exists with this `etag`. */
   readonly ifMatch?: string
-  /** Only if there is no such blob. */
+  /** Writes only if the blob does not exist. */
   readonly ifAbsent?: boolean
 }
 
-/** The name of an exclusive right, and its fencing token. */
+/** The name of a lock or other exclusive resource, and its fencing token. */
 export interface BlobFence {
   readonly name: string
   readonly token: number
 }
 
 export interface PutPartOptions extends CallOptions {
-  /** The `etag` is the MD5 of the bytes, in hex, as S3's clients expect; a blob of such parts gets S3's form too. It costs time. */
+  /** Computes S3-compatible MD5 entity tags, which is slower. Default false. */
   readonly md5?: boolean
 }
 
 export interface PutBlobOptions extends PutPartOptions, BlobAttributes, BlobConditions {
-  /** See {@link Blobs.raiseFence}. An engine without that passes it over. */
+  /**
+   * Rejects the write if this token is stale (see {@link Blobs.raiseFence}). Engines without fencing ignore
+   * it.
+   */
   readonly fence?: BlobFence
 }
 
 export interface GetBlobOptions extends CallOptions, Pick<BlobConditions, 'ifMatch'> {
-  /** Default 0. At or beyond the end, the body is empty. */
+  /** The first byte to read. At or beyond the end, the body is empty. Default 0. */
   readonly offset?: number
-  /** At most so many bytes. Default: all. */
+  /** The maximum number of bytes to read. Default: all. */
   readonly length?: number
 }
 
 export interface BlobContent {
-  /** Of the whole blob. */
+  /** The metadata of the whole blob, even if only a range was read. */
   readonly info: BlobInfo
   /**
-   * To be read once; leave the loop to give it up. It holds nothing before it is read. Its chunks are the reader's. It never mixes two versions: when the blob is
-   * replaced or deleted meanwhile, it goes on, or throws `not-found`.
+   * The content, which can be iterated once; leave the loop to cancel. If the blob is replaced or deleted
+   * meanwhile, it continues with the old version or throws `not-found`.
    */
   readonly body: AsyncIterable<Uint8Array>
 }
 
 export interface ListBlobsOptions extends CallOptions {
   readonly prefix?: string
-  /** Keys that have it behind the prefix are summed up in `prefixes`, up to and with it. */
+  /**
+   * Groups keys like folders: keys that contain the delimiter after `prefix` are rolled up into `prefixes`.
+   */
   readonly delimiter?: string
-  /** Only keys and prefixes that are greater. */
+  /** Lists only keys and prefixes that sort after this one. */
   readonly after?: string
-  /** Of blobs and prefixes together: 1 to 1,000, the default. */
+  /** The maximum number of blobs and prefixes together, from 1 to 1,000. Default 1,000. */
   readonly limit?: number
 }
 
 export interface BlobList {
-  /** A list need not tell their attributes. */
+  /** The matching blobs. Their content type and custom metadata may be omitted. */
   readonly blobs: readonly BlobInfo[]
   readonly prefixes: readonly string[]
-  /** There may be more: give this as `after`. */
+  /** Pass this as `after` to fetch the next page. */
   readonly next?: string
 }
 
@@ -157,15 +182,15 @@ export interface BlobLocation {
   readonly length: number
   /** Host names or addresses, without ports. */
   readonly hosts: readonly string[]
-  /** Of those hosts, as far as they name one. */
+  /** The zones of those hosts that have one. */
   readonly zones: readonly string[]
 }
 
-/** Bounds of every engine. */
+/** Blob limits that apply on every engine. */
 export const blobLimits = {
-  /** Of a key's UTF-8. */
+  /** The maximum size of a key, in bytes. */
   keyBytesMax: 1_024,
-  /** Content type, names and values together. */
+  /** The maximum size of the content type and metadata together, in bytes. */
   attributeBytesMax: 2_048,
   partsMax: 10_000,
   listedMax: 1_000,

@@ -3,45 +3,56 @@ import type { CallOptions } from './store.ts'
 
 /** How a cluster keeps the blocks of its blobs. */
 export interface BlockSettings {
-  /** Copies of a block: 1 to 9. A write is acknowledged with fewer only while there are no more nodes to take it, and never with fewer than two (one on a single node). */
+  /**
+   * The number of replicas per block, from 1 to 9. If too few nodes are available, writes succeed with fewer,
+   * but need at least two (one on a single node).
+   */
   readonly replicas: number
-  /** A multiple of 64 KiB, at most 64 MiB. */
+  /** The block size in bytes: a multiple of 64 KiB, up to 64 MiB. */
   readonly blockBytes: number
-  /** The copies of a node that has not answered for so long are made anew. */
+  /** A node's replicas are rebuilt elsewhere after it has been unreachable for this many milliseconds. */
   readonly deadAfterMs: number
-  /** For repair, balancing, decommissioning and erasure coding together. */
+  /** The bandwidth limit shared by repair, rebalancing, decommissioning and erasure coding. */
   readonly repairBytesPerSecond: number
-  /** An older block is stored as six data and three parity pieces, if nine nodes answer. 0: never. */
+  /**
+   * Blocks older than this many milliseconds are erasure-coded (6+3), if nine nodes are up. 0 disables it.
+   */
   readonly coldAfterMs: number
-  /** Each node checks all its blocks so often, ... */
+  /** How often each node verifies all its blocks, in milliseconds. */
   readonly scrubEveryMs: number
-  /** ... and reads no faster than this for it. */
+  /** The read rate limit for verifying blocks. */
   readonly scrubBytesPerSecond: number
-  /** Each node looks so often for files that are missing, and deletes those that were of no use the time before. */
+  /**
+   * How often each node looks for missing and unused files, in milliseconds. A file found unused twice is
+   * deleted.
+   */
   readonly tidyEveryMs: number
 }
 
 export interface BlockNodeStatus extends NodeLocation {
   readonly id: number
   readonly address: string
-  /** `silent`: it does not answer, but is not dead yet. `full`: it takes no more blocks. `leaving`: its blocks are on their way to others. */
+  /**
+   * `silent` is unreachable but not yet declared dead, `full` accepts no more blocks, and `leaving` is being
+   * decommissioned.
+   */
   readonly state: 'up' | 'full' | 'silent' | 'dead' | 'leaving'
-  /** Copies and pieces that it should hold. */
+  /** The number of replicas and erasure-coded fragments assigned to the node. */
   readonly pieces: number
   readonly usedBytes: number
-  /** Of its file system. Absent while it does not answer. */
+  /** The free space on the node's file system. Absent while it is unreachable. */
   readonly freeBytes?: number
-  /** While it does not answer: for how long, as far as the present leader has seen. */
+  /** How long the current leader has been unable to reach the node, in milliseconds. */
   readonly silentForMs?: number
 }
 
 export interface BlockRepair {
   readonly block: string
   readonly reason: 'repair' | 'decommission' | 'spread' | 'balance' | 'encode'
-  /** The nodes that fetch it. */
+  /** The nodes that receive the block. */
   readonly to: readonly number[]
   readonly bytes: number
-  /** Since it began. */
+  /** How long the repair has been running, in milliseconds. */
   readonly forMs: number
 }
 
@@ -49,37 +60,40 @@ export interface BlocksStatus {
   readonly settings: BlockSettings
   readonly nodes: readonly BlockNodeStatus[]
   readonly blocks: number
-  /** Of these: erasure-coded. */
+  /** The number of erasure-coded blocks. */
   readonly coded: number
-  /** Of these: readable, but a copy or piece is missing, damaged, or on a node that does not answer. */
+  /** The number of readable blocks with a missing, damaged or unreachable replica or fragment. */
   readonly degraded: number
-  /** Of these: too few copies or pieces are intact and on nodes that answer. */
+  /** The number of blocks with too few intact, reachable replicas or fragments to be read. */
   readonly unreadable: number
-  /** Keys of blobs with such a block: at most 100. */
+  /** The keys of up to 100 blobs that have an unreadable block. */
   readonly unreadableKeys: readonly string[]
-  /** Of all blocks, and of all their copies and pieces. */
+  /** The size of all blocks, before replication. */
   readonly bytes: number
+  /** The size of all replicas and fragments. */
   readonly storedBytes: number
-  /** Under way. */
+  /** The repairs in progress. */
   readonly repairs: readonly BlockRepair[]
-  /** Blocks with work that waits or is under way, and its bytes. */
+  /** The number of blocks with a queued or running repair. */
   readonly pending: number
   readonly pendingBytes: number
-  /** Why some of this work failed in the last seconds. It is tried again. */
+  /** The error of a repair that failed in the last few seconds. The repair is retried. */
   readonly repairProblem?: string
 }
 
 export interface ScrubReport {
   readonly node: number
-  /** Absent: it did not answer. */
+  /** The node's results. Absent if it did not answer. */
   readonly checked?: { readonly pieces: number; readonly bytes: number; readonly damaged: number }
 }
 
-/** For operators: all of it needs the right `admin`. Repair needs none of these calls. */
+/**
+ * Administers a cluster's block storage. Every call needs the `admin` permission. Repair runs automatically.
+ */
 export interface BlockAdmin {
   status(options?: CallOptions): Promise<BlocksStatus>
-  /** Changes the settings that are given, and resolves with all. */
+  /** Changes the given settings, and returns all settings. */
   configure(settings: Partial<BlockSettings>, options?: CallOptions): Promise<BlockSettings>
-  /** Every node checks all its blocks now, at full speed. What it finds is repaired afterwards. It takes as long as it takes. */
+  /** Verifies all blocks on all nodes now, without a rate limit. Damage is repaired afterwards. */
   scrub(options?: CallOptions): Promise<readonly ScrubReport[]>
 }

@@ -152,9 +152,9 @@ export type Outcome = 'none' | 'unknown'
 export interface AlthingErrorOptions {
   readonly outcome?: Outcome
   readonly cause?: unknown
-  /** Overrides the code's own answer to "may the same call be tried again?". */
+  /** Overrides the error code's default for whether a retry may succeed. */
   readonly retryable?: boolean
-  /** Plain JSON values that say more: limits, revisions, names. */
+  /** Machine-readable context, such as limits, revisions and names. */
   readonly details?: Readonly<Record<string, unknown>>
 }
 
@@ -166,9 +166,13 @@ const brand = Symbol.for('althing.error')
 export class AlthingError extends Error {
   override readonly name = 'AlthingError'
   readonly [brand] = true
+  /** A stable code that identifies the kind of error. */
   readonly code: ErrorCode
+  /** Whether a retry may succeed. For writes, check `outcome` first. */
   readonly retryable: boolean
+  /** For a failed write: `'none'` if it was not applied, or `'unknown'` if it may have been. */
   readonly outcome: Outcome | undefined
+  /** Machine-readable context, such as limits, revisions and names. */
   readonly details: Readonly<Record<string, unknown>> | undefined
 
   constructor(code: ErrorCode, message: string, options: AlthingErrorOptions = {}) {
@@ -179,7 +183,7 @@ export class AlthingError extends Error {
     this.details = options.details
   }
 
-  /** Plain JSON: errors cross processes. The inverse of {@link errorFromJson}. */
+  /** Serializes the error. {@link errorFromJson} restores it. */
   toJSON(): ErrorJson {
     return {
       code: this.code,
@@ -199,13 +203,26 @@ export interface ErrorJson {
   readonly details?: Readonly<Record<string, unknown>>
 }
 
-/** Works across copies of the package, where `instanceof` would not. */
+/**
+ * Checks for an `AlthingError`, optionally with a given code. Unlike `instanceof`, it works across copies of
+ * the package.
+ *
+ * @example
+ * ```ts
+ * import { isAlthingError } from 'althing'
+ * try {
+ *   await althing.store.put('owner', 'ada', { ifRevision: 0 })
+ * } catch (error) {
+ *   if (!isAlthingError(error, 'conflict')) throw error
+ * }
+ * ```
+ */
 export function isAlthingError(error: unknown, code?: ErrorCode): error is AlthingError {
   if (typeof error !== 'object' || error === null || !(brand in error)) return false
   return code === undefined || (error as AlthingError).code === code
 }
 
-/** What came from elsewhere is taken as far as it is what it should be. */
+/** Restores an error from its `toJSON()` form. It tolerates malformed fields. */
 export function errorFromJson(json: ErrorJson): AlthingError {
   const { outcome, details, retryable } = json
   const message: unknown = json.message
@@ -217,7 +234,7 @@ export function errorFromJson(json: ErrorJson): AlthingError {
   })
 }
 
-/** The same failure, with `outcome` stated: for a layer that knows better than the one below what may have happened. */
+/** Returns the same error with the given `outcome`. */
 export function withOutcome(error: AlthingError, outcome: Outcome): AlthingError {
   if (error.outcome === outcome) return error
   return new AlthingError(error.code, error.message, {
@@ -228,7 +245,7 @@ export function withOutcome(error: AlthingError, outcome: Outcome): AlthingError
   })
 }
 
-/** The error of a call that was refused: nothing has been changed. `details`: as in {@link AlthingErrorOptions}. */
+/** Creates an error for a call that changed nothing (`outcome: 'none'`). */
 export function refusal(
   code: ErrorCode,
   message: string,
@@ -237,7 +254,7 @@ export function refusal(
   return new AlthingError(code, message, { outcome: 'none', details })
 }
 
-/** For `catch`: an error with this code gives `instead`. Others are thrown again. */
+/** Creates a `catch` handler that returns `instead` for errors with this code, and rethrows all others. */
 export function ifError<const Value = undefined>(
   code: ErrorCode,
   instead?: Value,
@@ -248,7 +265,7 @@ export function ifError<const Value = undefined>(
   }
 }
 
-/** `invalid-argument` in its one form: what is wrong, what was given, what is allowed. Nothing has been changed. */
+/** Creates an `invalid-argument` error that names the field, the given value and the allowed values. */
 export function invalidArgument(field: string, given: unknown, allowed: string): AlthingError {
   // A field may be named after what was given.
   const name = cut(field)
@@ -262,7 +279,7 @@ function cut(text: string): string {
   return text.length > 120 ? `${text.slice(0, 117)}...` : text
 }
 
-/** Any failure as an `AlthingError`: a foreign one becomes `internal`, with outcome unknown. */
+/** Converts any error to an `AlthingError`. Other errors become `internal`, with outcome `unknown`. */
 export function asAlthingError(error: unknown): AlthingError {
   if (isAlthingError(error)) return error
   const message = errorText(error)

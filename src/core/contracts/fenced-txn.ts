@@ -11,12 +11,12 @@ import type {
   WriteOptions,
 } from './store.ts'
 
-/** A transaction with this comparison is refused by the store itself once the right has ended. */
+/** Returns a transaction condition that holds only while the fence is valid. */
 export function fenceCompare(fence: Fence): Compare {
   return { target: 'createRevision', key: fence.key, op: '=', value: fence.token }
 }
 
-/** A transaction under a fence. `else` is taken only by who still holds the right, and may only read. */
+/** A fenced transaction. Its `else` branch may only read, and applies only while the fence is valid. */
 export interface FencedTxnRequest {
   readonly compare?: readonly Compare[]
   readonly then?: readonly Operation[]
@@ -24,8 +24,8 @@ export interface FencedTxnRequest {
 }
 
 /**
- * Applies `request` if the right is held (all of them, where several are given), by the store's own order. Rejects with `stale-token` (nothing changed) when it
- * is not; a comparison of the request's own that fails is no error: `succeeded` is false.
+ * Runs a transaction if all fences are valid, and otherwise rejects with `stale-token`. If one of the
+ * request's own conditions fails, it resolves with `succeeded: false`.
  */
 export async function fencedTxn(
   store: Pick<Store, 'txn'>,

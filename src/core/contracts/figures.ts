@@ -24,7 +24,16 @@ const nameRule = "a letter and up to 99 more letters, digits, '_' or '.', withou
 /** The nodes say these of each figure. */
 const ownLabels: ReadonlySet<string> = new Set(['cluster', 'node', 'service'])
 
-/** Counts something of your business: orders, euros. Costs next to nothing while the program is not traced. Throws `invalid-argument`. */
+/**
+ * Increments a custom counter by `by` (default 1). It costs almost nothing while tracing is off.
+ * @throws `invalid-argument` if the name, amount or labels are invalid.
+ *
+ * @example
+ * ```ts
+ * import { count } from 'althing'
+ * count('orders', 1, { country: 'de' })
+ * ```
+ */
 export function count(name: string, by = 1, labels: FigureLabels = noLabels): void {
   if (typeof name !== 'string' || !nameForm.test(name)) throw invalidArgument('name', name, nameRule)
   if (!Number.isFinite(by) || by < 0) throw invalidArgument('by', by, 'a number, 0 or more')

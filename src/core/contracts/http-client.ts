@@ -24,7 +24,7 @@ export interface HttpCall {
 export interface HttpAnswer {
   readonly status: number
   readonly headers: HttpHeaders
-  /** To be read to its end, or cancelled: its connection waits for that. */
+  /** The response body. Read it to the end or cancel it, to free the connection. */
   readonly body: ReadableStream<Uint8Array>
   /** The whole body, in place of {@link HttpAnswer.body}. */
   text(): Promise<string>

@@ -1,22 +1,12 @@
 import type { AlthingError } from './errors.ts'
 
 /**
- * The data path of an HTTP gateway, as part of the world: a reverse proxy for HTTP and WebSocket that carries bytes and decides nothing.
- * Where a request goes, whether a failure is tried again and what a refusal says is decided by a {@link ProxyHandler}, which does no I/O.
- *
- *     client <-> HttpProxyServer <-> instance
- *                  |      ^
- *          begin, failed, |
- *         answered, ended | forward | refuse
- *                  v      |
- *                ProxyExchange (one per request)
- *
- * What the data path sees to by itself: hop-by-hop fields are not passed on (RFC 9110, 7.6.1), bodies and heads are bounded, both sides' pace is
- * kept (a slow reader stops the writer), a message that is not well formed is answered with 400 and its connection closed, and a reply that breaks off is
- * seen by the client as broken off.
+ * The data plane of the gateway: an HTTP and WebSocket reverse proxy. A {@link ProxyHandler} decides routing
+ * and retries. The proxy strips hop-by-hop headers, limits message sizes, applies backpressure, and rejects
+ * malformed requests with 400.
  */
 export interface HttpProxyHost {
-  /** Rejects with `unavailable` when the address cannot be taken. */
+  /** Starts the proxy. Rejects with `unavailable` if the address cannot be bound. */
   listen(options: HttpProxyOptions, handler: ProxyHandler): Promise<HttpProxyServer>
 }
 
@@ -25,49 +15,60 @@ export interface HttpProxyOptions {
   readonly address: string
   /** A request's body over this is refused with 413. Default 16 MiB. */
   readonly requestBodyBytesMax?: number
-  /** Bodies up to this are held until the reply's head has come, so that they can be sent again. Default 64 KiB. */
+  /** Request bodies up to this size are buffered so that they can be retried. Default 64 KiB. */
   readonly replayBytesMax?: number
   /** Client connections at once; past it new ones are closed. Default 65,536. */
   readonly clientConnectionsMax?: number
   /** Connections to one instance for plain requests; past it requests wait for up to `replyTimeoutMs`. Default 4,096. */
   readonly instanceConnectionsMax?: number
-  /** Default 2000. */
+  /** The timeout for connecting to an instance, in milliseconds. Default 2,000. */
   readonly connectTimeoutMs?: number
-  /** From the last byte of the request to the head of the reply. Default 30,000. */
+  /** The timeout from the end of the request to the response headers, in milliseconds. Default 30,000. */
   readonly replyTimeoutMs?: number
-  /** Longest silence inside a reply's body. Default 300,000 (a stream of server-sent events must send something that often). */
+  /**
+   * The idle timeout within a response body, including server-sent events, in milliseconds. Default 300,000.
+   */
   readonly bodyTimeoutMs?: number
-  /** For a client to send the head of a request (20 s at most), and its longest silence inside the body. Default 60,000. */
+  /**
+   * The idle timeout within a request body, in milliseconds. It also limits the time for request headers, up
+   * to 20 seconds. Default 60,000.
+   */
   readonly requestTimeoutMs?: number
   /** Serves HTTPS: HTTP/2 for clients that know it, else HTTP/1.1. Default: plain HTTP/1.1. */
   readonly tls?: ServerTls
 }
 
 export interface ServerTls {
-  /** A client gets the first that is valid for the host it names; the first of all when none is, or it names none. */
+  /**
+   * The server's certificates. A client gets the first that matches its SNI host name, or else the first in
+   * the list.
+   */
   readonly certificates: readonly ServerCertificate[]
 }
 
-/** PEM: paths of files, which are read again when they have changed, or the texts themselves. The certificate comes with those between it and the authority. */
+/** A PEM certificate chain and its key, as strings or file paths. Files are reloaded when they change. */
 export type ServerCertificate =
   | { readonly certFile: string; readonly keyFile: string }
   | { readonly cert: string; readonly key: string }
 
 export interface HttpProxyServer {
-  /** `host:port` as bound. */
+  /** The bound address, as `host:port`. */
   readonly address: string
   /** Instances that may still be called. Idle connections to all others are closed; busy ones when they are done. */
   retain(addresses: ReadonlySet<string>): void
   /**
-   * Takes no new connections, tells clients to leave the ones they have, and waits for requests and tunnels under way. Idle connections get a moment for a
-   * request that is on its way. What is left after `withinMs` is cut. Idempotent.
+   * Stops accepting connections, and waits for the requests and tunnels in flight. Those left after
+   * `withinMs` are closed. Idempotent.
    */
   drain(withinMs: number): Promise<void>
-  /** Cuts everything. Idempotent. */
+  /** Closes all connections immediately. Idempotent. */
   close(): Promise<void>
 }
 
-/** Fields by lower-case name; several of one name are joined by `, ` (`set-cookie`: a list). */
+/**
+ * HTTP headers by lower-case name. Repeated headers are joined with `, `, except `set-cookie`, which is an
+ * array.
+ */
 export type HttpHeaders = Readonly<Record<string, string | readonly string[] | undefined>>
 
 export interface ProxyRequest {
@@ -81,7 +82,7 @@ export interface ProxyRequest {
   readonly isUpgrade: boolean
   /** The client's connection is secured by TLS. */
   readonly isSecure?: boolean
-  /** `1.0`, `1.1` or `2`. */
+  /** The HTTP version: `1.0`, `1.1` or `2`. */
   readonly httpVersion?: string
 }
 
@@ -94,15 +95,15 @@ export interface ProxyHandler {
 export interface ProxyExchange {
   /** Set while something about the request must be found out first, such as whether its token is genuine. Never rejects. */
   readonly ready?: Promise<void> | undefined
-  /** Where to send the request now, or what to refuse it with. A promise never rejects. */
+  /** Decides whether to forward or reject the request. It must not reject. */
   next(): ProxyStep | Promise<ProxyStep>
   /** The last attempt failed before any byte of a reply was passed on. */
   failed(failure: AttemptFailure): void
-  /** The attempt has waited for its `hedgeAfterMs`: a second instance that is asked too. `undefined`: none. */
+  /** Called after `hedgeAfterMs`. Returns a second instance to send the request to, or `undefined`. */
   hedge?(): ForwardStep | undefined
-  /** One of two attempts is over: it failed, or the other's reply began first. The other one is the last attempt from now on. */
+  /** Called when one of two hedged attempts fails or loses. The other continues. */
   dropped?(which: 'first' | 'hedge', failure: AttemptFailure | undefined): void
-  /** The head of a reply came and is being passed on. 101 for a tunnel that is up. */
+  /** Called when the response headers arrive. The status is 101 for an established tunnel. */
   answered(status: number): void
   ended(end: ExchangeEnd): void
 }
@@ -116,7 +117,7 @@ export type ProxyStep =
       readonly address: string
       /** Path and query for the instance. Default: as the client sent them. */
       readonly target?: string
-      /** In place of the data path's own bound. */
+      /** Overrides the proxy's `replyTimeoutMs` for this attempt. */
       readonly replyTimeoutMs?: number
       /** Ends the attempt while no reply has begun: it has failed with `timeout`. */
       readonly signal?: AbortSignal
@@ -137,12 +138,15 @@ export type ProxyStep =
 export interface AttemptFailure {
   /** `connect`: nothing was sent, so the instance cannot have acted. `reply`: the request was sent, in part or whole, and no reply's head came. */
   readonly phase: 'connect' | 'reply'
-  /** `too-large`: the head of the reply is over the data path's bound, which another instance's would be too. */
+  /** The kind of failure. `too-large` means that the response headers exceed the proxy's limit. */
   readonly kind: 'refused' | 'timeout' | 'reset' | 'malformed' | 'too-large'
   readonly message: string
   /** The request, body included, can be sent again. */
   readonly canReplay: boolean
-  /** The instance closed a kept connection just as the request came: this says nothing of its health, and a new connection may serve. */
+  /**
+   * True if the instance closed an idle keep-alive connection as the request was sent. A new connection may
+   * succeed.
+   */
   readonly wasIdle: boolean
   /** The gateway itself had no free file descriptor. */
   readonly isLocal?: boolean

@@ -1,14 +1,12 @@
 import type { CallOptions, Compare, Fence, KeyRange, Operation } from './store.ts'
 
 /**
- * The queue contract: jobs in states, changed in batches where the data are. `blocks/queues/model` is its reference. Retries, dependencies, repeats and the
- * recovery of a dead worker's jobs are written once, above it.
- *
- * Names of queues, jobs, keys and workers are key segments (ASCII, without `/`). Other texts are opaque, well-formed and free of NUL. Times are whole milliseconds
- * by the engine's clock. A queue exists from its first change. Calls are linearizable, and fail as those of the store do.
+ * The low-level job storage that an engine implements. Retries, dependencies and schedules are built on top
+ * of it. Calls are linearizable. Names are ASCII without `/`, other strings are well-formed and free of NUL,
+ * and times are integer milliseconds on the engine's clock.
  */
 export interface JobStore {
-  /** So many jobs can be added or changed by one atomic step; more are refused with `too-large`. */
+  /** The maximum number of jobs in one atomic step. More fail with `too-large`. */
   readonly atomicJobsMax: number
   /** The jobs are not among the store's keys, so a copy of the keys lacks them. */
   readonly isBesideKeys?: true
@@ -22,15 +20,18 @@ export interface JobStore {
     ids: readonly string[],
     options?: CallOptions,
   ): Promise<readonly (StoredJob | undefined)[]>
-  /** Costs as much as the page and its offset, whatever the backlog. */
+  /** Returns a page of jobs. Its cost depends on the page size and offset, not on the backlog. */
   list(queue: string, query: JobQuery, options?: CallOptions): Promise<StoredJobPage>
-  /** Does not read the backlog. */
+  /** Returns a queue's counts and settings, without scanning its jobs. */
   status(queue: string, options?: CallOptions): Promise<QueueStatus>
-  /** In ascending order. */
+  /** Lists the queue names in ascending order. */
   queues(options?: CallOptions): Promise<readonly string[]>
   /** Starts with `watching`, and ends when the signal fires. Without `after` it starts now; `0-0` is the oldest event that is kept. */
   events(queue: string, options: JobEventsOptions): AsyncIterable<JobEventBatch>
-  /** Tells workers when to look. Notices may be spurious; after any that may have been lost, and once it listens, both kinds are sent. Returns what stops it. */
+  /**
+   * Subscribes to wake-up notices for workers, and returns a function that unsubscribes. Notices may be
+   * spurious. Both kinds are sent on subscribing, and whenever one may have been lost.
+   */
   listen(queue: string, hear: (notice: QueueNotice) => void): () => void
   /** A condition for the store's transactions: the queue has no job of this id, in any state. */
   isAbsent(queue: string, id: string): Compare
@@ -53,7 +54,10 @@ export type EndedState = 'completed' | 'cancelled' | 'dead'
 export interface StoredJob {
   readonly id: string
   readonly state: StoredState
-  /** Differs after every claim and change, and from that of any earlier job of this id. Becoming due leaves it alone. */
+  /**
+   * Changes with every claim and update, but not when the job becomes due. It is never reused for the same
+   * id.
+   */
   readonly version: number
   /** Its place in line: lower comes first. Only comparisons within a queue mean something. */
   readonly order: number
@@ -61,26 +65,32 @@ export interface StoredJob {
   readonly priority: number
   /** Jobs of one key share its limits. Empty: none. */
   readonly key: string
-  /** Every claim adds one. */
+  /** The number of times the job has been claimed. */
   readonly attempts: number
   /** When it is due (`delayed`), was claimed (`active`) or ended; otherwise 0. */
   readonly atMs: number
-  /** Of an active job; otherwise empty. */
+  /** The worker that runs the job, or an empty string if it is not active. */
   readonly worker: string
-  /** Of an active job, and greater than that of its earlier deliveries; otherwise 0. */
+  /** A number that increases with each delivery, or 0 if the job is not active. */
   readonly delivery: number
-  /** Until then `trim` spares it, and once completed or cancelled it is not replaced. */
+  /**
+   * The job's id is reserved until this time: it is not trimmed, and a completed or cancelled job is not
+   * replaced.
+   */
   readonly uniqueUntilMs: number
-  /** What was added. */
+  /** The job's encoded header and payload. */
   readonly body: string
-  /** What happened to it since. Like the body, it may be as large as a value of the store, less 16 KiB. */
+  /**
+   * The job's encoded progress, result and failure. Like `body`, it is limited to the store's value size
+   * minus 16 KiB.
+   */
   readonly note: string
 }
 
 export interface ClaimedJob extends StoredJob {
   /**
-   * Holds in the store's transactions and reads of one key exactly while this delivery lasts. Its token is greater than the store's revision before the claim, and
-   * than those of the queue's earlier claims in other calls.
+   * A fence that is valid exactly while this delivery lasts. Its token exceeds the store's revision before
+   * the claim, and the tokens of earlier claim calls on this queue.
    */
   readonly fence: Fence
 }
@@ -88,8 +98,8 @@ export interface ClaimedJob extends StoredJob {
 export interface JobStep {
   readonly commands: readonly JobCommand[]
   /**
-   * All or nothing: refused unless every job is added and every change finds its job as expected, judged by the state before the step. It names a job at most once,
-   * and has no claim. Otherwise each job and each change succeeds or is passed over by itself.
+   * Applies all commands or none, based on the state before the step. An atomic step cannot claim jobs or
+   * name a job twice. By default, each addition and change succeeds or is skipped separately.
    */
   readonly isAtomic?: boolean
   /** Conditions and writes of the store, which make the step atomic and commit with it. */
@@ -143,13 +153,18 @@ export type JobReply =
 export interface ClaimReply {
   readonly type: 'claim'
   readonly jobs: readonly ClaimedJob[]
-  /** With fewer jobs than asked for: after this time a claim may give more, without a notice. */
+  /**
+   * If fewer jobs were claimed than requested: milliseconds after which more may be available without a
+   * notice.
+   */
   readonly retryAfterMs?: number | undefined
-  /** A rate applies. A start counts against it at once, but ages only from the job's next change, since the answer may have been slow to arrive. */
+  /**
+   * True if a rate limit applies. A start counts immediately, and its window begins at the job's next change.
+   */
   readonly isRated: boolean
 }
 
-/** What is left out stays as it is; for a new job it is 0 or empty. */
+/** Job fields to set. Omitted fields are unchanged, or 0 or empty for a new job. */
 interface JobFields {
   readonly priority?: number
   readonly attempts?: number
@@ -158,18 +173,21 @@ interface JobFields {
   readonly delayMs?: number
   /** With `delayed`, in place of `delayMs`: the moment when it is due. With an ended state: when it ended, by default now. */
   readonly atMs?: number
-  /** In line. `back-when-due` and `front-when-due` are for delayed jobs. A new job goes to the back; a changed one keeps its place. */
+  /**
+   * The job's position in the queue. The `when-due` values are for delayed jobs. By default, a new job goes
+   * to the back and an updated job keeps its position.
+   */
   readonly place?: 'front' | 'back' | 'front-when-due' | 'back-when-due'
   /** The text of its event. A change that keeps the state has an event only with this. */
   readonly event?: string
 }
 
 export interface JobToAdd extends JobFields {
-  /** Default: the queue's next number that no job has as its id, from 1. */
+  /** The job's id. Default: the queue's next unused number, starting at 1. */
   readonly id?: string
   readonly body: string
   readonly key?: string
-  /** Default `waiting`. */
+  /** The initial state. Default `waiting`. */
   readonly state?: Exclude<StoredState, 'active'>
   readonly uniqueForMs?: number
   /** It takes the place of a dead job of its id, or of a completed or cancelled one that is no longer unique. */
@@ -185,7 +203,7 @@ export interface JobChange extends JobFields {
   readonly body?: string
 }
 
-/** At most `max` starts in any stretch of `perMs`. A start may count for a twentieth of that longer. */
+/** Allows at most `max` job starts in any window of `perMs`. A start may count for up to 5% longer. */
 export interface Rate {
   readonly max: number
   readonly perMs: number
@@ -202,10 +220,12 @@ export interface QueueLimits {
 }
 
 export interface QueueChange {
-  /** Replaces all limits. Starts that were counted stay so. */
+  /** Replaces all limits. Earlier starts still count towards the rate limits. */
   readonly limits?: QueueLimits
   readonly isPaused?: boolean
-  /** Nothing is claimed for this long. 0 ends that, and forgets the aging starts of the queue's own rate. */
+  /**
+   * Blocks claims for this many milliseconds. 0 lifts the block, and resets the queue's rate-limit window.
+   */
   readonly holdMs?: number
   /** Sets these entries; `null` removes one. */
   readonly meta?: Readonly<Record<string, string | null>>
@@ -222,7 +242,7 @@ export interface QueueStatus {
   readonly prioritized: number
   /** Jobs with attempts above 0. */
   readonly retrying: { readonly waiting: number; readonly delayed: number }
-  /** Jobs that were ever added; that went from `active` to `completed` or were removed under `ifDelivery`; that went from `active` to `delayed` or `dead`. */
+  /** The lifetime totals of jobs added, jobs completed and attempts failed. */
   readonly totals: { readonly added: number; readonly completed: number; readonly failed: number }
   /** How many active jobs each worker has. */
   readonly workers: Readonly<Record<string, number>>
@@ -239,28 +259,31 @@ export interface QueueStatus {
 /** Waiting jobs come by priority, then order; delayed ones by time, then order; blocked and active ones by order; ended ones by time, then as they ended. */
 export interface JobQuery {
   readonly state: StoredState
-  /** A page of large jobs may be shorter. */
+  /** The maximum page size. A page of large jobs may be shorter. */
   readonly limit: number
   readonly isDescending?: boolean
   readonly cursor?: string | undefined
   readonly offset?: number
-  /** Of waiting jobs, both included. */
+  /** Matches only waiting jobs in this inclusive priority range. */
   readonly priority?: { readonly min: number; readonly max: number }
-  /** Of active jobs. */
+  /** Matches only the active jobs of this worker. */
   readonly worker?: string
 }
 
 export interface StoredJobPage {
   readonly jobs: readonly StoredJob[]
-  /** Absent where nothing follows. */
+  /** The cursor for the next page. Absent on the last page. */
   readonly cursor?: string | undefined
 }
 
-/** `work`: a claim that came back short may now give more, or an earlier time. `taken`: a job has left `active` by a change without `ifDelivery`. */
+/**
+ * A hint for workers. `work` means that more jobs may be available, and `taken` that an active job was taken
+ * from its worker.
+ */
 export type QueueNotice = 'work' | 'taken'
 
 export interface JobEventsOptions {
-  /** A position. */
+  /** Starts after the event at this position. Default: only new events. */
   readonly after?: string | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -272,16 +295,16 @@ export type JobEventBatch =
 
 /** A job was added, changed its state, or was changed with a text; or a text was emitted. */
 export interface StoredJobEvent {
-  /** Two numbers, as in `12-3`. */
+  /** The event's position in the stream, such as `12-3`. */
   readonly position: string
-  /** Empty for `emit`. */
+  /** The job's id. It is empty for a custom event. */
   readonly id: string
-  /** Absent for a new job, and for `emit`. */
+  /** The job's previous state. Absent for a new job or a custom event. */
   readonly from?: StoredState | undefined
-  /** Absent for `emit`. */
+  /** The job's new state. Absent for a custom event. */
   readonly to?: StoredState | 'removed' | undefined
-  /** Of the job afterwards. */
+  /** The number of times the job has been claimed. */
   readonly attempts: number
-  /** As given; of a claim, the worker. */
+  /** The event text given with the change. For a claim, it is the worker's name. */
   readonly text: string
 }

@@ -1,8 +1,8 @@
 import { invalidArgument } from './errors.ts'
 
-/** Where a node stands. Nodes that name no region, or no zone, are taken to share it with nobody. */
+/** A node's failure domain. A node without a region or zone counts as having its own. */
 export interface NodeLocation {
-  /** Far from other regions, and may be lost as a whole. */
+  /** The node's geographic region, which may fail as a whole. */
   readonly region?: string
   /** A rack or data centre within the region. */
   readonly zone?: string

@@ -9,7 +9,10 @@ import type { CallOptions } from './store.ts'
  */
 export interface Log {
   readonly capabilities: LogCapabilities
-  /** Makes the topic, or gives one that exists these settings. `conflict` when it exists with another number of partitions. */
+  /**
+   * Creates a topic, or updates its settings. Rejects with `conflict` if it exists with a different number of
+   * partitions.
+   */
   create(topic: TopicSettings, options?: CallOptions): Promise<void>
   /** All topics, in the order of their names. */
   topics(options?: CallOptions): Promise<readonly TopicSettings[]>
@@ -22,9 +25,9 @@ export interface Log {
    * transaction on. `compacted` when the offset is before the start (`details.start`), and `future-revision` when it is past the high watermark.
    */
   read(from: Partition, request: ReadRequest, options?: CallOptions): Promise<ReadReply>
-  /** As of some moment during the call. */
+  /** Returns a partition's offsets and open transactions. */
   state(of: Partition, options?: CallOptions): Promise<PartitionState>
-  /** Where a reader starts to get all records of `timeMs` or later, and no earlier one; the high watermark when there is none. */
+  /** Returns the offset of the first record at or after `timeMs`, or the high watermark if there is none. */
   offsetAt(of: Partition, timeMs: number, options?: CallOptions): Promise<number>
   /** Deletes the records before `offset`, which becomes the start. An offset before the start changes nothing; one past the high watermark is `future-revision`. */
   trim(of: Partition, offset: number, options?: CallOptions): Promise<void>
@@ -37,13 +40,16 @@ export interface Log {
   readonly native?: NativeTransactions
   /** Present where other clients and tools manage the topics too. */
   readonly shared?: SharedTopics
-  /** Ends calls under way (`closed`). Idempotent. */
+  /** Closes the client. Calls in flight reject with `closed`. Idempotent. */
   close(): Promise<void>
 }
 
-/** What an engine guarantees, as data. */
+/** The guarantees and features of a log engine. */
 export interface LogCapabilities {
-  /** Where records are before `acks: 'quorum'` is answered. `'buffered'`: with the servers, which sync their disks later. */
+  /**
+   * How durably records are stored before `acks: 'quorum'` is acknowledged. `'buffered'` means that the
+   * servers sync their disks later.
+   */
   readonly durability: 'memory' | 'buffered' | 'disk' | 'quorum-disk'
   /** An append that is repeated with the same {@link ProducerStamp} is stored once. Without `fencing`, only when the same log repeats it. */
   readonly idempotence: boolean
@@ -61,7 +67,7 @@ export interface LogCapabilities {
   readonly similarNames?: boolean
 }
 
-/** A setting that the engine cannot keep is refused with `missing-guarantee`. */
+/** A topic's configuration. Settings that the engine does not support fail with `missing-guarantee`. */
 export interface TopicSettings {
   /** 1 to 200 of `A-Z`, `a-z`, `0-9`, `.`, `_` and `-`, the first a letter or digit. */
   readonly name: string
@@ -71,57 +77,61 @@ export interface TopicSettings {
   /** The oldest records of a partition that holds more than this are deleted, some time later. Default: never. */
   readonly retentionBytes?: number
   /**
-   * Records are deleted, some time later, once a newer one has their key; a record without a value then deletes its key, and goes after a day. Offsets stay as they are.
-   * Every record needs a key.
+   * Enables log compaction, which eventually keeps only the latest record of each key. Every record then
+   * needs a key. A record without a value is a tombstone, and is removed after a day. Offsets do not change.
    */
   readonly compact?: boolean
 }
 
 export interface Partition {
   readonly topic: string
-  /** From 0. */
+  /** The partition number, starting at 0. */
   readonly partition: number
 }
 
 export interface NewRecord {
   readonly key?: Uint8Array
-  /** Absent is not the same as empty: see {@link TopicSettings.compact}. */
+  /** The record's value. In a compacted topic, an absent value deletes the key; an empty one does not. */
   readonly value?: Uint8Array
   readonly headers?: Readonly<Record<string, string>>
 }
 
 export interface LogRecord extends NewRecord {
-  /** From 0, and growing. There may be gaps. */
+  /** The record's position in its partition. Offsets start at 0, and may have gaps. */
   readonly offset: number
   /** When it was appended, in milliseconds since 1970. */
   readonly timeMs: number
 }
 
 /**
- * When an append is answered. `'quorum'`: when it is as safe as the engine can make it. `'leader'`: when one server has it, and it is lost if that one fails now. `'none'`: when it
- * is on its way; nobody hears whether it arrives.
+ * When an append is acknowledged: once it is as durable as the engine allows (`'quorum'`), once one server
+ * has it (`'leader'`), or as soon as it is sent (`'none'`).
  */
 export type Acks = 'none' | 'leader' | 'quorum'
 
 /**
- * Who appends. A partition remembers the last stamp of each producer: the same again is answered as the first time, and a lower epoch or sequence is refused with `stale-token`.
- * So a producer has one append under way for each partition. Sequences may have gaps.
+ * Identifies an append for deduplication. Repeating a producer's last stamp returns the original reply, and a
+ * lower epoch or sequence fails with `stale-token`. Keep one append in flight per partition. Sequences may
+ * have gaps.
  */
 export interface ProducerStamp {
-  /** At most 200 characters. */
+  /** The producer's id, of at most 200 characters. */
   readonly id: string
   readonly epoch: number
   readonly sequence: number
 }
 
 export interface AppendRequest {
-  /** One or more. The caller does not change them until the call has ended. */
+  /** At least one record. Do not modify the records until the call ends. */
   readonly records: readonly NewRecord[]
-  /** Default `'quorum'`. */
+  /** When the append is acknowledged. Default `'quorum'`. */
   readonly acks?: Acks
-  /** Of the batch as a whole, where the engine keeps batches. Default `'none'`. */
+  /** How the batch is compressed, on engines that store batches. Default `'none'`. */
   readonly compression?: 'none' | 'gzip'
-  /** With it an engine repeats a failed append by itself, as long as the call has time. Without, such an append ends with outcome `unknown`. */
+  /**
+   * Lets the engine retry a failed append until the timeout. Without it, the append fails with outcome
+   * `unknown`.
+   */
   readonly producer?: ProducerStamp
   /** The number of the producer's transaction that the records belong to: from 1, and growing. While it is open here, the producer's other appends are refused (`conflict`). */
   readonly transaction?: number
@@ -130,24 +140,30 @@ export interface AppendRequest {
 }
 
 export interface AppendReply {
-  /** Of the first record. Absent where it is not known yet, which may be unless `acks` is `'quorum'`. */
+  /** The offset of the first record. It may be absent unless `acks` is `'quorum'`. */
   readonly offset?: number
 }
 
 export interface ReadRequest {
   readonly offset: number
-  /** About so many bytes of records, and at least one record if there is any. Default 1 MiB. */
+  /**
+   * The approximate size limit of the reply, in bytes. An available first record is always returned. Default
+   * 1 MiB.
+   */
   readonly bytesMax?: number
-  /** Where there is nothing to read, waits at most so long for more; the reply may come sooner, and be empty. The call's time limit counts from then. Default 0. */
+  /**
+   * How long to wait for records if there are none, in milliseconds, in addition to the timeout. An empty
+   * reply may come sooner. Default 0.
+   */
   readonly waitMs?: number
 }
 
 export interface ReadReply {
-  /** Their bytes are the caller's, and may be views of one buffer. */
+  /** The records. Their byte arrays may share one buffer. */
   readonly records: readonly LogRecord[]
-  /** Where to go on. It may have grown although there are no records: these were aborted or compacted away. */
+  /** The offset to read next. It can advance past aborted or compacted records even if none are returned. */
   readonly next: number
-  /** At least `next`. */
+  /** The offset after the last committed record. It is at least `next`. */
   readonly highWatermark: number
 }
 
@@ -156,9 +172,9 @@ export interface PartitionState {
   readonly start: number
   /** The offset after the last committed record. */
   readonly highWatermark: number
-  /** Bytes that the partition takes, where the engine tells. */
+  /** The partition's size in bytes, if the engine reports it. */
   readonly bytes?: number
-  /** The server that takes its appends, where the engine tells. */
+  /** The partition's leader, if the engine reports it. */
   readonly leader?: string
   /** Transactions without a marker, the oldest first. Readers wait at the `offset` of the first. */
   readonly open: readonly OpenTransaction[]
@@ -180,7 +196,10 @@ export interface TransactionMarker {
 export interface SharedTopics {
   /** How long producers repeat an append by default. It outlasts a failover. */
   readonly appendTimeoutMs: number
-  /** Needs no permission on other topics. Settings that the login may not read are absent. */
+  /**
+   * Returns one topic's settings, without needing permissions on other topics. Settings that the user may not
+   * read are omitted.
+   */
   topic(name: string, options?: CallOptions): Promise<TopicSettings | undefined>
   /** How many partitions each topic has now; 0 for a missing one. */
   partitions(names: readonly string[], options?: CallOptions): Promise<ReadonlyMap<string, number>>
@@ -188,7 +207,7 @@ export interface SharedTopics {
   showOffset(group: string, of: Partition, offset: number | undefined): void
 }
 
-/** Transactions of an engine that has its own. They cover records and one offset of a group, and no store. */
+/** An engine's own transactions. They cover records and one consumer group offset, but no store writes. */
 export interface NativeTransactions {
   /**
    * Takes over a partition for a group. Earlier writers for the two are fenced, and their open transaction is ended, before `committed` is read.
@@ -208,10 +227,13 @@ export interface NativeWriter {
   close(): Promise<void>
 }
 
-/** Bounds of every engine. A server may have lower ones of its own. */
+/** Log limits that apply on every engine. A server may have lower ones. */
 export const logLimits = {
   partitionsMax: 100,
-  /** Keys, values and headers of one append, and {@link logLimits.recordOverheadBytes} for each record. */
+  /**
+   * The maximum size of one append: all keys, values and headers, plus {@link logLimits.recordOverheadBytes}
+   * per record.
+   */
   batchBytesMax: 1_000_000,
   recordOverheadBytes: 24,
   readBytesDefault: 1024 * 1024,

@@ -11,8 +11,8 @@ export interface PlainKeys {
   partitionOf(text: string): number
   get(partition: number, key: string, options?: CallOptions): Promise<PlainValue | undefined>
   /**
-   * `undefined`: a condition failed, and nothing changed. Conditions come before all other steps.
-   * With several partitions, a fence is checked before the write, not with it.
+   * Applies the steps atomically, or returns `undefined` if a condition fails. Conditions come first. With
+   * several partitions, the fence check is not atomic with the write.
    */
   write(
     partition: number,

@@ -1,8 +1,8 @@
 /** Encryption that also authenticates (AES-256-GCM, NIST SP 800-38D): 32-byte keys, 12-byte nonces that are never used twice with one key. */
 export interface AuthenticatedCipher {
-  /** The ciphertext and its tag. */
+  /** Encrypts `plain` with `bound` as associated data, and returns the ciphertext and its tag. */
   seal(key: Uint8Array, nonce: Uint8Array, plain: Uint8Array, bound: Uint8Array): Uint8Array
-  /** `undefined` when it was not sealed so: another key, other bound data, or changed bytes. */
+  /** Decrypts a message. Returns `undefined` if the key, associated data or ciphertext does not match. */
   open(key: Uint8Array, nonce: Uint8Array, sealed: Uint8Array, bound: Uint8Array): Uint8Array | undefined
 }
 
@@ -14,6 +14,6 @@ export interface MasterKey {
 
 export interface SecretKeys {
   readonly cipher: AuthenticatedCipher
-  /** The first one seals; all of them open. */
+  /** The master keys. The first encrypts, and all can decrypt. */
   readonly keys: readonly MasterKey[]
 }

@@ -4,9 +4,11 @@ import type { CallOptions } from './store.ts'
 export const divisions = ['hash', 'range', 'directory', 'consistent-hash'] as const
 export type Division = (typeof divisions)[number]
 
-/** These put all writes of a shard in one order, and so give the whole store contract. */
+/** Replication modes that order all writes of a shard, and so support every store feature. */
 export const orderedReplications = ['raft', 'primary-backup', 'chain'] as const
-/** These take writes at any copy, and reconcile them later: no conditions, leases or watches. */
+/**
+ * Replication modes in which any replica accepts writes. They do not support conditions, leases or watches.
+ */
 export const convergentReplications = ['quorum', 'multi-primary'] as const
 export const replications = [...orderedReplications, ...convergentReplications] as const
 export type Replication = (typeof replications)[number]
@@ -16,13 +18,13 @@ export function isConvergent(replication: Replication): boolean {
 }
 
 /**
- * What a copy does while it is cut off from the side that decides: `refuse` serves nothing, `read-only` serves the reads that need no other copy, and `continue` takes
- * writes too. Only the convergent styles can continue.
+ * How a replica behaves on the minority side of a partition: `refuse` serves nothing, `read-only` serves
+ * local reads, and `continue` also accepts writes. Only `quorum` and `multi-primary` can continue.
  */
 export const partitionPolicies = ['refuse', 'read-only', 'continue'] as const
 export type PartitionPolicy = (typeof partitionPolicies)[number]
 
-/** What a read returns of versions that were written without knowledge of each other. */
+/** How concurrent writes of a key are resolved. */
 export const conflictPolicies = ['last-writer-wins', 'keep-siblings'] as const
 export type ConflictPolicy = (typeof conflictPolicies)[number]
 
@@ -31,21 +33,25 @@ export interface ShardSettings {
   readonly name: string
   readonly by: Division
   readonly replication: Replication
-  /** Copies of each shard. */
+  /** The number of replicas per shard. */
   readonly replicas: number
   readonly onPartition: PartitionPolicy
-  /** Convergent styles only. */
+  /** How concurrent writes are resolved. Only for `quorum` and `multi-primary`. */
   readonly conflicts?: ConflictPolicy
   /** `primary-backup` and `chain` only: with fewer copies in sync, writes are refused. */
   readonly minInSync?: number
-  /** `quorum` only: how many copies a read and a write wait for, unless the call says otherwise. */
+  /** With `quorum` replication, the default number of replicas that a read waits for. */
   readonly r?: number
+  /** With `quorum` replication, the default number of replicas that a write waits for. */
   readonly w?: number
-  /** A shard that serves more calls a second is split. 0: never. */
+  /** A shard is split when it serves more calls per second than this. 0 disables it. */
   readonly splitCallsPerSecond: number
-  /** A shard that holds more is split. 0: never. */
+  /** A shard is split when it holds more bytes than this. 0 disables it. */
   readonly splitBytes: number
-  /** Shards are led from this region while it has a copy that answers. `writers`: from the region that most writes come from. Absent: leaders are spread evenly. */
+  /**
+   * The preferred region for shard leaders, or `writers` for the region with the most writes. By default,
+   * leaders are spread evenly.
+   */
   readonly leaderRegion?: string
 }
 
@@ -59,41 +65,44 @@ export interface NewShards extends Partial<ShardSettings> {
 
 export const tunableSettings = ['onPartition', 'splitCallsPerSecond', 'splitBytes', 'leaderRegion'] as const
 export const fixedSettings = ['by', 'replication', 'replicas', 'conflicts', 'minInSync', 'r', 'w'] as const
-/** All that {@link NewShards} may have besides its name. */
+/** The fields of {@link NewShards}, except `name`. */
 export const newShardsFields = [...fixedSettings, ...tunableSettings, 'count', 'boundaries'] as const
 
 /** The settings that can be changed later. `leaderRegion: ''` takes it away. */
 export type ShardTuning = Partial<Pick<ShardSettings, (typeof tunableSettings)[number]>>
 
-/** Of the weak reads that a copy has checked against the others since it started. */
+/** Staleness statistics for the weak reads that a replica has sampled since it started. */
 export interface Staleness {
   readonly checked: number
-  /** So many of them missed a write. */
+  /** The number of sampled reads that missed a write. */
   readonly stale: number
-  /** The longest that one of them was behind. */
+  /** The highest staleness of a sampled read, in milliseconds. */
   readonly behindMsMax: number
 }
 
-/** What one copy of a shard says of itself. */
+/** The status that a shard replica reports. */
 export interface CopyReport {
-  /** In the words of its style: `leader`, `follower`, `primary`, `backup`, `head`, `middle`, `tail`, `replica`, `catching up`. */
+  /**
+   * The replica's role: `leader`, `follower`, `primary`, `backup`, `head`, `middle`, `tail`, `replica` or
+   * `catching up`.
+   */
   readonly role: string
-  /** What it does for clients now. `reads`: only those that need no other copy. */
+  /** Which requests the replica currently serves. `reads` means local reads only. */
   readonly serves: 'everything' | 'reads' | 'nothing'
-  /** It is in touch with the side that decides. */
+  /** Whether the replica can reach a quorum. */
   readonly hasQuorum: boolean
   readonly keys: number
   readonly bytes: number
-  /** Over the last few seconds. */
+  /** The call rate over the last few seconds. */
   readonly callsPerSecond: number
-  /** Since it started. */
+  /** The number of calls since the replica started. */
   readonly calls: number
   readonly staleness: Staleness
-  /** Convergent styles: how often, since it started, it has met versions that were written without knowledge of each other. */
+  /** The number of write conflicts since the replica started. Only for `quorum` and `multi-primary`. */
   readonly conflicts?: number
-  /** Convergent styles: deleted keys that not every copy is known to have deleted. */
+  /** The number of deletes that not all replicas have confirmed. Only for `quorum` and `multi-primary`. */
   readonly tombstones?: number
-  /** `quorum`: keys that wait to be handed to a copy that was away. */
+  /** The number of keys awaiting hinted handoff. Only for `quorum`. */
   readonly hints?: number
 }
 
@@ -102,24 +111,24 @@ export interface CopyStatus {
   readonly address: string
   readonly region?: string
   readonly zone?: string
-  /** Absent: it did not answer. */
+  /** The replica's own report. Absent if it did not answer. */
   readonly report?: CopyReport
 }
 
 export interface ShardStatus {
-  /** Never used twice in a cluster. It is the id of the shard's group too. */
+  /** The id of the shard and of its replication group. It is never reused. */
   readonly id: number
   readonly replication: Replication
-  /** What it holds, for people: key ranges, hash slots, arcs or directories. */
+  /** A readable description of the shard's key ranges, hash slots, ring arcs or directories. */
   readonly holds: string
   readonly copies: readonly CopyStatus[]
   readonly keys: number
   readonly bytes: number
-  /** Of all its copies together. */
+  /** The total call rate of all the shard's replicas. */
   readonly callsPerSecond: number
   /** It serves more than `splitCallsPerSecond`, or more than twice the mean of the others. */
   readonly isHot: boolean
-  /** Its copies are on their way to other nodes. */
+  /** True while the shard's replicas are moving to other nodes. */
   readonly isMoving: boolean
 }
 
@@ -128,7 +137,7 @@ export interface ShardTransfer {
   readonly reason: 'split' | 'merge' | 'assign' | 'grow'
   readonly from: number
   readonly to: number
-  /** Wall clock. */
+  /** When the transfer began, in Unix milliseconds. */
   readonly sinceMs: number
 }
 
@@ -137,39 +146,48 @@ export interface ShardsStatus {
   /** Grows with every change. */
   readonly version: number
   readonly shards: readonly ShardStatus[]
-  /** The first is under way, the others wait. */
+  /** The pending key transfers. Only the first is running. */
   readonly transfers: readonly ShardTransfer[]
 }
 
 export interface SplitOptions extends CallOptions {
-  /** `by: 'range'` only: the first key of the new shard. Default: where the load is halved, or else the keys. */
+  /**
+   * With `by: 'range'`, the first key of the new shard. Default: the key that halves the load, or else the
+   * key count.
+   */
   readonly at?: string
-  /** Of the new shard: one of the ordered styles. Default: that of the store. */
+  /** The new shard's replication: `raft`, `primary-backup` or `chain`. Default: the store's setting. */
   readonly replication?: Replication
 }
 
 /**
- * The sharded stores of a cluster, for operators. A change resolves when it is decided and kept; the cluster then carries it out while it serves, and {@link ShardAdmin.describe}
- * shows how far it is. One change of a store at a time: another is refused with `conflict`. The number of shards of a convergent store is fixed (`invalid-argument`).
+ * Administers a cluster's sharded stores. A change resolves once it is recorded, and then runs online;
+ * {@link ShardAdmin.describe} shows its progress. A concurrent change to the same store fails with
+ * `conflict`. The shard count of `quorum` and `multi-primary` stores is fixed.
  */
 export interface ShardAdmin {
-  /** Resolves with whether it is new. Where it exists, settings that are given and differ are a `conflict`. */
+  /**
+   * Creates a sharded store, and returns whether it is new. Rejects with `conflict` if it exists with
+   * different settings.
+   */
   create(shards: NewShards, options?: CallOptions): Promise<boolean>
+  /** Lists the settings of all sharded stores. */
   list(options?: CallOptions): Promise<readonly ShardSettings[]>
-  /** Asks every copy. `not-found` for an unknown name, as all below. */
+  /** Returns the status of every shard and replica. Rejects with `not-found` for an unknown name. */
   describe(name: string, options?: CallOptions): Promise<ShardsStatus>
+  /** Changes a sharded store's tunable settings. */
   configure(name: string, tuning: ShardTuning, options?: CallOptions): Promise<void>
-  /** Resolves with the id of the new shard. */
+  /** Splits a shard, and returns the id of the new one. */
   split(name: string, shard: number, options?: SplitOptions): Promise<number>
-  /** `by: 'consistent-hash'` only: a new shard takes its arcs from all others. Resolves with its id. */
+  /** Adds a shard to a `consistent-hash` store, and returns its id. It takes keys from all other shards. */
   grow(name: string, options?: CallOptions): Promise<number>
   /** `into` takes all keys of `shard`, which is then removed. */
   merge(name: string, shard: number, into: number, options?: CallOptions): Promise<void>
   /** `by: 'directory'` only: the keys that begin with this first segment go to `shard`. */
   assign(name: string, directory: string, shard: number, options?: CallOptions): Promise<void>
-  /** The copies of `shard` go to these nodes. The first is to lead. */
+  /** Moves a shard's replicas to these nodes. The first node is the preferred leader. */
   move(name: string, shard: number, nodes: readonly number[], options?: CallOptions): Promise<void>
-  /** With all its keys. */
+  /** Deletes a sharded store and all its keys. */
   remove(name: string, options?: CallOptions): Promise<void>
   close(): Promise<void>
 }

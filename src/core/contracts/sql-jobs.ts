@@ -8,7 +8,10 @@ export type SqlTransaction =
 
 /** Changes of jobs that commit with the user's own transaction. Until it commits, they block no producer and no worker. */
 export interface SqlJobs {
-  /** Resolves with whether each id is free, as the transaction sees it. A job whose id is taken at the commit is passed over. */
+  /**
+   * Adds jobs in a SQL transaction, and returns whether each id was free. A job whose id is taken by commit
+   * time is skipped.
+   */
   add(
     transaction: SqlTransaction,
     queue: string,

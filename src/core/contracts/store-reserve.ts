@@ -40,7 +40,10 @@ export interface ReservedKeys {
   readonly upkeep?: readonly string[]
 }
 
-/** How much of the reserve a transaction may fill, from 0 to 1. Its least entitled put decides. */
+/**
+ * Returns the fraction, from 0 to 1, of a full store's reserved space that a transaction may use: the lowest
+ * that any of its puts is allowed.
+ */
 export type ReserveShare = (txn: {
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]

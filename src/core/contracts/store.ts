@@ -8,30 +8,30 @@ import type { ShardAdmin } from './shards.ts'
 import type { ThreadEntry } from './world.ts'
 
 /**
- * The store contract: revisioned keys, transactions, leases, watches (the data model of etcd v3). Narrow on purpose; the
- * typed client and all recipes are written once, above it. The rules of behaviour stand in `docs/guides/store.md` and are
- * the same on every engine except where {@link StoreCapabilities} says otherwise.
- *
- * Every method rejects with an `AlthingError`; a mutating one with `outcome` set. An argument outside its bounds rejects with
- * `invalid-argument` or `too-large` before anything is changed. Every waiting call takes a `signal` (-> `aborted`) and a
- * `timeoutMs` (-> `timeout`); without one the engine's default (5000) holds, so that no call hangs for ever.
+ * The low-level store that every engine implements: revisioned keys, transactions, leases and watches, as in
+ * etcd v3. {@link StoreCapabilities} lists the differences between engines.
+ * Methods reject with an `AlthingError`, whose `outcome` is set for writes. Bad arguments fail with
+ * `invalid-argument` or `too-large` before anything changes. Calls time out after 5 seconds by default.
  */
 export interface Store {
   readonly capabilities: StoreCapabilities
   /** Reads keys at one revision. Linearizable unless asked otherwise. */
   range(request: RangeRequest, options?: ReadOptions): Promise<RangeReply>
   /**
-   * Compares, then applies one of two lists of operations, atomically and at one revision. Linearizable. A transaction without `put` and `delete` is a read of any
-   * node, and may be asked to be `serializable` as such (`invalid-argument` for another).
+   * Atomically evaluates the conditions, and applies `then` or `else`. It is linearizable. Only a read-only
+   * transaction may ask for `serializable` consistency.
    */
   txn(request: TxnRequest, options?: TxnOptions): Promise<TxnReply>
   /** Grants a lease of `ttlMs` (bounds: {@link storeLimits}). */
   grantLease(request: GrantLeaseRequest, options?: CallOptions): Promise<LeaseGrant>
-  /** Starts the lease's time anew. `lease-not-found` when it has expired. The time counts from some moment between call and reply. */
+  /**
+   * Renews a lease: its TTL restarts at some moment during the call. Rejects with `lease-not-found` if it has
+   * expired.
+   */
   keepLeaseAlive(lease: LeaseId, options?: CallOptions): Promise<LeaseGrant>
   /**
-   * Starts the time of many leases anew with one call; the results are in the order asked for, each a grant, or the error that {@link Store.keepLeaseAlive} of it would reject with. At most 1,000
-   * leases (`too-large`). Absent where the engine has no such call.
+   * Renews up to 1,000 leases in one call, and returns a grant or an error for each, in order. Not all
+   * engines have it.
    */
   keepLeasesAlive?(
     leases: readonly LeaseId[],
@@ -39,53 +39,60 @@ export interface Store {
   ): Promise<readonly (LeaseGrant | AlthingError)[]>
   /** Ends the lease and deletes its keys in one revision. `lease-not-found` when there is none. */
   revokeLease(lease: LeaseId, options?: CallOptions): Promise<{ readonly revision: number }>
-  /** All leases with their keys, in the order of their ids. Very many are read in several steps, each of which shows its own moment. */
+  /**
+   * Lists all leases with their keys, sorted by id. A very long list is read in pages, and is not a
+   * consistent snapshot.
+   */
   leases(options?: ReadOptions): Promise<readonly LeaseStatus[]>
   /** Forgets versions older than `revision` (a version that is still current at it stays). Reads below then fail with `compacted`. */
   compact(revision: number, options?: CallOptions): Promise<{ readonly compactRevision: number }>
   /** Events of a range, in order. See {@link Watch}. Returns at once. */
   watch(request: WatchRequest): Watch
-  /** True where this client may have signed in, so that its role may allow only some keys. */
+  /** True if this client may be authenticated with a role that restricts its keys. */
   readonly hasRole?: boolean
   /** Names or IP addresses of the servers that this client dials. Blocks that open a port listen on the local address that leads there. */
   readonly serverHosts?: readonly string[] | undefined
-  /** Where the engine can renew leases from a thread of its own, which a blocked event loop cannot stop. */
+  /** Present if the engine can renew leases from a worker thread, unaffected by a blocked event loop. */
   readonly renewal?: RenewalSource
-  /** Where the engine can pass messages on without storing them. */
+  /** Present if the engine can broadcast messages without storing them. */
   readonly broadcast?: Broadcast
-  /** Where the engine has expiring keys without history. For Althing's own blocks. */
+  /** Present if the engine has expiring keys without history. For internal use by the blocks. */
   readonly plainKeys?: PlainKeys
-  /** Where the engine keeps topics too. Every call gives a log of its own, which the caller closes before the store. */
+  /** Opens a client for topics, if the engine stores them. Close it before the store. */
   openLog?(): Promise<Log>
-  /** Where the engine runs queues itself. The caller closes what it gets before the store. */
+  /** Opens a client for jobs, if the engine has native queues. Close it before the store. */
   openJobs?(): Promise<JobStore>
-  /** Where the engine keeps blobs too. Every call gives a client of its own, which the caller closes before the store. */
+  /** Opens a client for blobs, if the engine stores them. Close it before the store. */
   openBlobs?(): Promise<Blobs>
-  /** Where the engine can hold sharded stores. The caller closes what it gets before the store. */
+  /** Opens a client that administers sharded stores, if the engine has them. Close it before the store. */
   openShards?(): Promise<ShardAdmin>
-  /** Where writes of one key can conflict: all versions that no later write has replaced. */
+  /** Returns a key's concurrent versions. Present only on stores whose writes can conflict. */
   siblings?(key: ByteString, options?: ReadOptions): Promise<Siblings<Uint8Array>>
-  /** Ends watches and calls under way (`closed`). Idempotent. */
+  /** Closes the store. Watches and calls in flight fail with `closed`. Idempotent. */
   close(): Promise<void>
 }
 
-/** The versions of a key that were written without knowledge of each other. */
+/** The concurrent, conflicting versions of a key. */
 export interface Siblings<Value> {
-  /** Newest first. */
+  /** The conflicting values, newest first. */
   readonly values: readonly Value[]
-  /** A delete is among them too. */
+  /** True if one of the concurrent writes was a delete. */
   readonly hasDelete: boolean
-  /** Give it to a write as `replaces`. */
+  /** Pass this as a write's `replaces` option to resolve the conflict. */
   readonly context: string
 }
 
 /** Messages to every client of the store that listens at the moment. Each hears one at most once; one that is lost on the way is not sent again. */
 export interface Broadcast {
-  /** Resolves when the engine has taken the message, of as many bytes as a value may have (`too-large`). The sender hears it too, if it listens. */
+  /**
+   * Sends a message to all listeners, including the sender. Rejects with `too-large` if it exceeds the
+   * store's value size limit.
+   */
   send(message: Uint8Array, options?: CallOptions): Promise<void>
   /**
-   * Resolves when all that is sent from now on will be heard, with what ends it. A broken connection is made anew, and what was sent meanwhile is missed: the log says so. `hear` must not
-   * throw. A cluster of NATS servers learns of a listener a moment later, so the first messages sent through another server may be missed.
+   * Subscribes, and resolves with a function that unsubscribes. `hear` must not throw. Messages sent during a
+   * reconnect are missed, which is logged. On a NATS cluster, the first messages sent through another server
+   * may be missed too.
    */
   listen(hear: (message: Uint8Array) => void, options?: CallOptions): Promise<() => void>
 }
@@ -93,33 +100,35 @@ export interface Broadcast {
 /** How to start a thread that renews leases of this store: `world.threads.start(entry, { engine, shared, ... })`. */
 export interface RenewalSource {
   readonly entry: ThreadEntry<RenewalThreadData>
-  /** The engine's own: addresses, credentials. Structured-cloneable. */
+  /** Engine-specific connection settings. They must be structured-cloneable. */
   readonly engine: unknown
 }
 
 export interface RenewalThreadData {
   readonly engine: unknown
   /**
-   * Float64 slots of monotonic milliseconds, laid out in `core/leases/renewal/shared-slots.ts`: when the application's loop and the thread's own were
-   * last alive, and for each lease when its last acknowledged renewal was *sent* (the lease is surely alive until then plus its ttl, by the
-   * store's clock).
+   * Timestamps shared with the renewal thread: when each event loop last ran, and when each lease's last
+   * acknowledged renewal was sent.
    */
   readonly shared: SharedArrayBuffer
-  /** Past this silence of slot 0 the thread renews nothing more: a program that hangs for good gives its rights up. */
+  /**
+   * The thread stops renewing leases once the application's event loop has been blocked for this many
+   * milliseconds.
+   */
   readonly maxStallMs: number
 }
 
-/** What an engine guarantees, as data. A recipe that needs more refuses to start there (`missing-guarantee`). */
+/** The guarantees of an engine. A block that needs more fails with `missing-guarantee`. */
 export interface StoreCapabilities {
   /** Writes and default reads are linearizable (Herlihy and Wing, 1990). */
   readonly linearizable: boolean
-  /** Where an acknowledged write is before the acknowledgement. */
+  /** How durably a write is stored before it is acknowledged. */
   readonly durability: 'memory' | 'disk' | 'quorum-disk'
   /** A lease never ends before its time because a node died or the leader changed. */
   readonly leaseSurvivesFailover: boolean
   /** Who measures the time of leases: the engine (`server`), or the caller's clock (`client`). */
   readonly timeAuthority: 'server' | 'client'
-  /** A lease ends at most this long after its time, while the engine serves. */
+  /** How late a lease may expire while the engine is available, in milliseconds. */
   readonly leaseExpiryResolutionMs: number
   /** Create and mod revisions only grow, over restarts too, and so serve as fencing tokens. */
   readonly fencing: boolean
@@ -128,34 +137,38 @@ export interface StoreCapabilities {
   /** A retry of the same call is applied once. */
   readonly exactlyOnce: boolean
   /**
-   * The keys lie on many shards. A revision then orders only the operations that share a key or a client, and may grow by more than one, or without a change. The keys of a
-   * lease end shard by shard, and a range is read at an earlier revision only as far as its shards have its history in memory. Default false.
+   * True if the keys are spread over shards. Revisions then order only operations that share a key or a
+   * client, and may skip. A lease's keys expire shard by shard, and past reads reach only as far as the
+   * history in memory. Default false.
    */
   readonly sharded?: boolean
   /** Bounds on arguments and replies; see {@link limitsOf}. Default: {@link storeLimits}. */
   readonly limits?: StoreLimits
-  /** The time of a lease is a whole multiple of this: what was asked for, rounded up, as the grant tells. Default 1. */
+  /** Lease TTLs are rounded up to a multiple of this many milliseconds. Default 1. */
   readonly leaseTtlStepMs?: number
-  /** A watch reports progress no more often than this, whatever was asked for. Default 0: as asked for. */
+  /** The minimum interval between a watch's progress reports, in milliseconds. Default 0. */
   readonly watchProgressMsMin?: number
-  /** Recipes that start here with a warning, where others need `accept`; `'*'` is all. Default: none. */
+  /** Blocks that start with a warning instead of requiring `accept`; `'*'` means all. Default: none. */
   readonly bestEffort?: readonly string[]
   /** The server settings to change for the missing guarantees. */
   readonly remedy?: string
 }
 
-/** 1..2^53-1. Assigned by the store; never used twice. */
+/** A lease's id: a positive integer that the store assigns and never reuses. */
 export type LeaseId = number
 
 export interface CallOptions {
   /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
+  /**
+   * The call's timeout in milliseconds, after which it rejects with `timeout`. The store's default is 5,000.
+   */
   readonly timeoutMs?: number
 }
 
 /**
- * An exclusive right as the store sees it: the right is held exactly as long as `key` exists with create revision `token`. A token
- * only grows from one holder to the next, so a resource outside the store refuses whatever is smaller than the largest it has seen.
+ * A fencing token with its key. It is valid while `key` exists with the create revision `token`. Each new
+ * holder has a higher token, so external resources should reject any token below the highest they have seen.
  */
 export interface Fence {
   readonly key: ByteString
@@ -167,7 +180,10 @@ export interface WriteOptions extends CallOptions {
   readonly fence?: Fence | readonly Fence[]
 }
 
-/** From the strongest to the weakest. `serializable` is etcd's word for `eventual`: the serving node's own copy, which may be behind. */
+/**
+ * The consistency levels, from strongest to weakest. `serializable` is etcd's name for `eventual`: it reads
+ * the local replica, which may be stale.
+ */
 export const consistencies = [
   'linearizable',
   'sequential',
@@ -178,18 +194,21 @@ export const consistencies = [
 ] as const
 export type Consistency = (typeof consistencies)[number]
 
-/** What a client has written and seen, as counters that only grow. The store names them. */
+/** Tracks a client's reads and writes for session consistency, as named counters that only increase. */
 export interface StoreSession {
-  /** 0 for one that it does not have. */
+  /** Returns a counter's value, or 0 if it is unknown. */
   get(name: string): number
   raise(name: string, value: number): void
   forget(name: string): void
   names(): Iterable<string>
 }
 
-/** What a sharded store takes with a read or a write. A store of one group needs none of it. */
+/** Read and write options that matter only for sharded stores. */
 export interface ReplicaOptions extends CallOptions {
-  /** Whose reads and writes the levels `sequential`, `causal` and `session` speak of. Default: all calls of this client. */
+  /**
+   * The session to which `sequential`, `causal` and `session` consistency apply. Default: one session for the
+   * whole client.
+   */
   readonly session?: StoreSession
   /** With `quorum` replication: the call goes to `n` copies, and waits for `r` (a read) or `w` (a write) of them. */
   readonly quorum?: { readonly n?: number; readonly r?: number; readonly w?: number }
@@ -198,7 +217,10 @@ export interface ReplicaOptions extends CallOptions {
 }
 
 export interface ReadOptions extends ReplicaOptions {
-  /** Default `'linearizable'`, or the strongest that the store has. An engine may give a stronger level than was asked for. */
+  /**
+   * The read's consistency level. An engine may provide a stronger one. Default: `'linearizable'`, or the
+   * strongest that the store supports.
+   */
   readonly consistency?: Consistency
   /** With `eventual`: the answer holds every write that was acknowledged more than this long before the call. Default: no bound. */
   readonly maxStalenessMs?: number
@@ -212,7 +234,7 @@ export interface TxnOptions extends ReadOptions, WriteOptions {
   readonly minRevision?: number | undefined
 }
 
-/** For engines that know two kinds of read: whether the serving node's own copy will do. */
+/** Returns whether these options allow a read from the local replica. */
 export function readsOwnCopy({ consistency, maxStalenessMs }: ReadOptions): boolean {
   return (consistency === 'serializable' || consistency === 'eventual') && maxStalenessMs === undefined
 }
@@ -228,7 +250,10 @@ export interface KeyRange {
 }
 
 export interface RangeRequest extends KeyRange {
-  /** Default 0: no bound on the number (the reply's bytes are bounded all the same, see {@link storeLimits}). */
+  /**
+   * The maximum number of keys. Default 0, which means no limit other than the reply size
+   * ({@link storeLimits}).
+   */
   readonly limit?: number
   /** The sort order of the keys. Default `'ascending'`. */
   readonly order?: 'ascending' | 'descending'
@@ -236,7 +261,7 @@ export interface RangeRequest extends KeyRange {
   readonly keysOnly?: boolean
   /** Only `count` is filled. */
   readonly countOnly?: boolean
-  /** Reads as of this revision; default the newest. `compacted` or `future-revision` when it cannot. */
+  /** Reads at this revision, or fails with `compacted` or `future-revision`. Default: the latest. */
   readonly revision?: number
 }
 
@@ -273,7 +298,10 @@ export type Compare =
       readonly value: number
     }
 
-/** A comparison of the value of a missing key is false, whatever the operator. Values are ordered bytewise. */
+/**
+ * A comparison operator. Values are compared bytewise, and any comparison with a missing key's value is
+ * false.
+ */
 export type CompareOp = '=' | '!=' | '<' | '>'
 
 export type Operation =
@@ -282,9 +310,9 @@ export type Operation =
       readonly op: 'put'
       readonly key: ByteString
       readonly value: Uint8Array
-      /** The key is deleted with the lease. Default 0: none. `'keep'`: the lease it has. */
+      /** The lease to attach the key to, or `'keep'` for its current one. Default 0, which means none. */
       readonly lease?: LeaseId | 'keep'
-      /** Return the key as it was. */
+      /** Returns the key's previous version in the reply. */
       readonly previous?: boolean
     }
   | ({ readonly op: 'delete'; readonly previous?: boolean } & KeyRange)
@@ -312,7 +340,7 @@ export type OperationReply =
 export interface TxnReply {
   /** The store's revision after the transaction: one more than before when it changed anything, else the same. */
   readonly revision: number
-  /** Which branch was taken. */
+  /** True if all conditions held and `then` ran; false if `else` ran. */
   readonly succeeded: boolean
   readonly replies: readonly OperationReply[]
 }
@@ -328,9 +356,9 @@ export interface LeaseGrant {
 
 export interface LeaseStatus extends LeaseGrant {
   readonly keys: readonly ByteString[]
-  /** Set when `keys` are only the first of more than a reply can hold. */
+  /** True if `keys` was truncated to fit the reply. */
   readonly moreKeys?: boolean
-  /** Time left by the expiring node's clock; `undefined` on a node that does not measure it. */
+  /** Milliseconds until the lease expires. Absent if the serving node does not measure it. */
   readonly remainingMs?: number
 }
 
@@ -375,18 +403,17 @@ export type WatchBatch =
     }
 
 /**
- * Guarantees (those of etcd's watch): ordered by revision; each event once; nothing left out; all events of a revision in one batch; resumes
- * by itself after a loss of connection or of the node. A consumer that does not keep up is given its events in larger batches and,
- * past a bound, a `resync`; it never grows the server.
- *
- * Iteration ends when the signal fires or `close` is called, and throws `closed` when the store is closed, or what cannot be mended.
+ * A stream of changes in revision order, without gaps or duplicates. Each revision arrives in one batch, and
+ * the watch resumes after connection failures. A consumer that falls too far behind gets a `resync`.
+ * Iteration ends on `close()` or the signal, and throws `closed` if the store closes.
  */
 export interface Watch extends AsyncIterable<WatchBatch> {
-  /** Idempotent. */
+  /** Ends the watch. Idempotent. */
   close(): void
 }
 
 export interface StoreLimits {
+  /** The maximum size of a key, in bytes. */
   readonly keyBytesMax: number
   readonly valueBytesMax: number
   readonly txnOperationsMax: number
@@ -394,7 +421,7 @@ export interface StoreLimits {
   readonly rangeReplyBytesMax: number
   readonly leaseTtlMsMin: number
   readonly leaseTtlMsMax: number
-  /** Leases renewed by one call. */
+  /** The maximum number of leases that one call can renew. */
   readonly renewalsMax: number
 }
 
@@ -410,7 +437,7 @@ export const storeLimits: StoreLimits = {
   renewalsMax: 1_000,
 }
 
-/** The bounds that an engine keeps. */
+/** Returns an engine's limits. */
 export function limitsOf(capabilities: StoreCapabilities): StoreLimits {
   return capabilities.limits ?? storeLimits
 }

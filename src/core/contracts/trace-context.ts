@@ -1,18 +1,18 @@
 import type { HttpHeaders } from './http.ts'
 
-/** Where an operation belongs that began elsewhere (W3C Trace Context). */
+/** The position of an operation in a distributed trace (W3C Trace Context). */
 export interface TraceContext {
-  /** 32 hexadecimal digits. */
+  /** The trace id, as 32 hexadecimal digits. */
   readonly traceId: string
-  /** 16 hexadecimal digits. */
+  /** The span id, as 16 hexadecimal digits. */
   readonly spanId: string
-  /** 1: sampled; 2: the id is random. */
+  /** The trace flags: 1 means sampled, and 2 means that the trace id is random. */
   readonly flags: number
-  /** What the systems before this one have said of the trace, as they wrote it. */
+  /** The W3C `tracestate` header, unchanged. */
   readonly state?: string | undefined
-  /** What travels along for all that handle the request (W3C Baggage), as it came. */
+  /** The W3C `baggage` header, unchanged. */
   readonly baggage?: string | undefined
-  /** Which process it is in, where that is known: `shop (shop-1)`. */
+  /** The service and instance, if known, such as `shop (shop-1)`. */
   readonly program?: string | undefined
 }
 

@@ -11,25 +11,25 @@ export const bytesAttribute = 'althing.bytes'
 
 export type AttributeValue = string | number | boolean
 
-/** In OpenTelemetry's words: `server` and `consumer` were asked from outside, `client` and `producer` ask others. */
+/** The OpenTelemetry span kind. */
 export type OperationKind = 'internal' | 'server' | 'client' | 'producer' | 'consumer'
 
-/** What is said of an operation at its start. */
+/** Describes an operation when it starts. */
 export interface OperationDetails {
-  /** `althing.BLOCK.METHOD`: `althing.locks.acquire`. */
+  /** The operation's name, such as `althing.locks.acquire`. */
   readonly name: string
-  /** What it is about: the name of the lock, the key of the store. */
+  /** The resource that the operation acts on, such as a lock name or a key. */
   readonly subject?: string | undefined
   /** Default `'internal'`. */
   readonly kind?: OperationKind
-  /** The operation elsewhere that asked for this one. */
+  /** The parent span in another process. */
   readonly remote?: TraceContext | undefined
-  /** Operations that led to this one without waiting for it: who added the job. */
+  /** Links to related spans, such as the one that added a job. */
   readonly links?: readonly TraceContext[]
-  /** The operation in whose course this one begins. Default: the one under way here; none for `server` and `consumer`. */
+  /** The parent operation. Default: the current one, or none for `server` and `consumer`. */
   readonly cause?: TracedOperation | undefined
   readonly attributes?: Readonly<Record<string, AttributeValue>>
-  /** It began so many milliseconds ago, as a job that waited. */
+  /** Backdates the start by this many milliseconds, for example to include a job's wait. */
   readonly earlierMs?: number
   /** Head sampling has chosen this request. Default: as `remote` says. */
   readonly isSampled?: boolean
@@ -39,15 +39,15 @@ export interface OperationDetails {
 export interface TracedOperation extends OperationDetails {
   readonly subject: string | undefined
   readonly cause: TracedOperation | undefined
-  /** `undefined` until it has ended. */
+  /** How the operation ended, or `undefined` while it runs. */
   readonly outcome: 'succeeded' | 'failed' | undefined
-  /** What it failed with. */
+  /** The error, if the operation failed. */
   readonly error: unknown
-  /** More about it, by the names of OpenTelemetry's conventions. Grows while it goes on. */
+  /** The span attributes, named by OpenTelemetry's conventions. More may be added while it runs. */
   readonly attributes: Readonly<Record<string, AttributeValue>>
-  /** Its place in a trace, which goes along with what it asks of others. Whoever traces sets it at the start. */
+  /** The trace context to propagate. The tracer sets it when the operation starts. */
   context?: TraceContext
-  /** Set by who traces, to have something of its own around the work. */
+  /** A wrapper that a tracer can set to run the work in its own context. */
   around?: (work: () => unknown) => unknown
 }
 
@@ -224,7 +224,15 @@ function runToEnd<T>(operation: Operation, work: () => T): T {
   }
 }
 
-/** Says more about the operation that is under way. Costs next to nothing while nobody listens. */
+/**
+ * Adds attributes to the current span. It costs almost nothing while tracing is off.
+ *
+ * @example
+ * ```ts
+ * import { annotate } from 'althing'
+ * annotate({ 'order.id': 42 })
+ * ```
+ */
 export function annotate(attributes: Readonly<Record<string, AttributeValue>>): void {
   currentOperation()?.set(attributes)
 }

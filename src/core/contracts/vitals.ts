@@ -1,4 +1,4 @@
-/** How late the event loop of a process runs its timers: the sign of work that blocks it. Milliseconds, since the last {@link LoopDelayMeter.reset}. */
+/** The event loop's delay in milliseconds, since the meter was last reset. */
 export interface LoopDelay {
   readonly meanMs: number
   readonly p50Ms: number

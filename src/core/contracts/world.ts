@@ -1,7 +1,6 @@
 /**
- * The world: all that a program needs from outside itself. Nothing outside `src/world` (the real one) and `src/testing`
- * (the simulated one) touches time, randomness, sockets, files or threads in any other way, so the whole product, and a
- * user's own code, runs unchanged in the simulator.
+ * Provides time, randomness, network, disk and threads. Code that uses them only through this interface runs
+ * unchanged in the deterministic simulator.
  */
 export interface World {
   readonly clock: Clock
@@ -36,18 +35,21 @@ export interface Clock {
 
 export interface Timers {
   /**
-   * Calls `callback` once, `delayMs` or more from now. Callbacks due at the same time run in the order of their setting. `isAwaited`: a caller waits for something until
-   * then, so the process must not end before, not even in a world whose timers do not keep it alive.
+   * Calls `callback` once after at least `delayMs`. Timers due together fire in creation order. With
+   * `isAwaited`, the timer always keeps the process alive.
    */
   after(delayMs: number, callback: () => void, isAwaited?: boolean): Timer
-  /** Calls `callback` once the input that is waiting now has been handled: the place to flush what was gathered. */
+  /** Calls `callback` after pending I/O has been handled, like `setImmediate`. */
   immediate(callback: () => void): void
-  /** Keeps the process alive until the returned function is called, once. Only a world whose timers do not needs it. */
+  /**
+   * Keeps the process alive until the returned function is called. Present only if timers do not already do
+   * so.
+   */
   hold?(): () => void
 }
 
 export interface Timer {
-  /** Idempotent; after it returns the callback will not be called. */
+  /** Cancels the timer, so that its callback never runs. Idempotent. */
   cancel(): void
 }
 
@@ -56,13 +58,13 @@ export interface Random {
   float(): number
   /** Uniform among the integers `min..max`, both included. */
   integer(min: number, max: number): number
-  /** In the Node world, fit for secrets. */
+  /** Returns random bytes. Outside the simulator, they are cryptographically secure. */
   bytes(length: number): Uint8Array
 }
 
 /** Messages (frames) between processes. */
 export interface Network {
-  /** Its connections show a certificate or a secret. */
+  /** True if connections are authenticated with a certificate or a secret. */
   readonly isSecured?: boolean
   /** It honours `peerKeys` and `peerKey`. False on runtimes whose TLS has no pre-shared keys. */
   readonly supportsPeerKeys?: boolean
@@ -82,7 +84,7 @@ export interface Network {
 
 /** A TLS pre-shared key between application processes. */
 export interface PeerKey {
-  /** Sent in the clear. */
+  /** The key's id, which is sent unencrypted. */
   readonly id: string
   readonly bytes: Uint8Array
 }
@@ -99,36 +101,33 @@ export interface ConnectOptions {
   /** Both sides prove this key, in place of the network's own secret or certificates. */
   readonly peerKey?: PeerKey | undefined
   /**
-   * What the user of the connection can bear. `'stream'` (default): frames arrive in order, without gap or double, until
-   * the connection breaks; then any number of the last ones may be lost. `'datagram'`: each frame may be lost, doubled or
-   * overtaken on its own. The Node world gives TCP's stream for both; the simulated world makes use of the licence.
+   * The delivery guarantee that the caller needs. With `'stream'` (the default), frames arrive once and in
+   * order until the connection breaks. With `'datagram'`, the simulator may drop, duplicate or reorder them.
+   * The real network uses TCP for both.
    */
   readonly delivery?: 'stream' | 'datagram'
   /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
-  /** Default 5000. */
+  /** The connection timeout in milliseconds. Default 5,000. */
   readonly timeoutMs?: number
-  /**
-   * As whom to show up where connections are secured: `'node'` with the key or certificate that lets a node join its peers, `'client'` (default) with
-   * that of a client. Without effect on a network that is not secured.
-   */
+  /** Whether to authenticate with client or node credentials on a secured network. Default `'client'`. */
   readonly as?: 'client' | 'node'
 }
 
-/** What the other side of a secured connection has shown of itself, before its first frame. */
+/** The authenticated identity of a connection's peer. */
 export interface ConnectionIdentity {
   /** `'anonymous'`: the connection is encrypted, but the other side has shown no certificate. */
   readonly kind: 'certificate' | 'secret' | 'anonymous'
-  /** The common name of the certificate; which derived key it was (`node`, `client`); empty when anonymous. */
+  /** The certificate's common name, or `node` or `client` for a secret. It is empty for an anonymous peer. */
   readonly name: string
-  /** It has shown what only a node of the cluster has: it may speak as a peer. */
+  /** True if the peer authenticated as a cluster node. */
   readonly isNode: boolean
   /** The id of the {@link PeerKey} that it has proved. */
   readonly peerKeyId?: string
 }
 
 export interface Listener {
-  /** `host:port` as bound. */
+  /** The bound address, as `host:port`. */
   readonly address: string
   /** Stops listening and closes the accepted connections. Idempotent. */
   close(): Promise<void>
@@ -144,7 +143,7 @@ export interface Connection {
   readonly localAddress?: string | undefined
   /** Both ends are on one machine. Absent: unknown. */
   readonly isLocal?: boolean
-  /** Absent on a network that is not secured: nothing is known of the other side then. */
+  /** The peer's identity. Absent on an unsecured network. */
   readonly identity?: ConnectionIdentity
   /** Bytes accepted by `send` that the operating system has not yet taken. The sender bounds it. */
   readonly queuedBytes: number
@@ -153,21 +152,21 @@ export interface Connection {
   handle(handler: ConnectionHandler): void
   /** Queues one frame. Frames sent in one turn of the loop leave in one write. The bytes are not changed afterwards by the caller. Does nothing after close. */
   send(frame: Uint8Array): void
-  /** Idempotent. `closed` of the own handler is called too. */
+  /** Closes the connection, and calls the handler's `closed`. Idempotent. */
   close(): void
 }
 
 export interface ConnectionHandler {
   frame(frame: Uint8Array): void
-  /** Called once. `error` is absent when this side or the other closed in good order. */
+  /** Called once when the connection closes. `error` is absent after a clean close. */
   closed(error?: Error): void
   /** `queuedBytes` has fallen to zero after it had grown over 64 KiB. */
   drained?(): void
 }
 
 /**
- * Single packets (UDP) between machines: each may be lost, doubled, or overtaken by a later one, and is not told of. Never encrypted and never
- * authenticated, also where {@link Network} is: what must be believed has to be signed by its sender.
+ * Sends UDP packets, which may be lost, duplicated or reordered. They are never encrypted or authenticated,
+ * even if {@link Network} is.
  */
 export interface Datagrams {
   /** Binds `host:port`; port 0 takes a free one. Rejects with `unavailable` when the address is taken or not of this machine. */
@@ -176,35 +175,41 @@ export interface Datagrams {
 
 /** The owner sets the handler synchronously after `bind` resolves; no packet is delivered before. */
 export interface DatagramSocket {
-  /** `host:port` as bound. */
+  /** The bound address, as `host:port`. */
   readonly address: string
-  /** Packets given to `send` that were dropped here: the system had {@link datagramQueueBytesMax} of earlier ones to take. */
+  /** The number of outgoing packets dropped because the send queue exceeded {@link datagramQueueBytesMax}. */
   readonly droppedCount: number
-  /** `from` is `host:port`, fit to be given to `send`. Packets that come faster than they are handled are lost. */
+  /**
+   * Sets the handler for incoming packets. `from` is the sender's `host:port`. Packets that arrive too fast
+   * are dropped.
+   */
   handle(handler: (packet: Uint8Array, from: string) => void): void
   /**
    * Sends one packet to `host:port`. A host given by name is looked up each time. Throws `too-large` over {@link maxDatagramBytes}; does
    * nothing after close. The bytes are not changed afterwards by the caller.
    */
   send(packet: Uint8Array, to: string): void
-  /** Idempotent. */
+  /** Closes the socket. Idempotent. */
   close(): Promise<void>
 }
 
-/** What one UDP packet over IPv4 can carry. Over about 1,200 bytes it travels in pieces, and is lost with any of them. */
+/** The maximum UDP payload over IPv4. Packets over about 1,200 bytes may be fragmented. */
 export const maxDatagramBytes = 65_507
 
 /** Bytes of packets that wait to be taken by the system (when sending) or by the program (when receiving); more are dropped. */
 export const datagramQueueBytesMax = 1024 * 1024
 
 /**
- * Questions to what does not speak Althing's frames: is it there, and what does it say? For health checks. Each rejects with `timeout` after
- * `timeoutMs` and with `aborted`; nothing of it is left then.
+ * TCP, HTTP and command probes for health checks. Each rejects with `timeout` after `timeoutMs`, or with
+ * `aborted`.
  */
 export interface Probes {
-  /** Resolves once a TCP connection with `host:port` stands; it is closed at once. Rejects with `unavailable`. */
+  /** Opens a TCP connection to `host:port`, and closes it. Rejects with `unavailable` on failure. */
   tcp(address: string, options: ProbeOptions): Promise<void>
-  /** One request on a connection of its own; a redirect is an answer like any other. Rejects with `unavailable`, and `invalid-argument` for a URL that is neither `http:` nor `https:`. */
+  /**
+   * Sends one request on a new connection, without following redirects. Rejects with `unavailable`, or
+   * `invalid-argument` for a URL that is not HTTP or HTTPS.
+   */
   http(request: HttpProbe, options: ProbeOptions): Promise<HttpProbeReply>
   /**
    * Runs a program, without a shell, in an environment that has `PATH` only, and kills it with its children at the time-out. Rejects with `not-found` when there is no such program.
@@ -220,7 +225,7 @@ export interface ProbeOptions {
 
 export interface HttpProbe {
   readonly url: string
-  /** Default `'GET'`. */
+  /** The HTTP method. Default `'GET'`. */
   readonly method?: 'GET' | 'HEAD' | 'POST'
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string
@@ -233,13 +238,13 @@ export interface HttpProbeReply {
 }
 
 export interface CommandResult {
-  /** `undefined` when a signal ended it. */
+  /** The exit code, or `undefined` if a signal killed the process. */
   readonly exitCode: number | undefined
   /** The first {@link probeTextBytesMax} bytes of what it wrote to its standard output and error. */
   readonly output: string
 }
 
-/** What is kept of an answer or an output; the rest is read and thrown away. */
+/** The maximum number of bytes kept of a probe's response or output. */
 export const probeTextBytesMax = 4_096
 
 /** 16 MiB: a frame announced as larger closes the connection before a byte of it is stored. */
@@ -279,7 +284,7 @@ export interface Disk {
 
 /** An embedded key-value engine. A key has one byte in each character, and begins with a letter. The engine need not detect damage: its user keeps checksums. */
 export interface StorageEngine {
-  /** Reads have lately waited for the disk. */
+  /** True if recent reads had to wait for the disk. */
   readonly isSlow?: boolean
   /**
    * The records as they are now, whatever is written later. Readable until the engine closes.
@@ -301,9 +306,9 @@ export interface StorageEngine {
 export type EngineRecord = readonly [key: string, value: Uint8Array | undefined]
 
 export interface EngineView {
-  /** Waits for the disk if it has to. Throws `corrupt` or `disk-failed`. */
+  /** Reads a record, and blocks on the disk if needed. Throws `corrupt` or `disk-failed`. */
   get(key: string): Uint8Array | undefined
-  /** The same for many keys. It returns a promise rather than wait long for the disk. */
+  /** Reads several records. It returns a promise instead of blocking for long. */
   getMany?(keys: readonly string[]): FoundRecords | Promise<FoundRecords>
 }
 
@@ -311,7 +316,7 @@ export type FoundRecords = readonly (Uint8Array | undefined)[]
 
 export interface DiskFile {
   size(): Promise<number>
-  /** Fewer bytes than asked for only at the end of the file. */
+  /** Reads `length` bytes at `offset`. It returns fewer only at the end of the file. */
   read(offset: number, length: number): Promise<Uint8Array>
   /** Writes all of `chunks`, one after the other, from `offset`. Not durable before `sync`. A rejected write may have been done in part. */
   write(offset: number, chunks: readonly Uint8Array[]): Promise<void>
@@ -324,7 +329,7 @@ export interface DiskFile {
   close(): Promise<void>
 }
 
-/** Work that the event loop of the caller cannot hold up. */
+/** Starts worker threads, which keep running while the caller's event loop is blocked. */
 export interface Threads {
   /**
    * Starts `entry.run` in a thread of its own, with a world of its own (same clock, disk folder and network). In the Node
@@ -355,7 +360,7 @@ export interface Channel {
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
-/** One line for a person who runs the system. `message` is a constant text; what varies is in `fields`. */
+/** A structured logger. `message` is a constant string, and variable data goes in `fields`. */
 export interface Logger {
   log(level: LogLevel, message: string, fields?: Readonly<Record<string, unknown>>): void
 }

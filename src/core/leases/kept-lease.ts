@@ -11,24 +11,26 @@ export interface KeptLease {
   readonly id: LeaseId
   readonly ttlMs: number
   /**
-   * Monotonic time until which the lease is held as far as is known now: a tenth of the ttl before the earliest moment at which the
-   * store could end it.
+   * Returns the monotonic time until which the lease is safely held: a tenth of its TTL before it could
+   * expire.
    */
   validUntilMs(): number
-  /** Computed from the clock at each reading, so it is right at the first instruction after a stall. False once, false for ever. */
+  /**
+   * Whether the lease is still safely held. It reads the clock on each access. Once false, it stays false.
+   */
   readonly isValid: boolean
   /** Fires with the cause (`lost`) when {@link validUntilMs} is reached, or as soon as the store says that the lease is gone. */
   readonly lost: AbortSignal
-  /** As a listener of {@link lost}, for the one who holds what hangs on the lease; at once when it is lost already. */
+  /** Calls `listener` when the lease is lost, or immediately if it already is. */
   onLost(listener: (reason: AlthingError) => void): void
   /** Stops the renewal at once, and ends the lease in the store together with its keys. `lost` does not fire. Idempotent. */
   release(options?: CallOptions): Promise<void>
   /**
-   * For a lease on which nothing hangs, now or ever: another call of the keeper may have it, which saves both a write. Unless any write under it may still be
-   * on its way; then {@link release} is the only way to be sure that it comes to nothing. `lost` is not for the former user any more.
+   * Returns the lease to the keeper for reuse. No key may be attached to it, and no write under it may be in
+   * flight; otherwise use {@link release}.
    */
   giveBack(): void
-  /** Renews it no more, and leaves its end in the store to time, or to {@link release}. `lost` does not fire. */
+  /** Stops renewing the lease, and lets it expire. `lost` does not fire. */
   abandon(): void
 }
 

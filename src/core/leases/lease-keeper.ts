@@ -17,9 +17,11 @@ import type { Duration } from '../base/duration.ts'
 import { renewForThread } from './standby-renewal.ts'
 
 export interface LeaseKeeperOptions {
-  /** How long the event loop may stand still before its leases are renewed no more. Default 30 s. Only where a thread renews. */
+  /**
+   * How long the event loop may be blocked before the renewal thread lets its leases expire. Default `'30s'`.
+   */
   readonly maxStall?: Duration
-  /** Bound on the leases kept at the same time (`overloaded`): 1..1,000,000. Default 4096. */
+  /** The maximum number of leases, from 1 to 1,000,000. More fail with `overloaded`. Default 4,096. */
   readonly leasesMax?: number
 }
 
@@ -37,14 +39,8 @@ const aliveIntervalMs = 250
 type Renewer = Pick<RenewalRunner, 'request' | 'close'>
 
 /**
- * Keeps leases of one store alive: from a thread that the application's loop cannot hold up where the engine brings one
- * (`store.renewal`), else by timers in the loop itself. One keeper serves many leases; share it between the recipes of a process.
- *
- *     application's loop            shared memory               thread
- *     keep, release  ── add, remove ──────────────────────────▶ renews at a third of the ttl
- *     isValid        ◀── sentMs of each lease ◀───────────────── writes at each acknowledgement
- *     alive, every 250 ms ──▶ slot 0 ──────────────────────────▶ renews nothing after maxStall of silence
- *     renews at half the ttl, if the thread has not
+ * Renews a store's leases every third of their TTL. If the engine supports it, a worker thread does this, so
+ * that a blocked event loop does not lose them. Share one keeper among the blocks of a process.
  */
 export class LeaseKeeper {
   readonly #store: Store
@@ -92,8 +88,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Keeps a lease on which nothing hangs: one that was given back, or one that is granted now. Rejects like `grantLease`, and with `timeout` when the grant took so long that the lease is not
-   * surely alive any more.
+   * Grants or reuses a lease, and keeps renewing it. Rejects like `grantLease`, or with `timeout` if the
+   * grant took so long that the lease may have expired.
    */
   async keep(ttl: Duration, options: CallOptions = {}): Promise<KeptLease> {
     const ttlMs = leaseTtlMs('ttl', ttl)
@@ -118,8 +114,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Gives all leases up (`lost` fires with cause `closed`), and leaves their end in the store to time; those that nobody uses are revoked,
-   * where the store answers. Idempotent.
+   * Stops all renewals, and fires each lease's `lost` signal. Unused leases are revoked, and the others
+   * expire. Idempotent.
    */
   async close(): Promise<void> {
     if (this.#isClosed) return

@@ -3,7 +3,7 @@ import { withDefaults } from '../base/with-defaults.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import type { Headers, MessageHeader, MessageOptions } from './message.ts'
 
-/** A message as CloudEvents 1.0 writes it in JSON. Headers are attributes beside these. */
+/** A message in the CloudEvents 1.0 JSON format. Custom headers become extension attributes. */
 export interface CloudEvent {
   readonly specversion: '1.0'
   readonly id: string
@@ -30,7 +30,10 @@ const ownNames: readonly string[] = [
   ...Object.values(extensions),
 ]
 
-/** For a message of the bus, or of a queue: `{ id, data, ...header }`. Throws `invalid-argument` for a header whose name CloudEvents does not allow. */
+/**
+ * Converts a bus message, or a job as `{ id, data, ...header }`, to a CloudEvent. Throws `invalid-argument`
+ * for a header name that CloudEvents forbids.
+ */
 export function toCloudEvent(
   message: MessageHeader & { readonly id: string; readonly data: unknown },
 ): CloudEvent {
@@ -58,7 +61,10 @@ export function toCloudEvent(
   }
 }
 
-/** What to publish or to add: `const { data, ...options } = fromCloudEvent(event)`. Throws `invalid-argument` where it is no CloudEvent 1.0. */
+/**
+ * Converts a CloudEvent to the `data` and options for `publish` or `add`. Throws `invalid-argument` unless it
+ * is a valid CloudEvents 1.0 event.
+ */
 export function fromCloudEvent(event: CloudEvent): MessageOptions & { readonly data: unknown } {
   for (const field of ['id', 'source', 'type'] as const)
     if (typeof event[field] !== 'string' || event[field] === '')

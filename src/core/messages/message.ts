@@ -8,55 +8,56 @@ import { wholeNumber } from '../contracts/whole-number.ts'
 import { shortText } from '../block/names.ts'
 import { currentScope } from '../block/call-scope.ts'
 
-/** Whatever else its sender says of a message, by name: kept as it is. */
+/** Custom message headers, which are delivered unchanged. */
 export type Headers = Readonly<Record<string, string | number | boolean>>
 
-/** What every message says beside its data, whatever sends it. */
+/** The metadata of a message or job. */
 export interface MessageHeader {
-  /** Wall time at which it was sent. */
+  /** When the message was sent, in Unix milliseconds. */
   readonly atMs: number
-  /** Where it was sent: `orders.eu.placed`. */
+  /** The message's subject, such as `orders.eu.placed`. */
   readonly subject?: string | undefined
-  /** What kind of thing it tells of: `order.placed`. */
+  /** The message's type, such as `order.placed`. */
   readonly type?: string | undefined
-  /** Of the form of its data. Default 1. */
+  /** The schema version of the payload. Default 1. */
   readonly version?: number | undefined
-  /** Who sent it. */
+  /** The name of the sender. */
   readonly source?: string | undefined
-  /** What it belongs to: a request, an order. */
+  /** An id that links related messages, such as a request or order id. */
   readonly correlationId?: string | undefined
-  /** Higher comes first. */
+  /** The priority in a queue; higher values run first. Default 0. */
   readonly priority?: number | undefined
-  /** Worth nothing after so long. */
+  /** The message expires after this many milliseconds. */
   readonly ttlMs?: number | undefined
-  /** Of the trace that it belongs to (W3C). */
+  /** The W3C `traceparent` of the message's trace. */
   readonly traceparent?: string | undefined
-  /** Default JSON. */
+  /** The payload's media type. Default: JSON. */
   readonly contentType?: string | undefined
+  /** Custom message headers, which are delivered unchanged. */
   readonly headers?: Headers | undefined
 }
 
-/** What a sender may say of a message. */
+/** Optional metadata for a message or job. */
 export interface MessageOptions {
-  /** Where it is sent: `orders.eu.placed`. */
+  /** The message's subject, such as `orders.eu.placed`. */
   readonly subject?: string
-  /** What kind of thing it tells of: `order.placed`. */
+  /** The message's type, such as `order.placed`. */
   readonly type?: string
-  /** Of the form of its data. Default 1. */
+  /** The schema version of the payload. Default 1. */
   readonly version?: number
-  /** Who sends it. */
+  /** The name of the sender. */
   readonly source?: string
-  /** What it belongs to: a request, an order. */
+  /** An id that links related messages, such as a request or order id. */
   readonly correlationId?: string
-  /** Higher comes first. Default 0. */
+  /** The priority in a queue; higher values run first. Default 0. */
   readonly priority?: number
-  /** Worth nothing after so long. */
+  /** The message expires if it is not handled within this time. Default: never. */
   readonly ttl?: Duration
-  /** Of the trace that it belongs to (W3C). Default: that of the request, job or message in whose handler it is sent. */
+  /** The W3C `traceparent` to propagate. Default: that of the request, job or message being handled. */
   readonly traceparent?: string
-  /** Default JSON. */
+  /** The payload's media type. Default: JSON. */
   readonly contentType?: string
-  /** Whatever else is to be said of it. */
+  /** Custom message headers, which are delivered unchanged. */
   readonly headers?: Headers
 }
 

@@ -7,7 +7,7 @@ import { jsonValue } from './json-value.ts'
 import { isRiskyPattern } from './pattern-risk.ts'
 import { isStandardSchema, type SchemaIssue, type StandardSchema } from './standard-schema.ts'
 
-/** JSON Schema, draft 2020-12, of an object: references lead into the schema itself. */
+/** A JSON Schema (draft 2020-12) for an object. Only local references are allowed. */
 export type JsonSchema = Readonly<Record<string, JsonValue>>
 
 const requireHere = createRequire(import.meta.url)

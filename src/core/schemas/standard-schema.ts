@@ -1,6 +1,6 @@
 /**
- * What is used of Standard Schema version 1 (https://standardschema.dev): zod, valibot, arktype and others have it. Where the schema can tell its own form as JSON Schema
- * (the Standard JSON Schema extension), that form can be stored with a service.
+ * A Standard Schema (https://standardschema.dev), as implemented by Zod, Valibot, ArkType and others. If it
+ * can be converted to JSON Schema, Althing can also store it.
  */
 export interface StandardSchema<Output = unknown> {
   readonly '~standard': {
@@ -14,7 +14,7 @@ export interface StandardSchema<Output = unknown> {
 
 interface JsonSchemaOptions {
   readonly target: string
-  /** For one library alone. */
+  /** Options specific to the schema library. */
   readonly libraryOptions?: Record<string, unknown>
 }
 

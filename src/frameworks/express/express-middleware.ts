@@ -12,7 +12,10 @@ declare global {
   }
 }
 
-/** Also sets `request.althing`. Throws `invalid-argument`. */
+/**
+ * Creates Express middleware for deadlines, rate limits, load shedding and health checks. It also sets
+ * `request.althing`. Throws `invalid-argument` if an option is invalid.
+ */
 export function createExpressMiddleware<Native extends IncomingMessage = IncomingMessage>(
   options: MiddlewareOptions<Native>,
 ): NodeMiddleware<Native> {

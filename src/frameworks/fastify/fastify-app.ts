@@ -12,7 +12,10 @@ declare module 'fastify' {
   }
 }
 
-/** The middleware, and more: it sets `app.althing`, and `app.close()` lets the workers finish. Register it once. Throws `invalid-argument`. */
+/**
+ * Creates a Fastify plugin that installs the middleware, sets `app.althing`, and drains workers on
+ * `app.close()`. Register it once. Throws `invalid-argument` if an option is invalid.
+ */
 export function createFastifyPlugin<Native = { readonly raw: IncomingMessage }>(
   options: MiddlewareOptions<Native> & { readonly althing: Althing },
 ): FastifyMiddleware {

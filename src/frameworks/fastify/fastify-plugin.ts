@@ -9,7 +9,10 @@ import { bodyFields, Visit, type WebReply } from '../visit.ts'
 export type FastifyMiddleware = Drainable &
   ((instance: unknown, options: unknown, done: (error?: Error) => void) => void)
 
-/** For the routes of the instance that registers it, and those below. Throws `invalid-argument`. */
+/**
+ * Creates Fastify middleware for deadlines, rate limits, load shedding and health checks. It covers the
+ * registering instance and its children. Throws `invalid-argument` if an option is invalid.
+ */
 export function createFastifyMiddleware<Native = { readonly raw: IncomingMessage }>(
   options: MiddlewareOptions<Native>,
 ): FastifyMiddleware {

@@ -7,7 +7,7 @@ import { splitContext } from './hono-split.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
 import { bodyFields, Visit, type WebReply, type WebRequest } from '../visit.ts'
 
-/** Of Hono's context, what the middleware needs. */
+/** The parts of Hono's context that the middleware uses. */
 export interface HonoContext {
   readonly req: {
     readonly raw: Request
@@ -32,7 +32,10 @@ interface HonoVariables {
 export type HonoMiddleware = Drainable &
   ((context: HonoContext, next: () => Promise<void>) => Promise<Response | undefined>)
 
-/** Also sets `context.var.althing`. Throws `invalid-argument`. */
+/**
+ * Creates Hono middleware for deadlines, rate limits, load shedding and health checks. It also sets
+ * `context.var.althing`. Throws `invalid-argument` if an option is invalid.
+ */
 export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
   options: MiddlewareOptions<Native>,
 ): HonoMiddleware {

@@ -9,7 +9,10 @@ export type HonoExchange = Omit<HonoContext, 'res'> & {
   res: Response
 }
 
-/** It belongs after authentication. It reads the body, so put `bodyLimit` before it. */
+/**
+ * Creates Hono middleware that replays the stored response for a repeated `Idempotency-Key`. Install it after
+ * authentication and `bodyLimit`.
+ */
 export function createHonoIdempotency<Native extends HonoExchange = HonoExchange>(
   options: IdempotencyOptions<Native>,
 ): (context: HonoExchange, next: () => Promise<void>) => Promise<void> {

@@ -16,15 +16,18 @@ import type { Althing } from '../../blocks/althing.ts'
 import { digestOf } from '../../blocks/transactions/digest.ts'
 import { errorReply, type WebRequest } from '../visit.ts'
 
-/** `Native`: the request as the framework has it. */
+/** Options for `Idempotency-Key` handling. `Native` is the framework's request type. */
 export interface IdempotencyOptions<Native> {
-  /** From `open()`. */
+  /** The instance returned by `open()`. */
   readonly althing: Pick<Althing, 'world' | 'transactions'>
-  /** Who sends the request, such as a user's id. A key without a caller gets 401. */
+  /** Identifies the caller, for example by user id. A request with a key but no caller gets 401. */
   readonly caller: (request: Native) => string | number | undefined | Promise<string | number | undefined>
-  /** What tells two requests to one URL apart. Default: the parsed body. Needed for uploads. */
+  /**
+   * Returns a value that distinguishes requests to the same URL. Uploads require it. Default: the parsed
+   * body.
+   */
   readonly fingerprint?: (request: Native) => unknown
-  /** Answers 400 to a change without a key. Default false. */
+  /** Rejects mutating requests without an `Idempotency-Key` with 400. Default false. */
   readonly required?: boolean
   /** How long an answer is kept. Default `'1d'`. */
   readonly keepFor?: Duration

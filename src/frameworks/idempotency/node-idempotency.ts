@@ -8,7 +8,7 @@ import { webRequestOf } from '../node-middleware.ts'
 import { type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'
 import { recordResponse } from './record-response.ts'
 
-/** Of Express or Fastify. */
+/** An Express or Fastify request with a parsed body. */
 export interface ParsedRequest {
   readonly headers: IncomingMessage['headers']
   readonly body?: unknown
@@ -27,7 +27,10 @@ export type IdempotencyMiddleware<Native> = (
   next: (error?: Error) => void,
 ) => void
 
-/** Middleware for Express, or a `preHandler` hook for Fastify. It belongs after authentication and the body parser. */
+/**
+ * Creates Express middleware, or a Fastify `preHandler` hook, that replays the stored response for a repeated
+ * `Idempotency-Key`. Install it after authentication and the body parser.
+ */
 export function createNodeIdempotency<Native extends ParsedRequest = ParsedRequest>(
   options: IdempotencyOptions<Native>,
 ): IdempotencyMiddleware<Native> {
@@ -68,7 +71,10 @@ interface NestContext {
   switchToHttp(): { getRequest(): unknown; getResponse(): unknown }
 }
 
-/** An interceptor, since guards, which know the caller, run after middleware. */
+/**
+ * Creates a NestJS interceptor that replays the stored response for a repeated `Idempotency-Key`. It runs
+ * after guards.
+ */
 export function createNestIdempotency<Native extends ParsedRequest = ParsedRequest>(
   options: IdempotencyOptions<Native>,
 ): { intercept<Handled>(context: NestContext, next: { handle(): Handled }): Promise<Handled> } {

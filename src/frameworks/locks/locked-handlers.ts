@@ -7,7 +7,10 @@ import { type FastifyAnswer, sendReply } from '../fastify/fastify-plugin.ts'
 import { type HonoContext, responseOf } from '../hono/hono-middleware.ts'
 import { lockReply, RouteLock, type RouteLockOptions } from './route-lock.ts'
 
-/** The lock is held until the promise of `handler` settles. Throws `invalid-argument` or `missing-guarantee`. */
+/**
+ * Wraps a route handler in a distributed lock, which is held until the handler's promise settles. Throws
+ * `invalid-argument` or `missing-guarantee`.
+ */
 export function withExpressLock<Request extends IncomingMessage, Response extends ServerResponse>(
   options: RouteLockOptions<Request>,
   handler: (request: Request, response: Response, lock: Lock) => unknown,
@@ -23,7 +26,10 @@ export function withExpressLock<Request extends IncomingMessage, Response extend
   }
 }
 
-/** The lock is held until the promise of `handler` settles. Throws `invalid-argument` or `missing-guarantee`. */
+/**
+ * Wraps a route handler in a distributed lock, which is held until the handler's promise settles. Throws
+ * `invalid-argument` or `missing-guarantee`.
+ */
 export function withFastifyLock<Request, Reply, Result>(
   options: RouteLockOptions<Request>,
   handler: (request: Request, reply: Reply, lock: Lock) => Result | Promise<Result>,
@@ -38,7 +44,10 @@ export function withFastifyLock<Request, Reply, Result>(
   }
 }
 
-/** The lock is held until the promise of `handler` settles. Throws `invalid-argument` or `missing-guarantee`. */
+/**
+ * Wraps a route handler in a distributed lock, which is held until the handler's promise settles. Throws
+ * `invalid-argument` or `missing-guarantee`.
+ */
 export function withHonoLock<Context extends HonoContext>(
   options: RouteLockOptions<Context>,
   handler: (context: Context, lock: Lock) => Response | Promise<Response>,

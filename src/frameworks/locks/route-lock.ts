@@ -8,12 +8,12 @@ import type { Althing } from '../../blocks/althing.ts'
 import { currentScope } from '../../core/block/call-scope.ts'
 import { errorReply, type WebReply } from '../visit.ts'
 
-/** `waitTimeout` is `'10s'` by default; a request that has waited so long gets 409. */
+/** Lock options for a route. A request gets 409 after `waitTimeout`, which defaults to `'10s'`. */
 export type LockRules = Pick<AcquireOptions, 'mode' | 'ttl' | 'waitTimeout'>
 
-/** `Native`: the request as the framework has it. */
+/** Options for a locked route. `Native` is the framework's request type. */
 export interface RouteLockOptions<Native> extends LockRules {
-  /** From `open()`. */
+  /** The instance returned by `open()`. */
   readonly althing: Pick<Althing, 'world' | 'locks'>
   /** The lock that a request needs, such as `orders/42`. */
   readonly name: string | ((request: Native) => string | Promise<string>)

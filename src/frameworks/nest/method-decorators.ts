@@ -12,7 +12,7 @@ import { metadata } from './metadata.ts'
 import type { NestRoot } from './nest-root.ts'
 import { cacheToken, queueToken, rootToken } from './tokens.ts'
 
-/** The method must return a promise: it will, once it is wrapped. */
+/** A decorator for methods that return a promise. */
 export type AsyncMethodDecorator = <Method extends (...given: never[]) => Promise<unknown>>(
   target: object,
   key: string | symbol,

@@ -40,13 +40,16 @@ type Provider = NestModule['providers'][number]
 /** Puts the middleware before all routes, lets every provider inject `Althing`, and runs the methods that have `@Process` or `@Cron`. */
 // oxlint-disable-next-line no-extraneous-class -- the form that NestJS knows
 export class AlthingModule {
-  /** You close `althing`. Throws `invalid-argument`. */
+  /**
+   * Registers an open Althing instance, which you must close yourself. Throws `invalid-argument` if an option
+   * is invalid.
+   */
   static forRoot(options: AlthingModuleOptions): NestModule {
     const guard = NestRoot.guardOf(options)
     return rootModule(provider(rootToken, [], () => new NestRoot(options, guard, false)))
   }
 
-  /** For options that come from other providers. Throws `invalid-argument`. */
+  /** Like {@link forRoot}, with options from other providers. The module closes Althing with the app. */
   static forRootAsync(options: AlthingModuleAsyncOptions): NestModule {
     assertKnownOptions(options, ['imports', 'inject', 'useFactory'])
     const { imports = [], inject = [], useFactory } = options

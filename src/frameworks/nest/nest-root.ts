@@ -7,7 +7,7 @@ import { nodeMiddlewareOf } from '../node-middleware.ts'
 import { drainMs, middlewareOptionNames, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
 
 export interface AlthingModuleOptions extends MiddlewareOptions<IncomingMessage> {
-  /** False: this instance runs no methods with `@Process` or `@Cron`. Default true. */
+  /** Whether this instance runs `@Process` and `@Cron` methods. Default true. */
   readonly workers?: boolean
 }
 

@@ -38,13 +38,16 @@ interface Injector {
 
 const dutiesKey = 'althing/duties'
 
-/** The method handles the jobs of a queue of `AlthingModule.forFeature`, from the start of the app to its end. */
+/** Makes the method a worker for a queue declared with `AlthingModule.forFeature`. */
 export function Process(queue: string, options: ProcessOptions = {}): MethodDecorator {
   assertKnownOptions(options, ['concurrency', 'prefetch', 'timeout'])
   return (target, method) => addDuty(target, { method, queue, options })
 }
 
-/** The method runs on a schedule, on one of all instances. Throws `invalid-argument`. */
+/**
+ * Runs the method on a schedule, on one instance per occurrence. Throws `invalid-argument` if an option is
+ * invalid.
+ */
 export function Cron(options: CronOptions): MethodDecorator {
   cronDefinition({ ...options, run: () => {} })
   return (target, method) => addDuty(target, { method, cron: options })

@@ -26,7 +26,7 @@ export function Idempotent<Native extends ParsedRequest = ParsedRequest>(
   return intercepting(({ althing }) => createNestIdempotency({ ...options, althing }))
 }
 
-/** For a route or a controller: a limit of its own, besides that of the module. */
+/** Adds a rate limit to a route or controller, on top of the module's limit. */
 export function RateLimit<Native = ParsedRequest>(
   rules: RequestLimitRules<Native>,
 ): MethodDecorator & ClassDecorator {

@@ -9,13 +9,13 @@ import type { Althing } from '../../blocks/althing.ts'
 import { type SessionData, SessionRecords } from './session-records.ts'
 
 export interface SessionStoreOptions {
-  /** From `open()`. All instances that open the same store share their sessions. */
+  /** The instance returned by `open()`. All processes on the same store share their sessions. */
   readonly althing: Pick<Althing, 'raw' | 'world'>
-  /** Sessions under another name are others. Default 'web'. */
+  /** A namespace that separates these sessions from other applications'. Default `'web'`. */
   readonly name?: string
-  /** Ends a session so long after its last request where its cookie has no `maxAge`. Default '1d'. */
+  /** The idle timeout for sessions whose cookie has no `maxAge`. Default `'1d'`. */
   readonly idle?: Duration
-  /** A larger session is refused with `too-large`. Default 64 KiB. */
+  /** The maximum size of a session, in bytes. Larger ones fail with `too-large`. Default 64 KiB. */
   readonly bytesMax?: number
 }
 
@@ -26,20 +26,22 @@ type Done = (error?: unknown) => void
 // oxlint-disable-next-line no-explicit-any
 type AnySession = any
 
-/** What `express-session` and `@fastify/session` ask of a store. */
+/** A session store for `express-session` and `@fastify/session`. */
 export interface SessionStore {
   get(id: string, callback: (error: unknown, session?: AnySession) => void): void
   set(id: string, session: AnySession, callback?: Done): void
-  /** Puts the end of the session off. */
+  /** Extends a session's expiry. */
   touch(id: string, session: AnySession, callback?: Done): void
   destroy(id: string, callback?: Done): void
-  /** Each with an `id` for {@link destroy}, which is not the one in its user's cookie. */
+  /** Lists all sessions. Each has an `id` for {@link destroy}, which differs from the id in its cookie. */
   all(callback: (error: unknown, sessions?: AnySession[]) => void): void
   length(callback: (error: unknown, length?: number) => void): void
   clear(callback?: Done): void
 }
 
-/** Throws `invalid-argument`. */
+/**
+ * Creates a shared session store for `@fastify/session`. Throws `invalid-argument` if an option is invalid.
+ */
 export function createSessionStore(options: SessionStoreOptions): SessionStore {
   assertKnownOptions(options, [...Object.keys(sessionStoreDefaults), 'althing'])
   const { althing, name, idle, bytesMax } = withDefaults(sessionStoreDefaults, options)
@@ -76,12 +78,15 @@ function tell<T>(result: Promise<T>, callback: ((error: unknown, value?: T) => v
   )
 }
 
-/** The package `express-session`: stores must be made of its own class. */
+/** The `express-session` module, whose `Store` class the store extends. */
 export interface ExpressSession<Base extends object> {
   readonly Store: abstract new () => Base
 }
 
-/** Throws `invalid-argument`. */
+/**
+ * Creates a shared session store for `express-session`; pass that module first. Throws `invalid-argument` if
+ * an option is invalid.
+ */
 export function createExpressSessionStore<Base extends object>(
   session: ExpressSession<Base>,
   options: SessionStoreOptions,

@@ -5,7 +5,7 @@ import type { Althing } from '../../blocks/althing.ts'
 import type { ServerDrain } from './server-drain.ts'
 
 export interface ShutdownReport {
-  /** What failed or was cut short. Each is also logged. */
+  /** Describes each shutdown step that failed or timed out. They are also logged. */
   readonly problems: readonly string[]
 }
 

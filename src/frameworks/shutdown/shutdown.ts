@@ -9,19 +9,28 @@ import { type HttpServer, ServerDrain } from './server-drain.ts'
 import { type ShutdownReport, ShutdownSteps, type Step } from './shutdown-steps.ts'
 
 export interface ShutdownOptions {
-  /** From `open()`. Its registrations, workers, consumers and schedules are drained without being listed. */
+  /**
+   * The instance returned by `open()`. Its registrations, workers, consumers and schedules are drained
+   * automatically.
+   */
   readonly althing: Althing
   /** Servers of `node:http`, `node:https` or `node:http2`. Default: none, as in a worker. */
   readonly servers?: readonly HttpServer[]
-  /** Your own work. It is finished after the requests, at the same time as the jobs. */
+  /** Your own background work to drain. It is drained after the requests, together with the jobs. */
   readonly drain?: readonly ({ drain(): unknown } | (() => unknown))[]
-  /** What requests and jobs need, such as the app or a database. Closed after them, in this order, and before `althing`. */
+  /**
+   * Resources to close, such as a database pool. They close in this order, after draining and before
+   * `althing`.
+   */
   readonly close?: readonly ({ close(): unknown } | (() => unknown))[]
-  /** So long new requests are still served, until balancers have noticed. Default 0. */
+  /** How long to keep accepting requests, so that load balancers can notice the shutdown. Default 0. */
   readonly delay?: Duration
-  /** The time for the delay, requests and jobs together. Closing may take 4 s more. Default '25s'. */
+  /**
+   * The time limit for the delay and for draining requests and jobs. Closing may take 4 seconds more. Default
+   * `'25s'`.
+   */
   readonly grace?: Duration
-  /** Default: SIGTERM and SIGINT. */
+  /** The signals that start the shutdown. Default: SIGTERM and SIGINT. */
   readonly signals?: readonly NodeJS.Signals[]
 }
 
@@ -37,8 +46,17 @@ const repeatMs = 1_000
 const exitMs = 1_000
 
 /**
- * Stops the program without losing work, on SIGTERM or SIGINT: it leaves the balancers, finishes its requests and then its jobs, and closes. Call it once, as soon as the servers
- * exist. Throws `invalid-argument`.
+ * Sets up graceful shutdown on SIGTERM and SIGINT. The process leaves its load balancers, finishes its
+ * requests and then its jobs, and closes. Call it once, as soon as the servers exist.
+ * @throws `invalid-argument` if an option is invalid.
+ *
+ * @example
+ * ```ts
+ * import { createServer } from 'node:http'
+ * import { shutdown } from 'althing'
+ * const server = createServer((_request, response) => response.end('ok')).listen(3000)
+ * shutdown({ althing, servers: [server] })
+ * ```
  */
 export function shutdown(options: ShutdownOptions): Stop {
   assertKnownOptions(options, ['althing', 'servers', 'drain', 'close', 'delay', 'grace', 'signals'])

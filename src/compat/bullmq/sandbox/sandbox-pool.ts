@@ -9,7 +9,7 @@ import type { JobJson } from '../job-fields.ts'
 import { Calls, jobMethods } from './messages.ts'
 
 export interface SandboxSettings {
-  /** A processor file runs in threads. Default: in child processes. */
+  /** Runs a processor file in worker threads instead of child processes. Default false. */
   readonly useWorkerThreads?: boolean
   readonly workerForkOptions?: ForkOptions
   readonly workerThreadsOptions?: WorkerOptions

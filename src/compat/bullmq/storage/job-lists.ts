@@ -6,7 +6,7 @@ import type { Edit } from './edit.ts'
 import { Entry, type JobState } from './entry.ts'
 import type { QueueData } from './queue-data.ts'
 
-/** No job is ever `paused` or `repeat`. */
+/** A job state to query. `paused` and `repeat` are accepted for compatibility, and match no jobs. */
 export type JobType = JobState | 'wait' | 'paused' | 'repeat'
 
 export type Selection = Pick<JobQuery, 'state' | 'priority'>

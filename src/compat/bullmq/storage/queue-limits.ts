@@ -5,7 +5,7 @@ import type { QueueData } from './queue-data.ts'
 
 export interface RateLimit {
   readonly max: number
-  /** In milliseconds. */
+  /** The length of the window, in milliseconds. */
   readonly duration: number
 }
 

@@ -5,7 +5,7 @@ import type { QueueData } from './queue-data.ts'
 export interface Metrics {
   /** `prevCount` jobs had ended at `prevTS`, when the last point was added. */
   readonly meta: { readonly count: number; readonly prevTS: number; readonly prevCount: number }
-  /** The newest minute first. */
+  /** The number of jobs finished in each minute, newest first. */
   readonly data: number[]
   readonly count: number
 }

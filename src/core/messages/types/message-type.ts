@@ -10,26 +10,26 @@ import { checkedData } from './checked-data.ts'
 export type Upgrade = (old: any) => unknown
 
 export interface MessageTypeOptions<Data> {
-  /** Of the form of its data. Raise it by one for a change that older programs cannot read. Default 1. */
+  /** The schema version. Increment it for a change that older consumers cannot read. Default 1. */
   readonly version?: number
   /** Checks data before they are sent, and after they are read: zod, valibot, arktype or any other Standard Schema. */
   readonly schema?: StandardSchema<Data>
-  /** `from[1]` makes data of version 2 of those of version 1, and so on up to this version. */
+  /** Upgrade functions by version: `from[1]` converts version 1 to version 2, and so on. */
   readonly from?: Readonly<Record<number, Upgrade>>
 }
 
-/** Data as they are stored or sent, and what they are. */
+/** A payload with its message type and version. */
 export interface TypedData {
   readonly data: unknown
-  /** Absent: it was sent without a type, and is taken as this one. */
+  /** The message type's name. If it is absent, the reader assumes its own type. */
   readonly type?: string | undefined
-  /** Default 1. */
+  /** The schema version of the payload. Default 1. */
   readonly version?: number | undefined
 }
 
 const versionMax = 1_000_000
 
-/** One kind of message, in the form that this program knows. */
+/** A versioned message type, which validates payloads and upgrades older ones. */
 export class MessageType<Data = unknown> {
   readonly name: string
   readonly version: number
@@ -53,7 +53,10 @@ export class MessageType<Data = unknown> {
       throw invalidArgument('from', wrong, `keyed by versions below the current one, ${version}`)
   }
 
-  /** What to store or send. Throws `invalid-argument`, naming the field, for data that readers would refuse. */
+  /**
+   * Validates a payload, and tags it with its type and version. Throws `invalid-argument` if it does not
+   * match the schema.
+   */
   async encode(data: Data): Promise<Required<TypedData>> {
     const text = dataText(data)
     const sent: unknown = text === '' ? undefined : parseExactJson(text)
@@ -62,8 +65,9 @@ export class MessageType<Data = unknown> {
   }
 
   /**
-   * The data in today's form. Throws `incompatible-peer`, which is retryable, for a version that this program does not know yet, and `invalid-argument` for another type, a version too old, or data that do not
-   * fit the schema.
+   * Upgrades a payload to the current version, and validates it.
+   * @throws `incompatible-peer` (retryable) for a newer version, or `invalid-argument` for another type, an
+   * unsupported old version or an invalid payload.
    */
   async decode({ data, type = this.name, version = 1 }: TypedData): Promise<Data> {
     if (type !== this.name) throw invalidArgument('type', type, `'${this.name}'`)
@@ -81,7 +85,7 @@ export class MessageType<Data = unknown> {
   }
 }
 
-/** Declares a kind of message: what its data are, and how those of older versions become them. */
+/** Declares a versioned message type, with its schema and the upgrades from older versions. */
 export function messageType<Data = unknown>(
   name: string,
   options?: MessageTypeOptions<Data>,
