@@ -337,6 +337,7 @@ export class Althing {
     return this.#closing
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

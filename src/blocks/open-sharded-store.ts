@@ -5,8 +5,9 @@ import { connectShards } from './shards/adapters/open-sharded-store.ts'
 import type { ShardedStoreOptions } from '../engines/engine-adapters.ts'
 
 /**
- * Opens a sharded store of a cluster, and makes it where there is none of that name; only an operator may do that. Rejects with `invalid-argument`, `unavailable`,
- * `permission-denied`, or `conflict` (it exists with other settings).
+ * Opens a cluster's sharded store. If it does not exist, it is created, which needs operator permissions.
+ * @throws `conflict` if it exists with different settings, `invalid-argument`, `unavailable` or
+ * `permission-denied`.
  */
 export function openShardedStore(world: World, options: ShardedStoreOptions): Promise<Store> {
   return connectShards(world, options, declaredAdapters())

@@ -37,6 +37,7 @@ export interface Actor<State extends object, Memory = undefined> {
 // oxlint-disable-next-line typescript/no-explicit-any -- each method declares its own input, which `unknown` would not allow.
 export type ActorMethod<State extends object, Memory> = (self: Actor<State, Memory>, input: any) => unknown
 
+/** An actor type's methods, by name. */
 export type ActorMethods<State extends object, Memory> = Readonly<Record<string, ActorMethod<State, Memory>>>
 
 /** The definition of an actor type. */
@@ -50,7 +51,7 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
   readonly methods: Methods
   /** Runs when an actor is loaded, before its first method. The result becomes `self.memory`. */
   readonly wake?: (self: Pick<Actor<State>, 'id' | 'state' | 'token'>) => Memory | Promise<Memory>
-  /** Runs when an actor leaves this process, for any reason. */
+  /** Runs when an actor is unloaded from this process, for any reason. */
   readonly sleep?: (self: Pick<Actor<State, Memory>, 'id' | 'state' | 'memory'>) => void
   /**
    * The key prefix of the state. Each field is stored as JSON at `<prefix><field>/<id>`, where other clients
@@ -74,6 +75,7 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
   readonly partitions?: number
 }
 
+/** Options for hosting actors in this process. */
 export interface ActorHostOptions {
   /** Where other processes reach this host. Default: a free port on the address through which this process reaches the store. */
   readonly listen?: string
@@ -96,6 +98,7 @@ export interface ActorHostOptions {
   readonly signal?: AbortSignal
 }
 
+/** Options for a call to an actor. */
 export interface ActorCallOptions {
   /**
    * An idempotency key. A repeated call with this key, within `keepKeysFor`, returns the first result and
@@ -123,6 +126,7 @@ export interface ActorHost extends AsyncDisposable {
 /** All actors of one type. You never create an actor: call any id, and it starts from the initial state. */
 export interface Actors<Methods extends Readonly<Record<string, (self: never, input: never) => unknown>>>
   extends AsyncDisposable {
+  /** The name of the actor type. */
   readonly name: string
   /**
    * Calls a method of the actor with this id. Resolves with its result once all state that it changed or read
@@ -153,6 +157,7 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
 export interface ActorHostOverview {
   /** The host's id. It changes whenever the process gets a new lease. */
   readonly id: string
+  /** The name of the hosting process. */
   readonly program: string
   /** The `host:port` at which other processes reach this host. */
   readonly address: string
@@ -163,8 +168,11 @@ export interface ActorHostOverview {
 }
 
 export interface ActorKindOverview {
+  /** The name of the actor type. */
   readonly name: string
+  /** The key prefix of the actors' state. */
   readonly prefix: string
+  /** The total number of partitions. */
   readonly partitions: number
   /** Partitions without a host. Calls to their actors wait. */
   readonly unowned: number

@@ -6,8 +6,11 @@ import { bodyOf, headerOf, jsonIn } from '../queues/job-record.ts'
 
 /** A message as a subscriber receives it. */
 export interface Message<Data = unknown> extends MessageHeader {
+  /** The message's unique id. */
   readonly id: string
+  /** The subject that the message was published to. */
   readonly subject: string
+  /** The message's payload. */
   readonly data: Data
 }
 

@@ -40,8 +40,10 @@ export interface BusOptions extends ServiceOptions {
   readonly program?: string
 }
 
+/** Options for publishing to the bus. */
 export interface PublishOptions extends Omit<MessageOptions, 'subject'>, CallOptions {}
 
+/** Options for `subscribe` and `reply`. */
 export interface SubscribeOptions {
   /** The maximum number of messages handled at once. Default 1. */
   readonly concurrency?: number
@@ -51,6 +53,7 @@ export interface SubscribeOptions {
   readonly signal?: AbortSignal
 }
 
+/** Options for a request on the bus. */
 export interface RequestOptions extends Omit<PublishOptions, 'timeoutMs'> {
   /** How long to wait for the reply. Default `'5s'`. */
   readonly timeout?: Duration

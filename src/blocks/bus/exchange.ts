@@ -46,7 +46,9 @@ interface Known {
 
 /** Puts messages into the queues that are bound to it: into all of them, or none. */
 export class Exchange {
+  /** The exchange's name. */
   readonly name: string
+  /** How the exchange routes messages. */
   readonly kind: ExchangeKind
   readonly #store: Store
   readonly #open: (queue: string) => Queue

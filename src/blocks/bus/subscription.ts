@@ -4,6 +4,7 @@ import type { Inbox } from './inbox.ts'
 
 /** An active subscription to the bus. */
 export class Subscription {
+  /** The subject pattern of this subscription. */
   readonly pattern: string
   readonly #inbox: Inbox
   readonly #end: () => Promise<void>
@@ -41,6 +42,7 @@ export class Subscription {
     await this.#ended
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.drain()
   }

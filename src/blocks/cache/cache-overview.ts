@@ -13,14 +13,18 @@ import { StoredEntries } from './stored-entries.ts'
 
 /** One cache, summed over the processes that have it open. */
 export interface CacheSummary extends CacheStatistics {
+  /** The cache's name. */
   readonly name: string
+  /** The number of processes that have the cache open. */
   readonly processes: number
 }
 
 export interface ShownEntry {
   /** The cached value. Absent if the entry records that no value exists. */
   readonly value?: unknown
+  /** The entry's age in milliseconds. */
   readonly ageMs: number
+  /** The entry's TTL in milliseconds. */
   readonly ttlMs: number
 }
 

@@ -8,6 +8,7 @@ import { keySegment } from '../../core/block/names.ts'
 import type { CacheOptions, KeepOptions, Load, Save } from './cache-types.ts'
 import type { NewEntry } from './shared-entries.ts'
 
+/** The default values of the options. */
 export const cacheDefaults = {
   ttl: '5m',
   jitter: 0.1,

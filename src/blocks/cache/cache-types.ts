@@ -42,6 +42,7 @@ export interface MemoryOptions<Value> {
   readonly weigh?: (value: Value, key: string) => number
 }
 
+/** Options for `caches.open`. */
 export interface CacheOptions<Value> {
   /** Loads missing values (read-through). Concurrent misses of a key share one load, across all processes. */
   readonly load?: Load<Value | undefined>
@@ -129,11 +130,13 @@ export interface CacheStatistics {
   readonly sharedHits: number
   /** Reads that neither cache level could serve. */
   readonly misses: number
+  /** The number of loads from the source. */
   readonly loads: number
   /**
    * Loads that bypassed stampede protection, because the shared level or another process's load was too slow.
    */
   readonly loadsAlone: number
+  /** The number of loads that threw. */
   readonly loadsFailed: number
   /** Values served after their ttl. */
   readonly staleHits: number
@@ -151,7 +154,9 @@ export interface CacheStatistics {
  * callers may get the same object.
  */
 export interface Cache<Value> extends AsyncDisposable {
+  /** The cache's name. */
   readonly name: string
+  /** The cache's counters in this process. */
   readonly statistics: CacheStatistics
   /**
    * Returns the cached value. On a miss, it calls the cache's `load`, or returns `undefined` if there is

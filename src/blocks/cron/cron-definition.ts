@@ -7,6 +7,7 @@ import { keySegment, leaseTtlMs } from '../../core/block/names.ts'
 import { type CronTimes, cronTimes, intervalTimes } from './cron-times.ts'
 import type { CronDefinition, ScheduleOptions } from './cron-types.ts'
 
+/** The default values of the options. */
 export const cronDefaults = {
   timeZone: 'UTC',
   missed: 'run-once',

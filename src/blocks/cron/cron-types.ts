@@ -25,6 +25,7 @@ export type OverlapPolicy = 'skip' | 'queue' | 'allow'
  */
 export type CronDelivery = 'at-most-once' | 'at-least-once'
 
+/** Options for `cron.schedule`. */
 export interface ScheduleOptions {
   /** The schedule's name, of 1 to 256 characters. Use the same name on every instance. */
   readonly name: string
@@ -75,16 +76,19 @@ export interface ScheduleOptions {
   readonly run: (run: CronRun) => unknown
 }
 
+/** Whether the run is on schedule, catches up on missed occurrences, or was started by `runNow`. */
 export type CronRunKind = 'scheduled' | 'missed' | 'manual'
 
 /** One run, held by one instance. */
 export interface CronRun extends KeyRight {
+  /** The schedule's name. */
   readonly name: string
   /**
    * The occurrence's id, which all attempts share: its time, such as `2030-01-01T03:00:00Z`, or `manual-` and
    * a random suffix.
    */
   readonly id: string
+  /** Whether the run is on schedule, catches up on missed occurrences, or was started by `runNow`. */
   readonly kind: CronRunKind
   /** The time for which it was scheduled, in milliseconds since 1970. */
   readonly scheduledMs: number
@@ -102,6 +106,7 @@ export interface CronRun extends KeyRight {
 
 /** This instance's registration for a schedule. */
 export interface CronSchedule extends AsyncDisposable {
+  /** The schedule's name. */
   readonly name: string
   /**
    * Returns the time of the next occurrence in Unix milliseconds, or `undefined` if the schedule is paused or
@@ -136,11 +141,14 @@ export interface CronDefinition {
 
 /** A schedule's current state. Times are Unix milliseconds on the clock that the instances share. */
 export interface CronOverview {
+  /** The schedule's name. */
   readonly name: string
   readonly definition: CronDefinition
+  /** The time of the next occurrence. Absent while the schedule is paused. */
   readonly nextMs?: number
   /** All occurrences up to this time have been claimed or skipped. */
   readonly decidedUntilMs: number
+  /** Who paused the schedule, when and why. */
   readonly paused?: CronPause
   readonly running: readonly CronActive[]
   readonly waiting: readonly CronPending[]
@@ -155,7 +163,9 @@ export interface CronPause {
 /** An occurrence that is to be run. */
 export interface CronPending {
   readonly id: string
+  /** Whether the run is on schedule, catches up on missed occurrences, or was started by `runNow`. */
   readonly kind: CronRunKind
+  /** The scheduled time, in Unix milliseconds. */
   readonly scheduledMs: number
   readonly attempt: number
   readonly missed: number
@@ -164,6 +174,7 @@ export interface CronPending {
 export interface CronActive extends CronPending {
   /** The instance that took the run. */
   readonly by: string
+  /** When the run started, in Unix milliseconds. */
   readonly startedMs: number
 }
 
@@ -173,9 +184,12 @@ export interface CronActive extends CronPending {
  */
 export type CronOutcome = 'succeeded' | 'failed' | 'timed-out' | 'interrupted' | 'missed' | 'skipped'
 
+/** An entry in a schedule's history. */
 export interface CronRecord {
   readonly id: string
+  /** Whether the run is on schedule, catches up on missed occurrences, or was started by `runNow`. */
   readonly kind: CronRunKind
+  /** The scheduled time, in Unix milliseconds. */
   readonly scheduledMs: number
   readonly outcome: CronOutcome
   /**
@@ -186,10 +200,14 @@ export interface CronRecord {
   readonly attempt?: number
   /** The instance that took the run. */
   readonly by?: string
+  /** When the run started, in Unix milliseconds. */
   readonly startedMs?: number
   /** How long the run took, in milliseconds. */
   readonly durationMs?: number
+  /** The fencing token. */
   readonly token?: number
+  /** The run's result as JSON, truncated to 1,000 characters. */
   readonly result?: string
+  /** The run's error message, truncated to 1,000 characters. */
   readonly error?: string
 }

@@ -1,6 +1,7 @@
 import type { Duration } from '../../core/base/duration.ts'
 import type { KeyRight } from '../../core/block/right.ts'
 
+/** Options for `elections.campaign`. */
 export interface CampaignOptions {
   /**
    * A value that observers see while this candidate leads, such as its address. At most 65,536 characters.
@@ -23,7 +24,9 @@ export interface CampaignOptions {
 
 /** A term of leadership that this process has won. */
 export interface Leadership extends KeyRight, AsyncDisposable {
+  /** The election's name. */
   readonly election: string
+  /** The candidate's name. */
   readonly candidate: string
   /** The fencing token: larger than that of every earlier leader of this election. No two leaders have the same. */
   readonly term: number
@@ -44,8 +47,11 @@ export interface Leadership extends KeyRight, AsyncDisposable {
 
 /** The current leader, as recorded in the store. */
 export interface Leader {
+  /** The leader's term, which is also its fencing token. */
   readonly term: number
+  /** The candidate's name. */
   readonly candidate: string
+  /** The value that the leader has published. */
   readonly value: string
   /** When the leader was elected, in Unix milliseconds on its own clock. */
   readonly electedAtMs: number
@@ -59,6 +65,7 @@ export interface ElectionState {
 }
 
 export interface Candidate {
+  /** The candidate's name. */
   readonly candidate: string
   /** When the campaign began, in Unix milliseconds on the candidate's clock. */
   readonly since: number

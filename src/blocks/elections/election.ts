@@ -17,6 +17,7 @@ export const electionRequirements: Requirements = {
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
 }
 
+/** The default values of the options. */
 export const electionDefaults = { ttl: '10s' } as const
 
 export type ElectionServiceOptions = ServiceOptions

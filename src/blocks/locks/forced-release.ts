@@ -12,9 +12,11 @@ import type { Party } from './party.ts'
 /** The record of a forced release. Kept for 30 days. */
 export interface ForcedRelease<P extends Party = Party> {
   readonly name: string
+  /** The fencing token. */
   readonly token: number
   readonly by: string
   readonly reason: string
+  /** When the change was made, in Unix milliseconds. */
   readonly atMs: number
   readonly holder: P
 }

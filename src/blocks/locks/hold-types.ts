@@ -20,5 +20,6 @@ export interface Hold extends Right, AsyncDisposable {
 
 /** A single acquired lock or semaphore permit. */
 export interface SingleHold extends Hold, KeyRight {
+  /** The name of the lock or semaphore. */
   readonly name: string
 }

@@ -8,6 +8,7 @@ import type { TurnOptions } from './turn-taker.ts'
 /** `write` is exclusive. `read` is shared with other readers, and excludes writers. */
 export type LockMode = 'write' | 'read'
 
+/** Options for acquiring a lock. */
 export interface AcquireOptions extends TurnOptions {
   /**
    * Whether the lock is exclusive (`'write'`) or shared (`'read'`). Readers and writers are served in arrival
@@ -23,6 +24,7 @@ export interface AcquireOptions extends TurnOptions {
 
 /** An acquired lock. A re-entrant lock is freed once every acquisition has been released. */
 export interface Lock extends SingleHold {
+  /** Whether the lock is exclusive (`write`) or shared (`read`). */
   readonly mode: LockMode
   /**
    * Changes the TTL, and restarts it from now. Rejects with `lost` or `stale-token` if this process is no
@@ -43,9 +45,11 @@ export interface MultiLock extends Hold {
 }
 
 export interface LockParty extends Party {
+  /** Whether the lock is exclusive (`write`) or shared (`read`). */
   readonly mode: LockMode
 }
 
+/** A lock's holders and waiters. */
 export interface LockExplanation {
   readonly name: string
   /** The first of the holders. */

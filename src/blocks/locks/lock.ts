@@ -34,6 +34,7 @@ export const lockRequirements: Requirements = {
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
 }
 
+/** The default values of the options. */
 export const lockDefaults = turnDefaults
 
 export type LockServiceOptions = TurnTakerOptions
@@ -133,7 +134,7 @@ export class LockService extends TurnTaker {
     return await this.runUnder(`lock "${name}"`, await this.acquire(name, options), body)
   }
 
-  /** Who holds the lock, since when, when it was last renewed, what the holder does, and who waits, in order. */
+  /** Returns a lock's holders and waiters, with their notes and lease times. */
   async explain(name: string, options: { readonly signal?: AbortSignal } = {}): Promise<LockExplanation> {
     this.assertOpen()
     return await this.#overview.explain(name, options)

@@ -3,12 +3,15 @@ import { decodeLockEntry } from './lock-entry.ts'
 
 /** A holder or waiter of a lock or semaphore. Timestamps come from its own machine's clock. */
 export interface Party {
+  /** The fencing token. */
   readonly token: number
   readonly owner?: string
   readonly note?: string
   readonly traceId?: string
+  /** The lease's TTL in milliseconds. */
   readonly ttlMs: number
   readonly lease: number
+  /** When it joined the wait queue, in Unix milliseconds. */
   readonly queuedAtMs: number
   /** When it became a holder, in Unix milliseconds. Absent for waiters. */
   readonly heldSinceMs?: number

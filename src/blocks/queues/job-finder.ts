@@ -20,6 +20,7 @@ const kinds = {
 
 export const openStates = ['active', 'waiting', 'blocked', 'delayed'] as const
 
+/** The state of a job. `dead` means that it is in the dead-letter queue. */
 export type JobState = keyof typeof kinds
 
 export const jobStates = Object.keys(kinds) as readonly JobState[]
@@ -27,15 +28,18 @@ export const jobStates = Object.keys(kinds) as readonly JobState[]
 export interface JobSummary {
   /** The job's id. */
   readonly id: string
+  /** The state of a job. `dead` means that it is in the dead-letter queue. */
   readonly state: JobState
   /** When the job was added, in Unix milliseconds. Absent for completed and cancelled jobs. */
   readonly addedAtMs?: number | undefined
+  /** The number of attempts so far. */
   readonly attempts?: number | undefined
   /** The `key` that the job was added with, if any. */
   readonly key?: string | undefined
   readonly priority?: number | undefined
   /** The earliest time at which the job may start, in Unix milliseconds. */
   readonly notBeforeMs?: number | undefined
+  /** When the job ended, in Unix milliseconds. */
   readonly endedAtMs?: number | undefined
   /** The worker that is running the job. */
   readonly worker?: string | undefined

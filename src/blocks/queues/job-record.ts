@@ -45,9 +45,9 @@ export interface JobNote {
   readonly losses?: number | undefined
   /** Processes of version 0.1.0 can see and cancel it. */
   readonly isShared?: true | undefined
-  /** Other jobs wait for its end, and are listed under this name. */
+  /** The name under which the jobs that depend on this one are listed. */
   readonly dependents?: string | undefined
-  /** Of a blocked job: how many jobs of `after` were looked up, and how many of those have not ended. */
+  /** For a blocked job: how many dependencies were looked up, and how many of them are unfinished. */
   readonly wait?: { readonly name: string; readonly linked: number; readonly open: number } | undefined
 }
 

@@ -48,6 +48,7 @@ export interface Selection extends WriteOptions {
   readonly dryRun?: boolean | undefined
 }
 
+/** Selects the dead jobs to retry. */
 export interface ReplayOptions extends Selection {
   /** The maximum number of replayed jobs that start per second. Default: no limit. */
   readonly perSecond?: number | undefined
@@ -55,6 +56,7 @@ export interface ReplayOptions extends Selection {
   readonly data?: unknown
 }
 
+/** Selects the jobs to delete or cancel. */
 export interface PurgeOptions extends Selection {
   /**
    * The state of the jobs to purge. Dead jobs are deleted; others are cancelled, which fires a running

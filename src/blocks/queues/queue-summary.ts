@@ -10,7 +10,9 @@ import type { QueueCounts } from './queue-figures.ts'
 import type { QueueLink } from './queue-link.ts'
 import { oldWorkersOf } from './upgrade/old-workers.ts'
 
+/** A queue's job counts and rates. */
 export interface QueueSummary {
+  /** The queue's name. */
   readonly name: string
   /** The number of jobs that are ready to start. */
   readonly waiting: number
@@ -22,6 +24,7 @@ export interface QueueSummary {
   readonly retrying: number
   /** The number of jobs in the dead-letter queue. */
   readonly dead: number
+  /** The number of connected workers. */
   readonly workers: number
   readonly isPaused: boolean
   /** When the oldest unfinished job became due, in Unix milliseconds. */

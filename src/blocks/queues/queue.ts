@@ -34,6 +34,7 @@ import { type ReceivedJob, type ReceiveOptions, Receiver } from './receiver.ts'
 import { listRepeats, type RepeatedJob, type RepeatOption, setRepeat } from './repeats.ts'
 import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
 
+/** Options for `queues.open`. */
 export interface QueueOptions<Payload> extends QueueSettingsOptions {
   /**
    * Validates each payload before it is stored. It accepts any Standard Schema, such as Zod, Valibot or
@@ -56,6 +57,7 @@ export interface QueueOptions<Payload> extends QueueSettingsOptions {
   readonly waitTimeout?: Duration
 }
 
+/** Options for `queue.process`. */
 export interface ProcessOptions {
   /** The maximum number of jobs that this worker runs at once, from 1 to 10,000. Default 1. */
   readonly concurrency?: number
@@ -153,6 +155,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     this.#overview = parts.overview
   }
 
+  /** The queue's name. */
   get name(): string {
     return this.#parts.link.keys.name
   }
@@ -401,6 +404,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     await receiver?.close()
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

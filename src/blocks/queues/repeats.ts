@@ -29,6 +29,7 @@ export interface RepeatOption {
   readonly every?: Duration
 }
 
+/** A schedule created with `queue.repeat`. */
 export interface RepeatedJob {
   readonly id: string
   readonly cron?: string | undefined

@@ -136,6 +136,7 @@ export class JobWorker<Payload = unknown> {
     )
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.drain()
   }

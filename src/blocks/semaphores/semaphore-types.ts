@@ -17,6 +17,7 @@ export interface PermitOptions extends TurnOptions {
 
 /** The permits of one successful acquire: held, lost and released together. */
 export interface Permit extends SingleHold {
+  /** The number of permits. */
   readonly permits: number
   /** The semaphore's limit when these permits were granted. */
   readonly limit: number
@@ -28,9 +29,11 @@ export interface Permit extends SingleHold {
 }
 
 export interface PermitParty extends Party {
+  /** The number of permits. */
   readonly permits: number
 }
 
+/** A semaphore's limit, holders and waiters. */
 export interface SemaphoreExplanation {
   readonly name: string
   /** The current limit, from `setLimit` or else from the first caller. Absent if there is neither. */
@@ -56,5 +59,6 @@ export interface LimitChange {
   readonly formerLimit?: number
   readonly by: string
   readonly reason: string
+  /** When the change was made, in Unix milliseconds. */
   readonly atMs: number
 }

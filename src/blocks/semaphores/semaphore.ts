@@ -32,6 +32,7 @@ export const semaphoreRequirements: Requirements = {
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
 }
 
+/** The default values of the options. */
 export const semaphoreDefaults = { permits: 1, ...turnDefaults } as const
 
 export type SemaphoreServiceOptions = TurnTakerOptions

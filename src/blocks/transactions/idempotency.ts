@@ -17,6 +17,7 @@ import { digestOf } from './digest.ts'
 import { jsonText } from './json-text.ts'
 import { transactionsPrefix, valueIn } from './sagas/saga-record.ts'
 
+/** Options for `transactions.once`. */
 export interface OnceOptions {
   /** The idempotency key. Calls with the same key are duplicates. */
   readonly key: string

@@ -17,19 +17,25 @@ export class JobFields<DataType, ReturnType, NameType extends string> {
   readonly name: NameType
   data: DataType
   opts: JobsOptions
+  /** The progress last passed to `updateProgress`. */
   progress: JobProgress = 0
+  /** The processor's result, or `null` until the job completes. */
   returnvalue = null as ReturnType
   stacktrace: string[] = []
   delay: number
   priority: number
+  /** When the job was created, in Unix milliseconds. */
   timestamp: number
   attemptsStarted = 0
   /** The number of finished attempts. */
   attemptsMade = 0
   stalledCounter = 0
+  /** The error message of the last failed attempt. */
   failedReason: string | undefined
   deferredFailure: string | undefined
+  /** When the job finished, in Unix milliseconds. */
   finishedOn: number | undefined
+  /** When the latest attempt started, in Unix milliseconds. */
   processedOn: number | undefined
   processedBy: string | undefined
   parent: { readonly id: string; readonly queueKey: string } | undefined

@@ -206,26 +206,32 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return (await (await this.#home.data()).find(this.id))?.bullState ?? 'unknown'
   }
 
+  /** Returns whether the job has completed. */
   async isCompleted(): Promise<boolean> {
     return (await this.getState()) === 'completed'
   }
 
+  /** Returns whether the job has failed. */
   async isFailed(): Promise<boolean> {
     return (await this.getState()) === 'failed'
   }
 
+  /** Returns whether the job is currently delayed. */
   async isDelayed(): Promise<boolean> {
     return (await this.getState()) === 'delayed'
   }
 
+  /** Returns whether the job is currently active. */
   async isActive(): Promise<boolean> {
     return (await this.getState()) === 'active'
   }
 
+  /** Returns whether the job is currently waiting. */
   async isWaiting(): Promise<boolean> {
     return (await this.getState()) === 'waiting'
   }
 
+  /** Returns whether the job is currently waiting for its children. */
   async isWaitingChildren(): Promise<boolean> {
     return (await this.getState()) === 'waiting-children'
   }
@@ -237,6 +243,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     this.#home.emit('removed', this)
   }
 
+  /** Removes the job's children that have not been processed. */
   async removeUnprocessedChildren(): Promise<void> {
     await removeUnprocessedChildren(await this.#home.data(), this.id)
   }
@@ -254,6 +261,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return isRemoved
   }
 
+  /** Frees the job's deduplication id. */
   async removeDeduplicationKey(): Promise<boolean> {
     const { deduplicationId } = this
     return (
@@ -398,6 +406,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return this.#outcomes('processed')
   }
 
+  /** Returns the error messages of children whose failure was ignored. */
   getIgnoredChildrenFailures(): Promise<Record<string, string>> {
     return this.#outcomes('ignored')
   }

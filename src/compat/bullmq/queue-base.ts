@@ -43,6 +43,7 @@ type Events = Record<string, Any[]>
 
 /** The base class of queues, workers and event listeners. */
 export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> extends EventEmitter<Events> {
+  /** The queue's name. */
   readonly name: string
   readonly qualifiedName: string
   readonly opts: Options
@@ -117,6 +118,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     await this.close()
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
   }

@@ -49,62 +49,77 @@ export class QueueGetters<
     return Array.from(found.values(), (entry) => Job.fromEntry(this, entry))
   }
 
+  /** Lists the ids of the jobs in the given states. */
   async getRanges(types: readonly JobType[], start = 0, end = 1, asc = false): Promise<string[]> {
     return (await this.getJobs(types, start, end, asc)).map(({ id }) => id)
   }
 
+  /** Lists the jobs in the `waiting` state, from index `start` to `end` inclusive. Default: all. */
   getWaiting(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
     return this.getJobs('waiting', start, end, true)
   }
 
+  /** Counts the jobs in the `waiting` state. */
   getWaitingCount(): Promise<number> {
     return this.getJobCountByTypes('waiting')
   }
 
+  /** Lists the jobs in the `active` state, from index `start` to `end` inclusive. Default: all. */
   getActive(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
     return this.getJobs('active', start, end, true)
   }
 
+  /** Counts the jobs in the `active` state. */
   getActiveCount(): Promise<number> {
     return this.getJobCountByTypes('active')
   }
 
+  /** Lists the jobs in the `delayed` state, from index `start` to `end` inclusive. Default: all. */
   getDelayed(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
     return this.getJobs('delayed', start, end, true)
   }
 
+  /** Counts the jobs in the `delayed` state. */
   getDelayedCount(): Promise<number> {
     return this.getJobCountByTypes('delayed')
   }
 
+  /** Lists the jobs in the `prioritized` state, from index `start` to `end` inclusive. Default: all. */
   getPrioritized(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
     return this.getJobs('prioritized', start, end, true)
   }
 
+  /** Counts the jobs in the `prioritized` state. */
   getPrioritizedCount(): Promise<number> {
     return this.getJobCountByTypes('prioritized')
   }
 
+  /** Lists the jobs in the `waiting-children` state, from index `start` to `end` inclusive. Default: all. */
   getWaitingChildren(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
     return this.getJobs('waiting-children', start, end, true)
   }
 
+  /** Counts the jobs in the `waiting-children` state. */
   getWaitingChildrenCount(): Promise<number> {
     return this.getJobCountByTypes('waiting-children')
   }
 
+  /** Lists the jobs in the `completed` state, from index `start` to `end` inclusive. Default: all. */
   getCompleted(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
     return this.getJobs('completed', start, end)
   }
 
+  /** Counts the jobs in the `completed` state. */
   getCompletedCount(): Promise<number> {
     return this.getJobCountByTypes('completed')
   }
 
+  /** Lists the jobs in the `failed` state, from index `start` to `end` inclusive. Default: all. */
   getFailed(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
     return this.getJobs('failed', start, end)
   }
 
+  /** Counts the jobs in the `failed` state. */
   getFailedCount(): Promise<number> {
     return this.getJobCountByTypes('failed')
   }
@@ -115,6 +130,7 @@ export class QueueGetters<
     return Object.fromEntries(typesIn(types).map((type) => [type, countOf(status, type)]))
   }
 
+  /** Returns the total number of jobs in the given states. */
   async getJobCountByTypes(...types: JobType[]): Promise<number> {
     return Object.values(await this.getJobCounts(...types)).reduce((sum, count) => sum + count, 0)
   }
@@ -142,6 +158,7 @@ export class QueueGetters<
     return (await (await this.data()).find(jobId))?.bullState ?? 'unknown'
   }
 
+  /** Returns a range of a job's log lines, and their total count. */
   async getJobLogs(
     jobId: string,
     start = 0,
@@ -152,6 +169,7 @@ export class QueueGetters<
     return { logs: sliceOf(asc ? rows : rows.toReversed(), start, end), count: rows.length }
   }
 
+  /** Lists a job's processed or pending children. */
   async getDependencies(
     id: string,
     type: 'processed' | 'pending',
@@ -169,6 +187,7 @@ export class QueueGetters<
     return { items, jobs: nodes.map((node) => node?.job.asJSON() ?? {}), total: rows.length }
   }
 
+  /** Lists the queue's job schedulers. */
   async getJobSchedulers(start = 0, end = -1, asc = false): Promise<JobSchedulerJson<Data>[]> {
     const data = await this.data()
     const native = data.hasNativeSchedulers ? await listNativeSchedulers(data) : []
@@ -176,6 +195,7 @@ export class QueueGetters<
     return sliceOf(asc ? found : found.toReversed(), start, end).map(schedulerJson)
   }
 
+  /** Returns a job scheduler, or `undefined` if it does not exist. */
   async getJobScheduler(id: string): Promise<JobSchedulerJson<Data> | undefined> {
     const { editor, keys, hasNativeSchedulers } = await this.data()
     if (hasNativeSchedulers) return (await this.getJobSchedulers()).find(({ key }) => key === id)
@@ -183,34 +203,41 @@ export class QueueGetters<
     return found && schedulerJson(found)
   }
 
+  /** Counts the queue's job schedulers. */
   async getJobSchedulersCount(): Promise<number> {
     const { link, keys, hasNativeSchedulers } = await this.data()
     if (hasNativeSchedulers) return (await this.getJobSchedulers()).length
     return (await link.store.range({ ...keys.range('schedulers'), countOnly: true })).count
   }
 
+  /** Returns the id of the job that has this deduplication id, or `null`. */
   async getDeduplicationJobId(id: string): Promise<string | null> {
     const { editor, name } = await this.data()
     return (await editor.run((edit) => ownerOf(edit, name, id)))?.job ?? null
   }
 
+  /** Returns the id of the job that has this deduplication id, or `null`. */
   getDebounceJobId(id: string): Promise<string | null> {
     return this.getDeduplicationJobId(id)
   }
 
+  /** Returns whether the queue is paused. */
   async isPaused(): Promise<boolean> {
     return (await (await this.data()).link.status()).isPaused
   }
 
+  /** Returns whether the queue has reached its global concurrency limit. */
   async isMaxed(): Promise<boolean> {
     const { counts, limits } = await (await this.data()).link.status()
     return counts.active >= (limits.concurrency ?? Infinity)
   }
 
+  /** Returns the global concurrency limit, or `null` if none is set. */
   async getGlobalConcurrency(): Promise<number | null> {
     return (await readLimits(await this.data())).concurrency ?? null
   }
 
+  /** Returns the global rate limit, or `null` if none is set. */
   async getGlobalRateLimit(): Promise<RateLimit | null> {
     return (await readLimits(await this.data())).rate ?? null
   }
@@ -224,6 +251,7 @@ export class QueueGetters<
     return heldForMs > 0 || maxJobs || (await this.getGlobalRateLimit()) ? heldForMs : -2
   }
 
+  /** Lists the queue's workers. */
   async getWorkers(): Promise<Record<string, string>[]> {
     const { link } = await this.data()
     const client = this.qualifiedName.slice(0, -this.name.length) + Buffer.from(this.name).toString('base64')
@@ -233,10 +261,12 @@ export class QueueGetters<
     })
   }
 
+  /** Counts the queue's workers. */
   async getWorkersCount(): Promise<number> {
     return (await this.getWorkers()).length
   }
 
+  /** Returns the number of completed or failed jobs per minute. Workers must set the `metrics` option. */
   async getMetrics(type: 'completed' | 'failed', start = 0, end = -1): Promise<Metrics> {
     return await readMetrics(await this.data(), type, start, end)
   }
@@ -247,6 +277,7 @@ export class QueueGetters<
     return counts
   }
 
+  /** Returns the queue's job counts in the Prometheus text format. */
   async exportPrometheusMetrics(labels: Readonly<Record<string, string>> = {}): Promise<string> {
     const lines: string[] = []
     const family = (name: string, type: string, help: string, samples: readonly [object, number][]): void => {

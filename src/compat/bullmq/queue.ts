@@ -180,6 +180,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     await changeLimits(await this.data(), { concurrency: wholeNumber('concurrency', concurrency, 0) })
   }
 
+  /** Removes the global concurrency limit. */
   async removeGlobalConcurrency(): Promise<void> {
     await changeLimits(await this.data(), { concurrency: undefined })
   }
@@ -189,6 +190,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     await changeLimits(await this.data(), { rate: checkedRate({ max, duration }) })
   }
 
+  /** Removes the global rate limit. */
   async removeGlobalRateLimit(): Promise<void> {
     await changeLimits(await this.data(), { rate: undefined })
   }

@@ -12,7 +12,9 @@ export interface RepeatOptions {
   readonly every?: number | undefined
   /** Time zone of the pattern. Default: that of the process. */
   readonly tz?: string | undefined
+  /** The time before which no job is scheduled. */
   readonly startDate?: Moment | undefined
+  /** The time after which no job is scheduled. */
   readonly endDate?: Moment | undefined
   /** The most jobs that the scheduler adds. */
   readonly limit?: number | undefined

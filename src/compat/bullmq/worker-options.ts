@@ -16,7 +16,9 @@ export interface WorkerOptions extends QueueBaseOptions, SandboxSettings {
   readonly limiter?: RateLimit
   /** Whether to start immediately. If false, call `run()`. Default true. */
   readonly autorun?: boolean
+  /** Limits the completed jobs that are kept. Default: keep all. */
   readonly removeOnComplete?: KeepJobs
+  /** Limits the failed jobs that are kept. Default: keep all. */
   readonly removeOnFail?: KeepJobs
   readonly settings?: { readonly backoffStrategy?: BackoffStrategy; readonly repeatStrategy?: RepeatStrategy }
   /** How many minutes `queue.getMetrics()` covers. */

@@ -28,6 +28,7 @@ import {
   type WorkerOptions,
 } from './worker-options.ts'
 
+/** Processes a job. Return to complete it, or throw to fail this attempt. */
 export type Processor<DataType = Any, ResultType = Any, NameType extends string = string> = (
   job: Job<DataType, ResultType, NameType>,
   token?: string,
@@ -142,6 +143,7 @@ export class Worker<
     this.emit('paused')
   }
 
+  /** Resumes a paused worker. */
   resume(): Promise<void> {
     const mayStart = !this.isRunning() && this.#processor !== undefined
     if (this.#isPaused || mayStart) {
@@ -178,6 +180,7 @@ export class Worker<
     return true
   }
 
+  /** Fires the signals of all jobs that this worker is running. */
   cancelAllJobs(reason?: string): void {
     for (const id of this.#source?.holds.keys() ?? []) this.cancelJob(id, reason)
   }

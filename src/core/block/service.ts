@@ -11,6 +11,7 @@ import { LeaseKeeper } from '../leases/lease-keeper.ts'
 import { followRange } from './range-follower.ts'
 
 export interface ServiceOptions {
+  /** The store that holds the block's data. */
   readonly store: Store
   /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: World
@@ -70,6 +71,7 @@ export abstract class Service {
     return this.#closed
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
   }

@@ -9,6 +9,7 @@ import type { CallOptions } from './store.ts'
  * anything is changed. A blob may take any time, so `timeoutMs` (default 30,000) bounds each wait for the engine, not the call. `signal` ends the call, and the body of a `get`.
  */
 export interface Blobs {
+  /** The engine's guarantees and features. */
   readonly capabilities: BlobCapabilities
   /**
    * Stores a blob, and reads `body` with backpressure. If `body` throws, the call rejects with that error and
@@ -88,6 +89,7 @@ export interface BlobAttributes {
 
 export interface BlobInfo extends BlobAttributes {
   readonly key: string
+  /** The size in bytes. */
   readonly size: number
   /** An unquoted entity tag, which changes with the content. */
   readonly etag: string
@@ -105,6 +107,7 @@ export interface BlobConditions {
 /** The name of a lock or other exclusive resource, and its fencing token. */
 export interface BlobFence {
   readonly name: string
+  /** The fencing token. */
   readonly token: number
 }
 
@@ -139,6 +142,7 @@ export interface BlobContent {
 }
 
 export interface ListBlobsOptions extends CallOptions {
+  /** Lists only keys that start with this. */
   readonly prefix?: string
   /**
    * Groups keys like folders: keys that contain the delimiter after `prefix` are rolled up into `prefixes`.
@@ -173,6 +177,7 @@ export interface PartName {
 }
 
 export interface BlobPart extends PartName {
+  /** The size in bytes. */
   readonly size: number
   readonly modifiedMs: number
 }

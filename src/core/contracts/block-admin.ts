@@ -91,6 +91,7 @@ export interface ScrubReport {
  * Administers a cluster's block storage. Every call needs the `admin` permission. Repair runs automatically.
  */
 export interface BlockAdmin {
+  /** Returns the health of all blocks and storage nodes. */
   status(options?: CallOptions): Promise<BlocksStatus>
   /** Changes the given settings, and returns all settings. */
   configure(settings: Partial<BlockSettings>, options?: CallOptions): Promise<BlockSettings>

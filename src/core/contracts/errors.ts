@@ -141,6 +141,7 @@ export const errorCodes = {
   internal: { retryable: false },
 } as const satisfies Readonly<Record<string, { readonly retryable: boolean }>>
 
+/** The code of an `AlthingError`. */
 export type ErrorCode = keyof typeof errorCodes
 
 /**

@@ -8,7 +8,7 @@ import type { CallOptions, Compare, Fence, KeyRange, Operation } from './store.t
 export interface JobStore {
   /** The maximum number of jobs in one atomic step. More fail with `too-large`. */
   readonly atomicJobsMax: number
-  /** The jobs are not among the store's keys, so a copy of the keys lacks them. */
+  /** True if jobs are stored separately from keys, so that a backup of the keys omits them. */
   readonly isBesideKeys?: true
   /**
    * Applies the steps in order, in one round trip and one commit where the engine allows. A call that is sent again after a lost answer takes effect once. A call
@@ -104,7 +104,7 @@ export interface JobStep {
   readonly isAtomic?: boolean
   /** Conditions and writes of the store, which make the step atomic and commit with it. */
   readonly txn?: { readonly compare: readonly Compare[]; readonly then: readonly Operation[] }
-  /** Refused while the store has a key in this range. */
+  /** Rejects the step if the store has any key in this range. */
   readonly unlessKeysIn?: KeyRange
   /** A second such range. Only the model's keys may lie between the two, so other engines check both as one. Nodes of version 0.2.0 ignore it. */
   readonly orKeysIn?: KeyRange | undefined
@@ -231,7 +231,7 @@ export interface QueueChange {
   readonly meta?: Readonly<Record<string, string | null>>
   /** Raises the last number that was given as an id. */
   readonly lastNumber?: number
-  /** Raises the last token, where tokens are not revisions of the store. */
+  /** Raises the queue's fencing token counter, on engines whose tokens are not store revisions. */
   readonly lastToken?: number
 }
 
@@ -252,7 +252,7 @@ export interface QueueStatus {
   readonly heldForMs: number
   readonly meta: Readonly<Record<string, string>>
   readonly lastNumber: number
-  /** No fence of this queue has had a greater token. */
+  /** The highest fencing token that this queue has issued. */
   readonly lastToken: number
 }
 

@@ -8,6 +8,7 @@ import type { CallOptions } from './store.ts'
  * anything is changed, and a topic or partition that does not exist with `not-found`. Calls take `signal` and `timeoutMs` as those of a store do.
  */
 export interface Log {
+  /** The engine's guarantees and features. */
   readonly capabilities: LogCapabilities
   /**
    * Creates a topic, or updates its settings. Rejects with `conflict` if it exists with a different number of

@@ -143,7 +143,7 @@ export interface ShardTransfer {
 
 export interface ShardsStatus {
   readonly settings: ShardSettings
-  /** Grows with every change. */
+  /** The configuration version, which increases with every change. */
   readonly version: number
   readonly shards: readonly ShardStatus[]
   /** The pending key transfers. Only the first is running. */

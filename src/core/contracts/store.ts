@@ -14,6 +14,7 @@ import type { ThreadEntry } from './world.ts'
  * `invalid-argument` or `too-large` before anything changes. Calls time out after 5 seconds by default.
  */
 export interface Store {
+  /** The engine's guarantees and features. */
   readonly capabilities: StoreCapabilities
   /** Reads keys at one revision. Linearizable unless asked otherwise. */
   range(request: RangeRequest, options?: ReadOptions): Promise<RangeReply>
@@ -157,6 +158,7 @@ export interface StoreCapabilities {
 /** A lease's id: a positive integer that the store assigns and never reuses. */
 export type LeaseId = number
 
+/** Options for cancelling a call or limiting its duration. */
 export interface CallOptions {
   /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
@@ -172,9 +174,11 @@ export interface CallOptions {
  */
 export interface Fence {
   readonly key: ByteString
+  /** The fencing token. */
   readonly token: number
 }
 
+/** Options for a write. */
 export interface WriteOptions extends CallOptions {
   /** The store refuses the write (`stale-token`, nothing changed) once this lock, leadership, run or job has ended. Of several, all must hold. */
   readonly fence?: Fence | readonly Fence[]
@@ -216,6 +220,7 @@ export interface ReplicaOptions extends CallOptions {
   readonly replaces?: string
 }
 
+/** Options for a read. */
 export interface ReadOptions extends ReplicaOptions {
   /**
    * The read's consistency level. An engine may provide a stronger one. Default: `'linearizable'`, or the
@@ -239,6 +244,7 @@ export function readsOwnCopy({ consistency, maxStalenessMs }: ReadOptions): bool
   return (consistency === 'serializable' || consistency === 'eventual') && maxStalenessMs === undefined
 }
 
+/** Maps read options to the two consistency levels that a node implements. */
 export function nodeConsistency(options: ReadOptions): 'linearizable' | 'serializable' {
   return readsOwnCopy(options) ? 'serializable' : 'linearizable'
 }
@@ -322,8 +328,11 @@ export type Operation =
  * the operations before them.
  */
 export interface TxnRequest {
+  /** The conditions, which must all hold for `then` to run. */
   readonly compare?: readonly Compare[]
+  /** The operations to run if all conditions hold. */
   readonly then?: readonly Operation[]
+  /** The operations to run if a condition fails. */
   readonly else?: readonly Operation[]
 }
 
@@ -346,11 +355,13 @@ export interface TxnReply {
 }
 
 export interface GrantLeaseRequest {
+  /** The lease's TTL in milliseconds. */
   readonly ttlMs: number
 }
 
 export interface LeaseGrant {
   readonly lease: LeaseId
+  /** The lease's TTL in milliseconds. */
   readonly ttlMs: number
 }
 
@@ -415,11 +426,15 @@ export interface Watch extends AsyncIterable<WatchBatch> {
 export interface StoreLimits {
   /** The maximum size of a key, in bytes. */
   readonly keyBytesMax: number
+  /** The maximum size of a value, in bytes. */
   readonly valueBytesMax: number
   readonly txnOperationsMax: number
+  /** The maximum size of a transaction, in bytes. */
   readonly txnBytesMax: number
   readonly rangeReplyBytesMax: number
+  /** The shortest allowed lease TTL, in milliseconds. */
   readonly leaseTtlMsMin: number
+  /** The longest allowed lease TTL, in milliseconds. */
   readonly leaseTtlMsMax: number
   /** The maximum number of leases that one call can renew. */
   readonly renewalsMax: number

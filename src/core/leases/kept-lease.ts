@@ -9,6 +9,7 @@ import type { SharedSlots } from './renewal/shared-slots.ts'
 /** A lease that is renewed until it is released or lost. */
 export interface KeptLease {
   readonly id: LeaseId
+  /** The lease's TTL in milliseconds. */
   readonly ttlMs: number
   /**
    * Returns the monotonic time until which the lease is safely held: a tenth of its TTL before it could

@@ -5,6 +5,7 @@ import { storedJson } from '../contracts/values.ts'
 
 /** Turns values into bytes and back. */
 export interface Codec<Value> {
+  /** Encodes a value for storage. */
   encode(value: Value): Uint8Array
   /** Decodes a stored value, and throws if the bytes are invalid. */
   decode(bytes: Uint8Array): Value

@@ -52,6 +52,7 @@ export interface Item<Value> {
   readonly lease: LeaseId
 }
 
+/** Options for `store.put`. */
 export interface PutOptions extends StoreWriteOptions {
   /** Attaches the key to a lease. The key is deleted when the lease ends. */
   readonly lease?: LeaseId
@@ -62,11 +63,13 @@ export interface PutOptions extends StoreWriteOptions {
   readonly ifRevision?: number
 }
 
+/** Options for `store.delete`. */
 export interface DeleteOptions extends StoreWriteOptions {
   /** Deletes only if the key's `modRevision` equals this, and otherwise fails with `conflict`. */
   readonly ifRevision?: number
 }
 
+/** Options for `store.list`. */
 export interface ListOptions extends ReadOptions {
   /** The maximum number of items to return. */
   readonly limit?: number
@@ -78,15 +81,18 @@ export interface ListOptions extends ReadOptions {
   readonly from?: string
 }
 
+/** One page of items from `store.list`. */
 export interface List<Value> {
   readonly items: readonly Item<Value>[]
   /** The number of matching keys, starting at `from` and ignoring `limit`. */
   readonly count: number
   /** True if more keys match than were returned. */
   readonly more: boolean
+  /** The store revision at which the items were read. */
   readonly revision: number
 }
 
+/** A change reported by a watch. A `resync` replaces missed changes with all current items. */
 export type Change<Value> =
   | { readonly type: 'put'; readonly item: Item<Value>; readonly previous?: Item<Value> }
   | {
@@ -103,6 +109,7 @@ export type Change<Value> =
       readonly revision: number
     }
 
+/** Options for `store.watch` and `store.watchPrefix`. */
 export interface WatchOptions {
   /** The first revision to report. Default: only changes made after the watch starts. */
   readonly fromRevision?: number

@@ -28,14 +28,19 @@ type AnySession = any
 
 /** A session store for `express-session` and `@fastify/session`. */
 export interface SessionStore {
+  /** Reads a session. */
   get(id: string, callback: (error: unknown, session?: AnySession) => void): void
+  /** Stores a session. */
   set(id: string, session: AnySession, callback?: Done): void
   /** Extends a session's expiry. */
   touch(id: string, session: AnySession, callback?: Done): void
+  /** Deletes a session. */
   destroy(id: string, callback?: Done): void
   /** Lists all sessions. Each has an `id` for {@link destroy}, which differs from the id in its cookie. */
   all(callback: (error: unknown, sessions?: AnySession[]) => void): void
+  /** Counts the sessions. */
   length(callback: (error: unknown, length?: number) => void): void
+  /** Deletes all sessions. */
   clear(callback?: Done): void
 }
 

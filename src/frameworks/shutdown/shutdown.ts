@@ -8,6 +8,7 @@ import type { Althing } from '../../blocks/althing.ts'
 import { type HttpServer, ServerDrain } from './server-drain.ts'
 import { type ShutdownReport, ShutdownSteps, type Step } from './shutdown-steps.ts'
 
+/** Options for {@link shutdown}. */
 export interface ShutdownOptions {
   /**
    * The instance returned by `open()`. Its registrations, workers, consumers and schedules are drained

@@ -25,6 +25,7 @@ export interface HttpCacheOptions {
   readonly loadWait?: Duration
 }
 
+/** The default values of the options. */
 export const httpCacheDefaults = {
   bytesMax: 64 * 1024 * 1024,
   bodyBytesMax: 1024 * 1024,
@@ -33,6 +34,7 @@ export const httpCacheDefaults = {
 
 /** Keeps responses for as long as their own `Cache-Control` says (RFC 9111), for all clients. */
 export interface HttpCache {
+  /** The cache's counters in this process. */
   readonly statistics: PageStatistics
   /** `app.use(cache.middleware)`, before the handlers whose responses are to be kept. */
   readonly middleware: NodeMiddleware

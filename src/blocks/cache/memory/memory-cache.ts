@@ -28,7 +28,9 @@ export interface MemoryCache<V> {
   keys(): IterableIterator<string>
   /** The number of entries, including expired ones that are not yet removed. */
   readonly size: number
+  /** The total weight of all entries. */
   readonly weight: number
+  /** The cache's counters in this process. */
   readonly stats: CacheStats
 }
 
@@ -78,6 +80,7 @@ export interface MemoryCacheOptions<V> {
   readonly onEvict?: ((key: string, value: V, reason: LeaveReason) => void) | undefined
 }
 
+/** The default values of the options. */
 export const memoryCacheDefaults = {
   policy: 'lru',
   entriesMax: 1_000,

@@ -38,6 +38,7 @@ export interface ReplicatedCacheDependencies {
 export type ConflictPolicy<V> = 'last-writer' | 'siblings' | ((newer: V, older: V) => V)
 
 export interface ReplicatedCacheOptions<V> {
+  /** The cache's name. */
   readonly name: string
   /** How concurrent writes are resolved. It must be the same on all members. Default `'last-writer'`. */
   readonly resolve?: ConflictPolicy<V>
@@ -80,6 +81,7 @@ export interface Conflict<V> {
 export interface ReplicatedCacheStats {
   /** The number of entries, including deleted keys. */
   readonly entries: number
+  /** The total size of all entries, in bytes. */
   readonly bytes: number
   /** The number of connected members. */
   readonly members: number
@@ -89,9 +91,11 @@ export interface ReplicatedCacheStats {
   readonly lost: number
   /** The number of versions evicted to make room. */
   readonly evicted: number
+  /** The number of versions that expired. */
   readonly expired: number
 }
 
+/** The maximum sizes of a key and a value in a replicated cache, in bytes. */
 export const replicatedCacheLimits = { keyBytesMax: 1_024, valueBytesMax: 256 * 1_024 } as const
 
 const catchUpMsMax = { open: 30_000, close: 5_000 }
@@ -105,6 +109,10 @@ export function openReplicatedCache<V>(
   dependencies: ReplicatedCacheDependencies,
   options: ReplicatedCacheOptions<V> & { readonly resolve: 'siblings' },
 ): Promise<ReplicatedCache<V, readonly V[]>>
+/**
+ * Opens this process's replica, and waits up to 30 seconds for the entries of all reachable members. Rejects
+ * with `invalid-argument`, or `unavailable` if the address is in use.
+ */
 export function openReplicatedCache<V>(
   dependencies: ReplicatedCacheDependencies,
   options: ReplicatedCacheOptions<V>,
@@ -209,6 +217,7 @@ export class ReplicatedCache<V, Read = V> {
     this.#checkLater()
   }
 
+  /** The cache's counters in this process. */
   get stats(): ReplicatedCacheStats {
     const { size, bytes, left } = this.#replica
     const [conflicts, lost] = [this.#conflicts, this.#lost]
@@ -281,6 +290,7 @@ export class ReplicatedCache<V, Read = V> {
     return this.#closed
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

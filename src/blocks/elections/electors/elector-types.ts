@@ -27,6 +27,7 @@ export interface ElectorGuarantees {
   readonly needs: 'nothing' | 'a majority of the members and a folder' | 'a store'
 }
 
+/** The guarantees of each election algorithm. */
 export const electorGuarantees: Readonly<Record<ElectorAlgorithm, ElectorGuarantees>> = {
   bully: {
     oneLeaderPerTerm: 'always',

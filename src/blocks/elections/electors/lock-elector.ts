@@ -13,6 +13,7 @@ import {
 
 export interface LockElectorOptions {
   readonly elections: ElectionService
+  /** The election's name. */
   readonly election: string
   readonly node: string
   readonly ttl?: Duration

@@ -4,6 +4,7 @@ import type { FenceStamp } from '../../../core/block/fencing.ts'
 import { admit, type FenceState, initialFenceState } from './fence-state.ts'
 import { checkResource, checkStamp, isToken, liveMax, refusedStamp } from './stamp-check.ts'
 
+/** The name of the HTTP header that carries a fencing stamp. */
 export const fenceHeader = 'althing-fence'
 
 /** Returns the HTTP header that carries a fencing stamp to a server that uses `HttpGuard`. */

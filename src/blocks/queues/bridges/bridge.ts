@@ -60,6 +60,7 @@ export class Bridge {
     return this.#closed
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -10,6 +10,7 @@ import type { Participant } from './participant.ts'
 
 export const commitProtocols = ['2pc', '3pc', 'tcc', 'saga'] as const
 
+/** Two-phase commit, three-phase commit, try-confirm-cancel, or a saga. */
 export type CommitProtocol = (typeof commitProtocols)[number]
 
 export type Participants = Readonly<Record<string, Participant<never>>>

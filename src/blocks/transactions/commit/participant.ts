@@ -6,7 +6,7 @@ import type { BranchCall, BranchState } from '../../../protocols/commit/branch-r
 export interface Branch {
   /** A unique id of the form `<transaction>.<participant>`, with at most 100 characters. */
   readonly id: string
-  /** Grows whenever another coordinator takes over. */
+  /** A number that increases whenever another coordinator takes over. */
   readonly attempt: number
   /** In a three-phase commit: the names of all parties. */
   readonly parties?: readonly string[]
@@ -30,7 +30,7 @@ export interface Participant<Payload = unknown> {
   abort(branch: Branch): Promise<void>
   /** For protocol `saga`: as `abort`, but also undoes a commit. */
   compensate?(branch: Branch): Promise<void>
-  /** For `3pc`: notes that all have voted yes. */
+  /** Records that all participants have voted yes. Only `3pc` needs it. */
   precommit?(branch: Branch): Promise<void>
   /** Returns the branch's current state. Only `3pc` needs it. */
   state?(branch: Branch): Promise<BranchState>

@@ -24,6 +24,7 @@ import { keys, queueOf, type SagaRecord } from './saga-record.ts'
 import { type SagaDefinition, SagaRun } from './saga-run.ts'
 import { startWrite } from './saga-start.ts'
 
+/** Options for a saga's worker. */
 export interface SagaOptions {
   /**
    * The maximum number of sagas that this process runs at once. Sleeping and waiting sagas do not count.

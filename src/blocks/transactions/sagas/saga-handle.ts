@@ -17,6 +17,7 @@ import { sendSignal, type Signal } from './signals.ts'
 import { cancel, retry, skip, terminate } from './steering.ts'
 import { historyOf, type SagaHistory } from './timeline.ts'
 
+/** Options for starting a saga. */
 export interface StartOptions {
   /**
    * The saga's id. Starting again with the same id does nothing while that saga is stored. Default: a
@@ -54,6 +55,7 @@ const callOptionNames = ['signal', 'timeoutMs', 'fence']
  * with an unknown id reject with `not-found`.
  */
 export class SagaHandle<Input = unknown, Result = unknown> {
+  /** The name that the saga or coordinator was defined with. */
   readonly name: string
   readonly #parts: HandleParts
   readonly #form: SagaForm

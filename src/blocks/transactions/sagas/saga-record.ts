@@ -56,7 +56,7 @@ export interface Effort {
   state: 'open' | 'done' | 'failed'
   attempts: number
   failures: number
-  /** Attempts in a row whose end was never stored. */
+  /** The number of consecutive attempts that were interrupted. */
   unended?: number
   error?: string
   stack?: string
@@ -78,7 +78,7 @@ export interface StepRecord extends Effort {
   order?: number
   atMs: number
   endMs?: number
-  /** Another member of its race came first. */
+  /** True if the step lost a `race`. */
   isLost?: boolean
   /** True if the step calls a participant of a distributed transaction. */
   isBranch?: boolean
@@ -120,18 +120,21 @@ export interface SagaRecord {
   checkedFrom?: number
   /** The `patched` markers, each with the number of steps before it. */
   patches?: readonly (readonly [name: string, steps: number])[]
-  /** JSON text of `setState`. */
+  /** The value last passed to `setState`, as JSON text. */
   shared?: string
   /** The seed of the saga's random values. Set after a restart. */
   readonly seed?: string
-  /** After `continueAsNew`: the number of this run, from 2, and its start. */
+  /** The run's number and start time. Present only after `continueAsNew`. */
   readonly run?: { readonly number: number; readonly atMs: number }
   /** The parent saga, and the id of the message that it gets when this saga ends. */
   readonly parent?: { readonly path: string; readonly mail: string }
-  /** Names under `keys.signals` that it has received. */
+  /** The signals that the saga has already received. */
   takenSignals?: readonly string[]
+  /**
+   * The saga's state. `compensating` means that it is rolling back, and `aborted` that it has rolled back.
+   */
   state: (typeof sagaStates)[number]
-  /** Past the point of no return. */
+  /** True once the saga has passed its point of no return. */
   isFinal?: boolean
   /** The number of steps before the point of no return. */
   finalAt?: number
@@ -141,7 +144,7 @@ export interface SagaRecord {
   stack?: string
   /** The reason why the saga is parked (paused for an operator). */
   parked?: string
-  /** Its function hit a programming error in the last `passes` passes. A timer tries again, so it needs no operator. */
+  /** Set while a programming error suspends the saga. It is retried automatically. */
   bug?: {
     readonly text: string
     readonly passes: number
@@ -156,7 +159,7 @@ export interface SagaRecord {
   /** The delayed job that will wake it. */
   timer?: string
   timerMs?: number
-  /** The job that wrote this, unless it has suspended the saga. */
+  /** The job that last wrote this record. Absent if it suspended the saga. */
   job?: string
 }
 

@@ -16,6 +16,7 @@ export const sagaActions = ['cancel', 'retry', 'skip'] as const
 export interface StepStatus {
   readonly name: string
   readonly state: (typeof stepStates)[number]
+  /** The number of attempts so far. */
   readonly attempts: number
   /** The error of the last attempt, if it failed. */
   readonly error?: string
@@ -23,8 +24,10 @@ export interface StepStatus {
   readonly dueMs?: number
 }
 
+/** The current state of a saga or transaction. */
 export interface SagaStatus
   extends Pick<SagaRecord, 'kind' | 'state' | 'atMs' | 'endMs' | 'error' | 'parked'> {
+  /** The name that the saga or coordinator was defined with. */
   readonly name: string
   readonly id: string
   /** Whether the transaction commits or aborts. Absent until that is decided. */
@@ -33,7 +36,7 @@ export interface SagaStatus
   readonly steps: readonly StepStatus[]
   /** The names of the steps in progress. */
   readonly openSteps: readonly string[]
-  /** What an operator can do without breaking a guarantee. `skip` says that the parked work was done by hand. */
+  /** The actions that an operator can currently take without breaking a guarantee. */
   readonly actions: readonly (typeof sagaActions)[number][]
 }
 

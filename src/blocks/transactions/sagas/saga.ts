@@ -3,6 +3,7 @@ import type { Fence } from '../../../core/block/fencing.ts'
 import type { StoreChanges } from '../commit/store-ledger.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 
+/** The context passed to a step's function. */
 export interface StepContext {
   /**
    * An idempotency key to pass to the services that you call. It is the same for all attempts of this step.
@@ -17,6 +18,7 @@ export interface StepContext {
   readonly signal: AbortSignal
 }
 
+/** The context passed to a step's function. */
 export interface RunningStep extends StepContext {
   /**
    * The last value that an earlier attempt passed to `heartbeat`. Heartbeats from its final second may be
@@ -30,6 +32,7 @@ export interface RunningStep extends StepContext {
   heartbeat(this: void, progress?: unknown): void
 }
 
+/** The context passed to a step's `compensate` function. */
 export interface CompensationContext extends StepContext {
   /** The `key` that the step had, to find the effect that is to be undone. */
   readonly stepKey: string
@@ -51,15 +54,17 @@ export interface SagaStepOptions<Result = unknown> extends StepOptions<Result> {
    * so its effect may or may not have happened.
    */
   compensate?(result: Result | undefined, context: CompensationContext): unknown
-  /** An attempt fails after so long without a heartbeat. With this, `timeout` has no default. */
+  /** An attempt fails after this long without a heartbeat. If it is set, `timeout` defaults to no limit. */
   readonly heartbeatTimeout?: Duration
 }
 
+/** Options for `saga.transaction`. */
 export interface TransactionOptions<Data, Result> extends Omit<StepOptions, 'compensate'> {
   /** Undoes the step, once, in a transaction of its own. It runs only if the step has committed. */
   compensate?(data: Data, result: Result): unknown
 }
 
+/** Options for `saga.child`. */
 export interface ChildOptions<Result> {
   /** The child's id. The step fails if it is already in use. Default: a generated id. */
   readonly id?: string

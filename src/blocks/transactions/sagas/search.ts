@@ -18,6 +18,7 @@ import { isFailing, type SagaStatus, statusOf } from './saga-status.ts'
  */
 export const searchStates = ['open', 'failing', 'parked', ...sagaStates] as const
 
+/** Filters for `transactions.search`. */
 export interface SagaQuery extends CallOptions {
   /** Matches only sagas with this name. */
   readonly name?: string

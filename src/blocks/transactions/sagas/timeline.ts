@@ -33,6 +33,7 @@ export interface StepHistory extends StepStatus {
   readonly child?: { readonly name: string; readonly id: string }
 }
 
+/** A saga's full history, with its input, results and timestamps. */
 export interface SagaHistory extends Omit<SagaStatus, 'steps'> {
   readonly input?: unknown
   readonly result?: unknown

@@ -12,6 +12,7 @@ export const outboxColumns =
   'seq SERIAL, id varchar(64) not null, lane varchar(64) not null, message TEXT not null, failures integer not null, error TEXT'
 
 export interface Running extends AsyncDisposable {
+  /** Stops the background work, and waits for it to end. */
   close(): Promise<void>
 }
 

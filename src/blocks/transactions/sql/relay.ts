@@ -21,6 +21,7 @@ export interface OutboxMessage {
   readonly topic: string
   /** Messages of one key keep their order. */
   readonly key?: string
+  /** The message's payload. */
   readonly data: unknown
   readonly traceparent?: string
 }

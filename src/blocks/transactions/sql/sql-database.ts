@@ -5,6 +5,7 @@ export type SqlValue = string | number | null
 
 export interface SqlResult<Row> {
   readonly rows: readonly Row[]
+  /** The number of rows that the statement changed. */
   readonly changed: number
 }
 

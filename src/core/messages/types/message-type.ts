@@ -20,6 +20,7 @@ export interface MessageTypeOptions<Data> {
 
 /** A payload with its message type and version. */
 export interface TypedData {
+  /** The message's payload. */
   readonly data: unknown
   /** The message type's name. If it is absent, the reader assumes its own type. */
   readonly type?: string | undefined
