@@ -192,6 +192,6 @@ test('a group that has fewer copies than were asked for says so', () => {
   const line = 'group g serves on nodes 1,2,3: althing://h:1/g\n'
   expect(formatCreated({ ...created, members: [1, 2, 3] })).toBe(line)
   expect(formatCreated({ ...created, members: [1] })).toBe(
-    'group g serves on nodes 1: althing://h:1/g\nIt has 1 of 3 copies. The others follow when members join.\n',
+    'group g serves on nodes 1: althing://h:1/g\nIt has 1 of 3 replicas. The others follow when members join.\n',
   )
 })

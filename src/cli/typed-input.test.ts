@@ -324,7 +324,7 @@ describe('a path that begins with ~', () => {
 
   test('is refused where there is no such folder', async () => {
     vi.stubEnv('HOME', '')
-    expect((await runCommand(['put', 'h', '1', '--url=file:~/data'])).err).toMatch(/must be without ~/)
+    expect((await runCommand(['put', 'h', '1', '--url=file:~/data'])).err).toMatch(/must be a path without ~/)
     expect((await runCommand(['put', 'h', '1', '--url=file:~ann/data'])).err).toMatch(/\.\/~ann\/data/)
   })
 })

@@ -35,8 +35,10 @@ describe('the files of certificates', () => {
     mkdirSync(join(folder, 'folder'))
     expect(problemOf(join(folder, 'absent.pem'))).toMatch(/ENOENT/)
     expect(problemOf(join(folder, 'folder'))).toMatch(/EISDIR/)
-    expect(problemOf(file('empty.pem', ''))).toBe('it holds no certificate in PEM')
-    expect(problemOf(file('half.pem', body.slice(0, 40)))).toBe('it ends within a certificate')
+    expect(problemOf(file('empty.pem', ''))).toBe('the file contains no PEM certificate')
+    expect(problemOf(file('half.pem', body.slice(0, 40)))).toBe(
+      'the file ends in the middle of a certificate',
+    )
     expect(problemOf(file('garbage.pem', body))).toMatch(/./)
     expect(problemOf(join(folder, 'a'.repeat(1_000)))).toHaveLength(200)
   })
@@ -52,7 +54,7 @@ describe('the files of certificates', () => {
       expect(unreadableCertificates?.map((each) => each.file)).toEqual([absent])
       const pem = readFileSync(caFile, 'utf8')
       expect(problemOf(file('second-half.pem', `${pem}${pem.slice(0, 100)}`))).toBe(
-        'it ends within a certificate',
+        'the file ends in the middle of a certificate',
       )
     },
   )
@@ -76,7 +78,7 @@ describe('the files of certificates', () => {
       nowMs = 65_000
       expect(ends()).toEqual({
         certificates: [],
-        unreadableCertificates: [{ file: path, problem: 'it holds no certificate in PEM' }],
+        unreadableCertificates: [{ file: path, problem: 'the file contains no PEM certificate' }],
       })
     },
   )

@@ -54,7 +54,8 @@ function readAll(paths: readonly string[]): CertificateVitals {
 /** Throws when the text has no certificate, or one that is not whole or cannot be parsed. */
 function endOf(text: string): number {
   const blocks = text.match(pemBlock) ?? []
-  if (blocks.length < text.split(pemBegin).length - 1) throw new Error('it ends within a certificate')
-  if (blocks.length === 0) throw new Error('it holds no certificate in PEM')
+  if (blocks.length < text.split(pemBegin).length - 1)
+    throw new Error('the file ends in the middle of a certificate')
+  if (blocks.length === 0) throw new Error('the file contains no PEM certificate')
   return Math.min(...blocks.map((pem) => Date.parse(new X509Certificate(pem).validTo)))
 }

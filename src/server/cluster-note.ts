@@ -48,7 +48,7 @@ export function readNote(dataFolder: string): readonly NodePlace[] | undefined {
   if (Array.isArray(places) && places.length > 0 && places.every(isPlace)) return places
   throw new AlthingError(
     'corrupt',
-    `${file} does not have its form: it tells where the nodes of this cluster listen`,
+    `${file}, which lists the addresses of this cluster's nodes, is malformed`,
   )
 }
 

@@ -16,7 +16,7 @@ export function startControlServer(supervisor: Supervisor): Promise<HttpListener
   // Any page that is open in a browser of this machine can send requests here: those of a page say so.
   app.use(async (context, next) => {
     if (context.req.header('origin') !== undefined)
-      throw new AlthingError('permission-denied', 'requests of web pages are not served here')
+      throw new AlthingError('permission-denied', 'the supervisor does not accept requests from web pages')
     await next()
   })
   app.get('/processes', (context) => context.json(supervisor.list()))

@@ -28,15 +28,15 @@ export function assertMayListen(exposure: Exposure): void {
     throw invalidArgument(
       'listen',
       listen,
-      'an address of this machine (127.0.0.1, localhost or [::1]) while connections are not secured: give every node the same cluster secret ' +
-        '(--secret-file), or certificates (--tls-ca, --tls-cert, --tls-key); docs/operations/security.md has both word for word',
+      'a loopback address (127.0.0.1, localhost or [::1]) while connections are not secured: give every node the same cluster secret ' +
+        '(--secret-file), or certificates (--tls-ca, --tls-cert, --tls-key); see docs/operations/security.md',
     )
   }
   if (http !== undefined && !isLoopback(http) && !hasHttpTls && !isHttpInsecure) {
     throw invalidArgument(
       'http',
       http,
-      'an address of this machine while the HTTP face has no certificate: give --http-cert and --http-key (or --tls-cert and --tls-key), or, behind a ' +
+      'a loopback address while the HTTP API has no certificate: give --http-cert and --http-key (or --tls-cert and --tls-key), or, behind a ' +
         'proxy that adds TLS, --http-insecure',
     )
   }
@@ -44,7 +44,7 @@ export function assertMayListen(exposure: Exposure): void {
     throw invalidArgument(
       'dns',
       dns,
-      'an address of this machine: whoever reaches it is told where every service is, and nothing of it is encrypted; to serve a network that may know, --dns-insecure',
+      'a loopback address, because DNS reveals every service without authentication or encryption; on a trusted network, add --dns-insecure',
     )
   }
 }
@@ -65,9 +65,10 @@ export function assertDoorsMayListen({ addresses, isSecured, hasTls, isInsecure 
     parseAddress(address, `--${door}`)
     if (hasTls || isInsecure || (isLoopback(address) && !isSecured)) continue
     const problem = isSecured
-      ? 'left out while the front doors have no certificate, because their clients cannot use the cluster secret'
-      : 'an address of this machine while the front doors have no certificate'
-    const advice = 'give --door-cert and --door-key, or, on a network that you trust, --door-insecure'
+      ? 'left out while the etcd and ZooKeeper endpoints have no certificate, because their clients cannot use the cluster secret'
+      : 'a loopback address while the etcd and ZooKeeper endpoints have no certificate'
+    const advice =
+      'give --endpoint-cert and --endpoint-key, or, on a network that you trust, --endpoint-insecure'
     throw invalidArgument(`--${door}`, address, `${problem}: ${advice}`)
   }
 }

@@ -209,7 +209,7 @@ export class Supervisor {
     const log = createWriteStream(this.logFile(name), { flags: 'a' })
     // A full disk costs the log, not the supervisor.
     log.on('error', (error) => {
-      this.#world.logger.log('warn', 'the log of a process cannot be written', {
+      this.#world.logger.log('warn', 'could not write the log file of a child process', {
         name,
         reason: error.message,
       })

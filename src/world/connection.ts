@@ -67,7 +67,10 @@ export class NodeConnection implements Connection {
       this.#error ??= error
     })
     socket.on('close', () => this.#end())
-    this.#prefaceTimer = setTimeout(() => this.#reject('it sent no preface in time'), prefaceMsMax)
+    this.#prefaceTimer = setTimeout(
+      () => this.#reject('the other side sent no protocol preface in time'),
+      prefaceMsMax,
+    )
     socket.write(preface)
   }
 
@@ -146,7 +149,7 @@ export class NodeConnection implements Connection {
       'corrupt',
       `the connection with ${this.remoteAddress} was closed: ${reason}`,
     )
-    this.#logger.log('warn', 'a connection was closed because of what the other side sent', {
+    this.#logger.log('warn', 'closed a connection because the other side violated the protocol', {
       remoteAddress: this.remoteAddress,
       reason,
     })

@@ -52,11 +52,11 @@ export class FreshFiles<Value> {
       // Remembered even when the content is refused: the same content is not reported twice.
       this.#stamp = stamp
       this.#value = this.#make(this.#contents())
-      this.#logger.log('info', 'transport security was read anew', { files: this.#paths })
+      this.#logger.log('info', 'reloaded the TLS certificates or secret', { files: this.#paths })
     } catch (error) {
       this.#logger.log(
         'error',
-        'transport security could not be read anew; what was read before stays in use',
+        'could not reload the TLS certificates or secret; the previous ones stay in use',
         {
           files: this.#paths,
           reason: errorText(error),

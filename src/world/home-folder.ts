@@ -12,10 +12,15 @@ export function expandHome(path: string): string {
   const [, user, rest = ''] = homePattern.exec(path) ?? []
   // `~$report.xlsx` and `~lock` are names of files.
   if (user === undefined || (user !== '' && rest === '')) return path
-  if (user !== '') throw invalidArgument('path', path, `whole, or ./${path} for a folder of that name`)
+  if (user !== '')
+    throw invalidArgument('path', path, `an absolute path, or ./${path} for a folder of that name`)
   const home = homeFolder()
   if (home === undefined)
-    throw invalidArgument('path', path, 'without ~: this user has no home folder, nor is there one in $HOME')
+    throw invalidArgument(
+      'path',
+      path,
+      'a path without ~: this user has no home folder, and $HOME is not set',
+    )
   return home + rest
 }
 

@@ -183,7 +183,7 @@ describe('what is not a frame', () => {
     expect(lines).toEqual([])
     vi.advanceTimersByTime(1)
     await ended
-    expect(lines).toEqual(['warn: it sent no preface in time'])
+    expect(lines).toEqual(['warn: the other side sent no protocol preface in time'])
     expect(accepted).toBe(1)
   })
 })

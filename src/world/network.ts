@@ -196,7 +196,7 @@ class NodeListener implements Listener {
   }
 
   #turnAway(socket: net.Socket, reason: string, level: LogLevel): void {
-    this.#logger.log(level, 'a connection was refused before its greeting', {
+    this.#logger.log(level, 'rejected a connection before its handshake was complete', {
       remoteAddress: formatAddress(socket.remoteAddress, socket.remotePort),
       reason,
     })
@@ -252,9 +252,8 @@ function unreachable(address: string, cause: Error | undefined, hint: string): A
 
 const secureHint = 'does it ask for a secret (ALTHING_SECRET_FILE) or for certificates (ALTHING_TLS_CA)?'
 const peerHint = 'has it restarted, does it use another secret, or does another program listen there?'
-const callerHint =
-  'has it another secret or authority, or no certificate that counts here, or does it not speak TLS?'
+const callerHint = 'check that the caller uses TLS, with the same secret or a certificate from a trusted CA'
 
 function aborted(address: string): AlthingError {
-  return new AlthingError('aborted', `the connection with ${address} was given up by the caller`)
+  return new AlthingError('aborted', `connecting to ${address} was aborted by the caller`)
 }

@@ -105,7 +105,7 @@ describe('the lock of a folder', () => {
     try {
       await expect(disk.lock('shared')).rejects.toMatchObject({
         code: 'disk-failed',
-        message: expect.stringContaining('takes no unix sockets') as string,
+        message: expect.stringContaining('does not support Unix sockets') as string,
       })
       expect(await disk.list('shared')).toEqual([])
     } finally {

@@ -21,7 +21,7 @@ export function peerSecurity(keys: ReadonlyMap<string, PeerKey>): ServerSecurity
     refresh: () => {},
     identify: (socket) => {
       const key = server.provedBy(socket)
-      return key === undefined ? 'it has shown no key' : peerIdentity(key)
+      return key === undefined ? 'it presented no pre-shared key' : peerIdentity(key)
     },
   }
 }

@@ -80,7 +80,7 @@ function limited<T>(
   start: (resolve: (value: T) => void, reject: (error: AlthingError) => void) => () => unknown,
 ): Promise<T> {
   const aborted = (): AlthingError =>
-    new AlthingError('aborted', `${what}: given up by the caller`, { cause: signal?.reason })
+    new AlthingError('aborted', `${what}: aborted by the caller`, { cause: signal?.reason })
   if (signal?.aborted === true) return Promise.reject(aborted())
   return new Promise((resolve, reject) => {
     const end = (settle: () => void): void => {

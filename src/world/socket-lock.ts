@@ -174,7 +174,7 @@ async function canWrite(folder: string): Promise<boolean> {
 function noSockets(cause: unknown): Error {
   const reason = errorText(cause)
   return new Error(
-    'its file system takes no unix sockets, which keep a second process out (shared folders of Docker Desktop and WSL do not): ' +
+    'its file system does not support Unix sockets, which are needed to lock the folder (shared folders of Docker Desktop and WSL lack them): ' +
       `choose a folder on a disk of this system (${reason})`,
     { cause },
   )

@@ -32,6 +32,6 @@ test('a program that cannot be started is told why, and what to do', async () =>
     'its first line names /opt/none/sh, which is not on this machine',
   )
   expect(await reasonFor(script('windows.sh', '#!/bin/sh\r\necho a\r\n', 0o755))).toContain(
-    'its lines end as on Windows',
+    'it has Windows line endings',
   )
 })

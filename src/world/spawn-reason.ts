@@ -15,15 +15,15 @@ export function spawnReason(file: string, error: NodeJS.ErrnoException): string 
           : 'there is no such command: is it in a folder of PATH?'
       return interpreterReason(found)
     case 'EACCES':
-      if (found === undefined) return 'this user may not look into its folder'
+      if (found === undefined) return 'this user has no permission to access its folder'
       if (statSync(found).isDirectory()) return 'it is a folder'
       return isExecutable(found)
         ? 'this user may not run it, or its file system allows no programs (noexec)'
         : `it is not executable: chmod +x ${found}, or run it by its interpreter, such as sh ${found}`
     case 'ENOEXEC':
-      return 'it is no program for this machine, and has no first line such as #!/bin/sh'
+      return 'it is not an executable for this machine, and has no first line such as #!/bin/sh'
     case 'E2BIG':
-      return 'its arguments are too long for the system: hand them over in a file'
+      return 'its arguments are too long for the system: pass them in a file'
     case 'EAGAIN':
       return 'this user may not start more processes (ulimit -u)'
     default:
@@ -51,7 +51,7 @@ function interpreterReason(file: string): string {
   const [, interpreter, end] = /^#! *([^ \n]+?)(\r?)(?: |\n|$)/.exec(headOf(file)) ?? []
   if (interpreter === undefined) return 'a library or a loader that it needs is not on this machine'
   return end === '\r'
-    ? `its lines end as on Windows, so the system looks for "${interpreter}\\r": save it with line ends of Unix`
+    ? `it has Windows line endings, so the system looks for "${interpreter}\\r": save it with Unix line endings`
     : `its first line names ${interpreter}, which is not on this machine`
 }
 

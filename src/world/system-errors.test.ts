@@ -15,9 +15,7 @@ test('a failure of the system says what to do, and keeps the words of a code tha
     message: expect.stringContaining('ports below 1024 are for root') as string,
     details: { address: '127.0.0.1:80' },
   })
-  expect(dialReason(systemError('ENOTFOUND'), 'hint')).toContain(
-    'ENOTFOUND: no machine of that name is known',
-  )
+  expect(dialReason(systemError('ENOTFOUND'), 'hint')).toContain('ENOTFOUND: the host name was not found')
   expect(dialReason(systemError('ERR_SSL_ALERT'), 'hint')).toContain('(ERR_SSL_ALERT): hint')
   expect(dialReason(systemError('ECONNRESET'), 'hint')).toBe('the other side closed the connection: hint')
   // Of an address with several names behind it.

@@ -4,18 +4,18 @@ import { tlsReason } from './tls-reasons.ts'
 
 /** What a code of the system means for a folder or a file, and what to do. */
 const fileAdvice: Readonly<Record<string, string>> = {
-  EACCES: 'this user may not do that there: change the owner or the mode, or choose another folder',
-  EPERM: 'this user may not do that there, or the file system does not allow it: choose another folder',
+  EACCES: 'this user lacks permission: change the owner or the mode, or choose another folder',
+  EPERM: 'this user lacks permission, or the file system does not allow it: choose another folder',
   EROFS: 'the file system is read-only: mount it for writing, or choose another folder',
   ENOSPC: 'the disk is full: make room on it, or choose a folder on another',
-  EDQUOT: "this user's share of the disk is used up: make room, or choose a folder on another disk",
-  ENOTDIR: 'a file stands where a folder is needed: move it, or choose another folder',
-  EISDIR: 'a folder stands where a file is needed',
+  EDQUOT: "this user's disk quota is exceeded: free space, or choose a folder on another disk",
+  ENOTDIR: 'part of the path is a file, not a folder: move it, or choose another folder',
+  EISDIR: 'the path is a folder, not a file',
   ENAMETOOLONG: 'choose a shorter path',
-  ELOOP: 'symbolic links lead in a circle',
+  ELOOP: 'the symbolic links form a loop',
   EMFILE: 'this process may not open more files: raise its limit (ulimit -n)',
   ENFILE: 'this machine has too many files open',
-  EIO: 'the disk does not work: see what the system says of it (dmesg)',
+  EIO: 'the disk reported an I/O error: check the system log (dmesg)',
 }
 
 const listenAdvice: Readonly<Record<string, string>> = {
@@ -23,17 +23,17 @@ const listenAdvice: Readonly<Record<string, string>> = {
   EADDRNOTAVAIL:
     'this machine has no such address; 127.0.0.1 is this machine alone, 0.0.0.0 all its addresses',
   EACCES: 'this user may not listen there; ports below 1024 are for root: choose a higher one',
-  ENOTFOUND: 'no machine of that name is known',
+  ENOTFOUND: 'the host name was not found',
   EAI_AGAIN: 'the name cannot be looked up now: does DNS work here?',
   EMFILE: 'this process may not open more files: raise its limit (ulimit -n)',
 }
 
 const dialAdvice: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'nobody listens there: does it run, and is the port right?',
-  ENOTFOUND: 'no machine of that name is known: is it spelt right?',
+  ECONNREFUSED: 'nothing is listening there: is the server running, and is the port right?',
+  ENOTFOUND: 'the host name was not found: check its spelling',
   EAI_AGAIN: 'the name cannot be looked up now: does DNS work here?',
-  EHOSTUNREACH: 'no way leads there: is the machine on, and does a firewall let this port through?',
-  ENETUNREACH: 'no way leads there: is this machine on the network?',
+  EHOSTUNREACH: 'the host is unreachable: is the machine on, and does a firewall let this port through?',
+  ENETUNREACH: 'the network is unreachable: is this machine on the network?',
   ETIMEDOUT: 'it does not answer: is the machine on, and does a firewall let this port through?',
   EMFILE: 'this process may not open more files: raise its limit (ulimit -n)',
 }

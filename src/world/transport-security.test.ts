@@ -192,7 +192,9 @@ describe.skipIf(!hasOpenssl)('connections secured by certificates', () => {
         .connect(server.address.replace('127.0.0.1', host))
         .then(() => 'connected', String)
     const old = await listen(network({ caFile, ...expired }))
-    expect(lines).toEqual(['warn: others will refuse the certificate of this program'])
+    expect(lines).toEqual([
+      "warn: this process's certificate is expired or not yet valid, so peers will reject it",
+    ])
     expect(await refusal(nodeTls, old)).toContain('its certificate has expired')
     const server = await listen(network(nodeTls))
     expect(await refusal({ caFile, ...expired }, server)).toContain(`${expired.certFile} has expired on `)

@@ -72,7 +72,7 @@ class SecretSecurity implements TransportSecurity {
 
   identify(socket: tls.TLSSocket): ConnectionIdentity | string {
     const key = this.#server.provedBy(socket)
-    return key === undefined ? 'it has shown no key' : identityOf(key.role)
+    return key === undefined ? 'it presented no pre-shared key' : identityOf(key.role)
   }
 
   clientOptions(_host: string, as: KeyRole): tls.ConnectionOptions {
@@ -86,7 +86,7 @@ class SecretSecurity implements TransportSecurity {
   }
 
   refusalHint(): string {
-    return 'has it the same secret, and does it use one at all?'
+    return 'check that both sides use the same secret'
   }
 
   reload(): void {
@@ -126,10 +126,14 @@ class CertificateSecurity implements TransportSecurity {
         const certificates = certificatesOf(options, contents)
         const trouble = troubleWith(certificates.own)
         if (trouble !== undefined)
-          logger.log('warn', 'others will refuse the certificate of this program', {
-            file: certFile,
-            reason: trouble,
-          })
+          logger.log(
+            'warn',
+            "this process's certificate is expired or not yet valid, so peers will reject it",
+            {
+              file: certFile,
+              reason: trouble,
+            },
+          )
         return certificates
       },
       logger,
@@ -143,7 +147,11 @@ class CertificateSecurity implements TransportSecurity {
   serverOptions(as: KeyRole = 'node'): tls.TlsOptions {
     const { context } = this.#files.value
     if (as === 'node' && context.cert === undefined)
-      throw invalidArgument('tls.certFile', undefined, 'the certificate of this node, to listen with')
+      throw invalidArgument(
+        'tls.certFile',
+        undefined,
+        "the path of this node's certificate, which it needs to accept connections",
+      )
     return {
       ...context,
       minVersion: 'TLSv1.2',
@@ -171,7 +179,7 @@ class CertificateSecurity implements TransportSecurity {
       throw invalidArgument(
         'tls.certFile',
         undefined,
-        'the certificate of this node, to dial other nodes with',
+        "the path of this node's certificate, which it needs to connect to other nodes",
       )
     const { serverName } = this.#options
     return {
@@ -184,7 +192,7 @@ class CertificateSecurity implements TransportSecurity {
           .checkServerIdentity(serverName ?? host, certificate)
         if (problem !== undefined || as === 'client') return problem
         if (namesOf(certificate).some((name) => nodeNames.has(name))) return undefined
-        return new Error('its certificate bears none of the names allowed for a node')
+        return new Error("the peer's certificate has none of the names allowed for a node")
       },
     }
   }
@@ -215,7 +223,7 @@ export function shownIdentity(
   if (socket.getPeerX509Certificate() === undefined)
     return rule === 'optional'
       ? { kind: 'anonymous', name: '', isNode: false }
-      : 'it has shown no certificate'
+      : 'it presented no certificate'
   if (!socket.authorized) return certificateReason(String(socket.authorizationError))
   return certifiedIdentity(socket, nodeNames)
 }
@@ -256,7 +264,7 @@ function parsed(path: string, pem: string): X509Certificate {
   try {
     return new X509Certificate(pem)
   } catch (cause) {
-    throw new AlthingError('invalid-argument', `${path} holds no certificate in PEM`, {
+    throw new AlthingError('invalid-argument', `${path} contains no PEM certificate`, {
       cause,
       outcome: 'none',
     })

@@ -56,7 +56,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("an application's PostgreSQ
   test("Prisma's URL keeps its meaning, and parameters without effect are named", async () => {
     const url = await database()
     const warnings = await addJob(`${url}?schema=public&connection_limit=5&sslpassword=hunter2`)
-    expect(warnings).toMatch(/schema=public.*connection_limit.*connectionsMax.*sslpassword/s)
+    expect(warnings).toMatch(/schema=public.*connection_limit.*maxConnections.*sslpassword/s)
     expect(warnings).not.toContain('hunter2')
     expect(await query(url, 'select from public.jobs')).toHaveLength(1)
     expect(await addJob(`${url}?schema=own&sslmode=disable`)).toBe('')

@@ -203,7 +203,7 @@ const doctor = table(simulated, [
   limit('entries that a voter lags', { max: 10_000 }, refused('warning', 'entries behind'), (app, n) =>
     examine(app, 'lag', withPeer({ isVoter: true, matchIndex: 20_000 - n })),
   ),
-  limit('ms that a learner lags', { max: 300_000 }, refused('warning', 'does not get there'), (app, n) =>
+  limit('ms that a learner lags', { max: 300_000 }, refused('warning', 'is taking too long'), (app, n) =>
     examine(app, 'learner', withPeer({ isVoter: false, matchIndex: 1, learnerForMs: n })),
   ),
   limit('leader changes in an hour', { max: 5 }, refused('warning', 'leader changed'), (app, n) =>

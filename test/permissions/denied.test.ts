@@ -118,7 +118,7 @@ describe.each(Object.entries(uses))('%s', (_, use) => {
       const early = (await denials()).length
       // Some uses need no lease, or have ended before the revocation.
       if (early === 0 && first !== noKeys) return
-      expect(logged).toContainEqual(expect.stringMatching(/needs the right|has no permission/))
+      expect(logged).toContainEqual(expect.stringMatching(/needs the permission|has no permission/))
       expect(isWaiting).toBe(false)
       await sleep(world, 30_000)
       expect((await denials()).length - early, 'refusals in 30 s').toBeLessThanOrEqual(6)

@@ -330,7 +330,7 @@ async function expectNoAdmission(cluster: NodeCluster, folder: string): Promise<
   const stranger = Child.command(args)
   await eventually('the nodes refuse its handshake', () =>
     cluster.members.some(({ process }) =>
-      process.log.some(({ msg }) => msg === 'a connection was refused before its greeting'),
+      process.log.some(({ msg }) => msg === 'rejected a connection before its handshake was complete'),
     ),
   )
   await pause(1_500 * slack)

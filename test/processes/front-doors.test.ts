@@ -115,10 +115,12 @@ test.runIf(hasOpenssl)(
 )
 
 test.each([
-  [['--etcd', '10.0.0.1:2379'], /--etcd.*--door-cert/],
+  [['--etcd', '10.0.0.1:2379'], /--etcd.*--endpoint-cert/],
   [['--zookeeper', '127.0.0.1:0', '--secret-file', 'secret'], /--zookeeper.*cluster secret/],
   [['--etcd', '127.0.0.1:0', '--door-cert', 'door.pem'], /--door-key/],
   [['--door-insecure'], /--etcd or --zookeeper/],
+  [['--etcd', '127.0.0.1:0', '--endpoint-cert', 'api.pem'], /--endpoint-key/],
+  [['--endpoint-insecure'], /--endpoint-insecure.*--etcd or --zookeeper/],
 ])('a node with %j does not start, and says why', async (args, reason) => {
   const node = (await NodeCluster.create(1)).member(1).start({ args })
   expect((await node.ending()).code).not.toBe(0)

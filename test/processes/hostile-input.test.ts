@@ -98,7 +98,11 @@ describe("a node's port", () => {
     ['a greeting with fields of wrong types', [preface, hello('althing', 1, 0, 7, 'x')], /malformed hello/],
     ['a member of another cluster', [preface, peerHello(undefined, 2, 'other')], /cluster other/],
     ['a peer that is no member', [preface, peerHello(undefined, 9)], /not another member/],
-    ['a peer older than any release', [preface, hello('althing', 1, 1, clusterName, 2)], /speaks version 1/],
+    [
+      'a peer older than any release',
+      [preface, hello('althing', 1, 1, clusterName, 2)],
+      /peer protocol version 1/,
+    ],
     ['a client whose request is no request', [preface, clientHello, frame(pack({ id: 1 }))], /malformed/],
     ['a client whose request is cut short', [preface, clientHello, frame(pack([1, 2]))], /malformed/],
     ['a member with the folder of another', [preface, peerHello('f'.repeat(24))], /another data folder/],
@@ -113,7 +117,11 @@ describe("a node's port", () => {
   test.each<[string, Uint8Array, RegExp]>([
     ['whose message is no message', pack(['vote for me']), /malformed frame of raft messages/],
     ['that sends nonsense', random.bytes(500), /malformed frame of raft messages/],
-    ['that speaks for another', encodeFrame({ from: 3, to: 1, messages: [] }), /name other members/],
+    [
+      'that speaks for another',
+      encodeFrame({ from: 3, to: 1, messages: [] }),
+      /does not match the peer connection/,
+    ],
   ])('closes a peer %s, with one line in its log', async (_title, message, reason) => {
     const identity = readFileSync(join(cluster.member(2).storeFolder, 'identity.json'), 'utf8')
     const { storageId } = JSON.parse(identity) as { readonly storageId: string }
@@ -140,7 +148,7 @@ describe("a node's port", () => {
       await pause(100)
     }
     await expectClosedWithOneLine(slow, /preface in time/)
-    await expectClosedWithOneLine(silent, /no greeting/)
+    await expectClosedWithOneLine(silent, /no handshake/)
     await expectUnharmed()
   })
 

@@ -110,7 +110,7 @@ describe('a member', () => {
     const twin = await cluster.join(Number(id), String(token))
     cluster.takeOut(twin)
     expect((await twin.process.ending()).code).toBe(1)
-    expect(twin.process.errors).toMatch(/was used already|another data folder than the one the cluster knows/)
+    expect(twin.process.errors).toMatch(/was used already|another data folder than the one it joined with/)
     await first.ready()
   })
 

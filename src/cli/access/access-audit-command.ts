@@ -14,8 +14,8 @@ import { textLines } from '../../core/base/text-lines.ts'
 /** `althing access audit` */
 export function registerAccessAuditCommand(access: Command): void {
   addCommand(access, 'audit', {
-    about: 'show the last lines of the audit logs of all nodes, by time',
-    takes: { '--lines <number>': ['lines from each node (at most 1000)', '20'] },
+    about: 'show the latest audit log entries of all nodes, in time order',
+    takes: { '--lines <number>': ['number of entries to read from each node (at most 1000)', '20'] },
     run: audit,
   })
 }

@@ -38,7 +38,7 @@ export function registerAccessCommand(program: Command): void {
       `access control is ${isEnabled ? 'on' : 'off'}: ${users} users, ${roles} roles, ${tokens} tokens\n`,
   })
   addOperatorCommand(access, 'enable', {
-    about: 'turn access control on, and print a token of the user root',
+    about: 'enable access control, and print a token for the root user',
     call: 'access.enable',
     progress: 'Switching access control on',
     show: ({ user, token }: { readonly user: string; readonly token: string }) =>
@@ -46,7 +46,7 @@ export function registerAccessCommand(program: Command): void {
       `  export ALTHING_TOKEN=${token}\n`,
   })
   addOperatorCommand(access, 'disable', {
-    about: 'turn access control off: everyone who reaches a node may do everything',
+    about: 'disable access control: anyone who can reach a node gets full access',
     call: 'access.disable',
     progress: 'Switching access control off',
     show: () =>
@@ -63,8 +63,8 @@ export function registerAccessCommand(program: Command): void {
     .action(newSecret)
   access
     .command('client-secret')
-    .argument('<file>', 'the cluster secret')
-    .description('print the secret for clients, which can call nodes but not act as one')
+    .argument('<file>', 'file that contains the cluster secret')
+    .description('print the client secret, which lets a client connect to the cluster but not join it')
     .option('--json', 'print JSON')
     .action(clientSecret)
 }

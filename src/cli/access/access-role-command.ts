@@ -14,9 +14,9 @@ import { withCluster } from '../target.ts'
 import { blockGrants, blockPermissions, withExistingRights } from './block-grants.ts'
 
 const range = {
-  '--prefix <text>': ['every key that starts with this', undefined, once],
-  '--key <text>': ['only this key', undefined, once],
-  '--all': 'every key',
+  '--prefix <text>': ['apply to every key with this prefix', undefined, once],
+  '--key <text>': ['apply to this key only', undefined, once],
+  '--all': 'apply to every key',
   '--group <name>': [
     "keys of this group ('*': of every group; default: the cluster's own store)",
     undefined,
@@ -25,10 +25,10 @@ const range = {
 } as const
 
 const grantForm = {
-  '<name>': 'the role',
+  '<name>': 'role name',
   '[rights]': 'read, write, lease or admin, separated by commas; replaces those on exactly the same keys',
   '--block <blocks>': [
-    `everything that these blocks need, separated by commas: ${[...blockPermissions.keys()].join(', ')}`,
+    `grant the permissions that these blocks need, separated by commas: ${[...blockPermissions.keys()].join(', ')}`,
     undefined,
     (value: string, former: string | undefined) => (former === undefined ? value : `${former},${value}`),
   ],
@@ -65,7 +65,7 @@ export function registerAccessRoleCommand(access: Command): void {
   })
   addOperatorCommand(role, 'add', {
     about: 'add a role without permissions',
-    takes: { '<name>': 'the role' },
+    takes: { '<name>': 'role name' },
     call: 'access.role.add',
     progress: 'Adding the role',
     show: (_, { name }) =>
@@ -73,7 +73,7 @@ export function registerAccessRoleCommand(access: Command): void {
   })
   addOperatorCommand(role, 'remove', {
     about: 'remove a role; its users lose its permissions',
-    takes: { '<name>': 'the role' },
+    takes: { '<name>': 'role name' },
     call: 'access.role.remove',
     progress: 'Removing the role',
     show: (_, { name }) => `role ${name} is removed\n`,
@@ -85,8 +85,8 @@ export function registerAccessRoleCommand(access: Command): void {
     run: (typed) => (typed.block === undefined ? grantKeys(typed) : grantBlocks(typed, typed.block)),
   })
   addOperatorCommand(role, 'revoke', {
-    about: 'remove the permissions on exactly these keys',
-    takes: { '<name>': 'the role', ...range },
+    about: "revoke a role's permissions on a key or prefix, named exactly as it was granted",
+    takes: { '<name>': 'role name', ...range },
     call: 'access.role.revoke',
     progress: 'Revoking',
     argument: ({ name, ...keys }) => ({ name, grant: { ...rangeOf(keys) } }),

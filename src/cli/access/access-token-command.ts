@@ -14,7 +14,7 @@ interface ListedToken {
 
 /** `althing access token …` */
 export function registerAccessTokenCommand(access: Command): void {
-  const token = access.command('token').description('manage tokens, with which programs sign in')
+  const token = access.command('token').description('manage the API tokens that clients authenticate with')
   addOperatorCommand(token, 'list', {
     about: 'show the tokens, without their secrets',
     call: 'access.token.list',
@@ -33,8 +33,8 @@ export function registerAccessTokenCommand(access: Command): void {
   addOperatorCommand(token, 'create', {
     about: 'create a token and print it once',
     takes: {
-      '<user>': 'the user that it signs in',
-      '--label <text>': 'what it is for',
+      '<user>': 'user that the token authenticates as',
+      '--label <text>': 'a note on what the token is used for',
       '--valid-for <duration>': 'lifetime, such as 30d (default: until you revoke it)',
     },
     call: 'access.token.create',

@@ -31,11 +31,16 @@ export function registerAccessUserCommand(access: Command): void {
   addOperatorCommand(user, 'add', {
     about: 'add a user; without a password it signs in with tokens',
     takes: {
-      '<name>': 'letters, digits, dots, dashes, underscores, @',
-      '--roles <names>': ['its roles, separated by commas; root may do everything', undefined, once],
+      '<name>': 'user name: letters, digits, dots, dashes, underscores and @',
+      '--roles <names>': [
+        "the user's roles, separated by commas; the role root has full access",
+        undefined,
+        once,
+      ],
       '--password': 'ask for a password',
       '--password-file <file>': 'read the password from this file (-: standard input)',
-      '--certificate': 'accept a certificate with this common name',
+      '--certificate':
+        'let the user authenticate with a client certificate whose common name is the user name',
     },
     call: 'access.user.add',
     progress: 'Adding the user',
@@ -56,7 +61,7 @@ export function registerAccessUserCommand(access: Command): void {
 function registerChanges(user: Command): void {
   addOperatorCommand(user, 'remove', {
     about: 'remove a user and its tokens',
-    takes: { '<name>': 'the user' },
+    takes: { '<name>': 'user name' },
     call: 'access.user.remove',
     progress: 'Removing the user',
     show: ({ tokens }: { readonly tokens: number }, { name }) =>
@@ -65,8 +70,9 @@ function registerChanges(user: Command): void {
   addOperatorCommand(user, 'password', {
     about: 'set a new password, and sign out those who used the old one',
     takes: {
-      '<name>': 'the user',
-      '--password-file <file>': 'read it from this file (-: standard input; default: ask)',
+      '<name>': 'user name',
+      '--password-file <file>':
+        'read the password from this file (-: standard input; default: prompt for it)',
     },
     call: 'access.user.password',
     progress: 'Setting the password',
@@ -75,7 +81,7 @@ function registerChanges(user: Command): void {
   })
   addOperatorCommand(user, 'roles', {
     about: 'set the roles of a user',
-    takes: { '<name>': 'the user', '[roles]': 'all its roles, separated by commas (default: none)' },
+    takes: { '<name>': 'user name', '[roles]': 'all its roles, separated by commas (default: none)' },
     call: 'access.user.roles',
     progress: 'Setting roles',
     argument: ({ name, roles }) => ({ name, roles: namesIn(roles) }),

@@ -48,7 +48,7 @@ function ask(prompt: string): Promise<string> {
         }
         if (char === '\u0003') {
           end()
-          return reject(new AlthingError('aborted', 'given up', { outcome: 'none' }))
+          return reject(new AlthingError('aborted', 'the password prompt was cancelled', { outcome: 'none' }))
         }
         text = char === '\u007f' ? text.slice(0, -1) : text + char
       }

@@ -10,15 +10,16 @@ export const securityForm = {
   '--secret-file <file>': 'file with the cluster secret, which secures connections; the same on every node',
   '--tls-ca <file>': 'certificate authority of nodes and clients (PEM)',
   '--tls-cert <file>': 'certificate of this node (PEM)',
-  '--tls-key <file>': 'key of that certificate (PEM)',
-  '--tls-clients <rule>': ['whether clients must show a certificate', undefined, ['required', 'optional']],
-  '--tls-node-names <names>': 'allowed names in certificates of nodes (default: the name in its own)',
+  '--tls-key <file>': 'private key for --tls-cert (PEM)',
+  '--tls-clients <rule>': ['whether clients must present a certificate', undefined, ['required', 'optional']],
+  '--tls-node-names <names>':
+    'names accepted in the certificates of other nodes (default: the common name of --tls-cert)',
   '--http-cert <file>': 'certificate for HTTP (PEM; default: --tls-cert)',
-  '--http-key <file>': 'key of that certificate (PEM)',
+  '--http-key <file>': 'private key for --http-cert (PEM)',
   '--http-insecure':
     'serve HTTP to other machines without TLS, behind a proxy that adds TLS and access control',
-  '--requests-per-second <number>': 'requests allowed from one caller (default: no limit)',
-  '--bytes-per-second <number>': 'bytes allowed from one caller (default: no limit)',
+  '--requests-per-second <number>': 'request rate limit for each caller (default: no limit)',
+  '--bytes-per-second <number>': 'limit on request bytes per second for each caller (default: no limit)',
 } as const
 
 type SecurityArguments = Typed<typeof securityForm>

@@ -98,5 +98,5 @@ async function leadersOf(nodes: ReadonlyMap<number, CalledNode>): Promise<GroupS
 }
 
 const silent: CalledNode = {
-  operate: () => Promise.reject(new AlthingError('unavailable', 'it does not answer')),
+  operate: () => Promise.reject(new AlthingError('unavailable', 'the node does not answer')),
 }

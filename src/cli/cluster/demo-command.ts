@@ -13,12 +13,12 @@ import { agoraCluster, AgoraProcesses, agoraScript } from './agora-processes.ts'
 import { startWall } from './demo-wall.ts'
 
 const takes = {
-  '--nodes <number>': ['nodes of the cluster', '3'],
-  '--workers <number>': ['processes that serve Agora', '2'],
-  '--gateways <number>': ['gateways before them', '1'],
-  '--loads <number>': ['processes that play the agents', '1'],
-  '--agents <number>': ['simulated users of Agora', '1000'],
-  '--rate <number>': 'requests a second of all agents together, in place of --pause',
+  '--nodes <number>': ['number of cluster nodes', '3'],
+  '--workers <number>': ['number of worker processes that serve Agora', '2'],
+  '--gateways <number>': ['number of gateways in front of the workers', '1'],
+  '--loads <number>': ['number of load generator processes', '1'],
+  '--agents <number>': ['number of simulated Agora users (agents)', '1000'],
+  '--rate <number>': 'total requests per second from all agents; replaces --pause',
   '--pause <duration>': ['average time between the actions of an agent', '10s'],
   '--pictures <number>': 'percent of the posts that have a picture (default: 5, and less at a high --rate)',
   '--data <folder>': ['folder for the data', './data/demo'],
@@ -104,7 +104,7 @@ async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<vo
       `Agora     ${agora.gatewayUrls.join(' ')}`,
       `          Open it in a browser: ${asked.agents} agents are joining, and you can talk to them.`,
       `Wall      ${wallUrl}`,
-      '          Watch the cluster carry the load, and make faults by click.',
+      '          Watch the cluster under load, and inject faults with a click.',
       `Console   ${cluster.consoleUrl}`,
       '          Kill a node or a worker there: Agora keeps running.',
       `Cluster   ${cluster.url}`,

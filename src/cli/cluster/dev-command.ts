@@ -23,7 +23,7 @@ const takes = {
   '--port <number>': 'port for clients (default: 7400, or a free one)',
   '--http-port <number>': 'port of the HTTP API and the console (default: 7500, or a free one)',
   ...localDoorsForm,
-  '--data <folder>': ['folder for the data, which stays between runs', defaultData],
+  '--data <folder>': ['data folder, which is kept between runs', defaultData],
   '--json': 'print one JSON object when ready',
 } as const
 

@@ -8,14 +8,14 @@ import { print } from '../output.ts'
 import { withCluster } from '../target.ts'
 
 const takes = {
-  '<id>': 'the member',
-  '--within <duration>': ['wait for at most this time', '10s'],
-  '--undo': 'end the drain',
+  '<id>': 'member id',
+  '--within <duration>': ['how long to wait for leadership to move', '10s'],
+  '--undo': 'cancel the drain, so that the node accepts clients and can lead again',
 } as const
 
 /** `althing drain ID` */
 export function registerDrainCommand(program: Command): void {
-  const about = 'prepare a node for a stop: move its leaderships and new clients to others'
+  const about = 'prepare a node for shutdown: transfer its leaderships, and send new clients to other nodes'
   addCommand(program, 'drain', { about, takes, run: drain })
 }
 

@@ -7,7 +7,7 @@ export function formatComparison(comparison: ReplicaComparison, protocol: Consen
   const { group, name, index, agreed, replicas } = comparison
   const state =
     agreed === undefined
-      ? 'no majority of the copies agrees'
+      ? 'no majority of the replicas agrees'
       : `revision ${agreed.revision}, hash ${agreed.hash}`
   const lines = replicas.map((replica) => `  ${lineOf(replica, protocol)}`)
   return textLines([`group ${group} (${name}) at entry ${index}: ${state}`, ...lines])

@@ -14,7 +14,7 @@ type Created = Pick<CreatedGroup, 'members' | 'isServing'>
 export function registerGroupCommand(program: Command): void {
   const group = program
     .command('group')
-    .description('list, create, move and remove groups, which are separate stores')
+    .description('list, create, move and remove replication groups, each of which is a separate store')
   addOperatorCommand(group, 'list', {
     about:
       'show the groups and where their replicas are; topic:NAME:N is a partition of a topic, shard:STORE:ID a shard',
@@ -28,9 +28,9 @@ export function registerGroupCommand(program: Command): void {
   addOperatorCommand(group, 'create', {
     about: 'create a group; clients open it as althing://HOST:PORT/NAME',
     takes: {
-      '<name>': 'a-z, 0-9, dots, dashes',
-      '--replicas <number>': ['how many members have a replica', '3'],
-      '--protocol <name>': 'raft, paxos, zab, primary-backup or chain (default: raft)',
+      '<name>': 'group name: a-z, 0-9, dots and dashes',
+      '--replicas <number>': ['number of replicas', '3'],
+      '--protocol <name>': 'replication protocol: raft, paxos, zab, primary-backup or chain (default: raft)',
       '--min-in-sync <number>':
         'primary-backup and chain: with fewer replicas in sync, writes are refused (default: 2)',
     },
@@ -47,7 +47,7 @@ export function registerGroupCommand(program: Command): void {
   })
   addOperatorCommand(group, 'remove', {
     about: 'remove a group and all its data',
-    takes: { '<name>': 'the group' },
+    takes: { '<name>': 'group name' },
     call: 'group.remove',
     progress: 'Removing the group',
     show: (_, { name }) => `group ${name} is removed\n`,
@@ -58,21 +58,21 @@ export function registerGroupCommand(program: Command): void {
 function registerPlacement(group: Command): void {
   addOperatorCommand(group, 'move', {
     about: 'move the replicas of a group to other members, and pin them there',
-    takes: { '<name>': 'the group', '<nodes>': 'the members, such as 4,5,6; the first is to lead' },
+    takes: { '<name>': 'group name', '<nodes>': 'member ids, such as 4,5,6; the first becomes the leader' },
     call: 'group.move',
     argument: ({ name, nodes }) => ({ name, nodes: nodes.split(',').map((id) => wholeNumber('nodes', id)) }),
     show: (_, { name, nodes }) =>
       `group ${name} is moving to nodes ${nodes}. To follow it, run: althing group list\n`,
   })
   addOperatorCommand(group, 'unpin', {
-    about: 'let the cluster place a moved group again',
-    takes: { '<name>': 'the group' },
+    about: 'unpin a moved group, so that the cluster places its replicas automatically again',
+    takes: { '<name>': 'group name' },
     call: 'group.unpin',
     show: (_, { name }) => `the cluster places group ${name} again\n`,
   })
   addOperatorCommand(group, 'lead-from', {
     about: 'keep the leader of a group in one region',
-    takes: { '<name>': 'the group', '[region]': 'the region (default: any)' },
+    takes: { '<name>': 'group name', '[region]': 'the region (default: any)' },
     call: 'group.leadFrom',
     argument: ({ name, region }) => ({ name, region }),
     show: (_, { name, region }) => `group ${name} will be led from ${region ?? 'any region'}\n`,
@@ -87,7 +87,7 @@ function noteOn({ isSettled, isPinned, leaderRegion, protocol, inSync }: Listed)
   const led = leaderRegion === undefined ? [] : [`led from ${leaderRegion}`]
   return [
     ...style,
-    ...(isSettled ? [] : ['copies are moving']),
+    ...(isSettled ? [] : ['replicas are moving']),
     ...(isPinned === true ? ['pinned'] : led),
   ].join(', ')
 }
@@ -101,5 +101,5 @@ export function formatCreated({
 }: Created & { readonly name: string; readonly url: string; readonly replicas: number }): string {
   const line = `group ${name} ${isServing ? 'serves' : 'is being set up'} on nodes ${String(members)}: ${url}/${name}\n`
   if (members.length >= replicas) return line
-  return `${line}It has ${members.length} of ${replicas} copies. The others follow when members join.\n`
+  return `${line}It has ${members.length} of ${replicas} replicas. The others follow when members join.\n`
 }

@@ -12,7 +12,7 @@ export function registerJoinCommand(program: Command): void {
     takes: {
       '<token>': 'the token that althing member add or replace printed',
       '--listen <address>': ['address of this node, for clients and the other nodes', required],
-      '--advertise <address>': 'address for the other nodes, if it differs',
+      '--advertise <address>': 'address at which other nodes reach this one (default: --listen)',
       ...nodeForm,
     },
     run: async ({ token, listen, advertise, ...options }) =>

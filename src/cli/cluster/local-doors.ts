@@ -7,8 +7,8 @@ import type { Typed } from '../command-form.ts'
 
 /** The front doors of `dev` and `up`. */
 export const localDoorsForm = {
-  '--etcd [port]': "speak etcd's v3 API too, from this port on (default: 2379, or a free one)",
-  '--zookeeper [port]': "speak ZooKeeper's protocol too, from this port on (default: 2181, or a free one)",
+  '--etcd [port]': 'also serve the etcd v3 API, starting at this port (default: 2379, or a free one)',
+  '--zookeeper [port]': 'also serve the ZooKeeper API, starting at this port (default: 2181, or a free one)',
 } as const
 
 export function doorPortsFrom(given: Typed<typeof localDoorsForm>): DoorPorts {

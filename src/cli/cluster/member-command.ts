@@ -20,7 +20,7 @@ const validFor = 'how long the invitation is valid (default: 24h)'
 export function registerMemberCommand(program: Command): void {
   const member = program.command('member').description('list, add, replace and remove members of the cluster')
   addOperatorCommand(member, 'list', {
-    about: 'show the members and how far each is behind',
+    about: 'list the members and their replication lag',
     call: 'member.list',
     show: ({ leader, members }: MemberList) =>
       formatTable([
@@ -53,10 +53,10 @@ export function registerMemberCommand(program: Command): void {
 
 function registerKeygen(member: Command): void {
   addCommand(member, 'keygen', {
-    about: 'make the secret of a pbft member, and print its public key',
+    about: 'generate the secret key of a pbft member, and print its public key',
     isLocal: true,
     takes: {
-      '<file>': 'file for the secret; if it exists, it stays, and its public key is printed',
+      '<file>': 'file for the secret key; an existing file is kept, and its public key is printed',
       '--json': 'print one JSON object',
     },
     run: async ({ file, json }) => {
@@ -71,9 +71,9 @@ function registerInvitations(member: Command): void {
   addOperatorCommand(member, 'add', {
     about: 'invite a new member, and print the command to run on its machine',
     takes: {
-      '--address <address>': 'its address (default: the one it names when it joins)',
-      '--id <number>': 'its number (default: the next unused one)',
-      '--learner': 'give it no vote until althing member promote',
+      '--address <address>': 'address of the new member (default: the one it advertises when it joins)',
+      '--id <number>': 'id of the new member (default: the next unused one)',
+      '--learner': 'add it as a non-voting learner, until you run althing member promote',
       '--valid-for <duration>': validFor,
     },
     call: 'member.add',
@@ -90,10 +90,10 @@ function registerInvitations(member: Command): void {
   addOperatorCommand(member, 'replace', {
     about: 'replace a dead member, and print the command to run on the new machine',
     takes: {
-      '<id>': 'the dead member',
+      '<id>': 'id of the dead member',
       '--address <address>': 'address of the new member',
       '--valid-for <duration>': validFor,
-      '--force': 'even if the member answers, or the cluster is at risk',
+      '--force': 'replace the member even if it still responds, or the change puts the quorum at risk',
     },
     call: 'member.replace',
     progress: 'Inviting',
@@ -110,8 +110,8 @@ function registerInvitations(member: Command): void {
 
 function registerChanges(member: Command): void {
   addOperatorCommand(member, 'remove', {
-    about: 'remove a member; it stops, and its number cannot be used again',
-    takes: { '<id>': 'the member', '--force': 'even if this puts the cluster at risk' },
+    about: 'remove a member; its node stops, and its id cannot be reused',
+    takes: { '<id>': 'member id', '--force': 'remove the member even if this puts the quorum at risk' },
     call: 'member.remove',
     progress: 'Removing',
     argument: ({ id, force }) => ({ id: wholeNumber('id', id), force }),
@@ -121,8 +121,8 @@ function registerChanges(member: Command): void {
         : `node ${id} is leaving. To follow it, run: althing member list\n`,
   })
   addOperatorCommand(member, 'promote', {
-    about: 'give a learner a vote',
-    takes: { '<id>': 'the learner' },
+    about: 'promote a learner to a voting member',
+    takes: { '<id>': 'id of the learner' },
     call: 'member.promote',
     progress: 'Promoting',
     argument: ({ id }) => ({ id: wholeNumber('id', id) }),
@@ -131,7 +131,7 @@ function registerChanges(member: Command): void {
   })
   addOperatorCommand(member, 'update-address', {
     about: 'tell the cluster the new address of a member, before you start it there',
-    takes: { '<id>': 'the member', '<address>': 'its new address' },
+    takes: { '<id>': 'member id', '<address>': 'its new address' },
     call: 'member.updateAddress',
     progress: 'Telling the cluster',
     argument: ({ id, address }) => ({ id: wholeNumber('id', id), address }),

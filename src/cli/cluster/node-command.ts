@@ -8,11 +8,11 @@ import { keysForm, keysFrom, protocolForm } from './protocol-arguments.ts'
 import { nodeForm, runNodeServer } from './run-node.ts'
 
 const placeForm = {
-  '--id <number>': "this node's number; or give --advertise",
+  '--id <number>': "this node's member id; alternatively, use --advertise",
   '--advertise <address>':
-    'instead of --id: its address in --members. A folder with data then keeps its own number and cluster',
+    'identify this node by its address in --members instead of --id; an existing data folder keeps its id and cluster',
   '--join-file <file>':
-    'with --advertise: if this file holds a token of `member add` or `member replace`, an empty folder joins with it',
+    'with --advertise: file with a join token from `member add` or `member replace`, used if the data folder is empty',
   '--members <list>':
     'members of a new cluster: 1=127.0.0.1:7401,2=127.0.0.1:7402,3=127.0.0.1:7403 (ignored once the folder has data)',
   '--listen <address>': 'address to listen on (default: the one in --members)',

@@ -19,7 +19,11 @@ export async function startNotedNode(options: NodeServerOptions): Promise<NodeSe
   } catch (cause) {
     // A full disk, for one: the node serves all the same.
     const reason = asAlthingError(cause).message
-    server.world.logger.log('warn', 'commands without --url will not find this node', { reason })
+    server.world.logger.log(
+      'warn',
+      'could not record the address of this node, so commands without --url will not find it',
+      { reason },
+    )
   }
   return server
 }

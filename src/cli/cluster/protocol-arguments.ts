@@ -8,7 +8,7 @@ import type { Typed } from '../command-form.ts'
 /** Of a command that founds a cluster, or starts one again. */
 export const protocolForm = {
   '--protocol <name>': [
-    'consensus protocol of a new cluster; a folder keeps its own (default: raft)',
+    'consensus protocol of a new cluster; an existing cluster keeps its protocol (default: raft)',
     undefined,
     consensusProtocols,
   ],

@@ -1,4 +1,5 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { checkLocation } from '../../core/contracts/location.ts'
 import { LinkDelays } from '../../cluster/serving/link-delays.ts'
 import type { NodeServer, NodeServerOptions } from '../../server/node-server.ts'
@@ -10,33 +11,40 @@ import { securityForm, securityFrom } from '../access/security-arguments.ts'
 import { storeForm, storeFrom } from '../store/store-arguments.ts'
 
 export const delaysAbout =
-  'for drills: round trips between regions, such as 100ms or eu:us=80ms,eu:asia=300ms'
+  'for testing: simulated round-trip times between regions, such as 100ms or eu:us=80ms,eu:asia=300ms'
 
 /** What every command that runs one node takes. */
 export const nodeForm = {
   ...securityForm,
   ...storeForm,
   '--data <folder>': ['folder for the data', './data/node'],
-  '--region <name>': 'its region; the replicas of each group are spread over regions',
-  '--zone <name>': 'its rack or data centre; within a region, replicas are spread over zones',
+  '--region <name>': "this node's region; the replicas of each group are spread over regions",
+  '--zone <name>': "this node's rack or data centre; within a region, replicas are spread over zones",
   '--delays <list>': delaysAbout,
   '--http <address>': 'serve the HTTP API and the console here, such as 127.0.0.1:7501',
   '--dns <address>': 'answer DNS queries for services here (UDP and TCP), such as 127.0.0.1:8600',
-  '--dns-insecure': 'serve DNS to other machines: everyone who asks learns where services are',
-  '--etcd <address>': "speak etcd's v3 API here, such as 127.0.0.1:2379",
-  '--zookeeper <address>': "speak ZooKeeper's protocol here, such as 127.0.0.1:2181",
-  '--door-cert <file>': 'certificate for --etcd and --zookeeper (PEM; default: --tls-cert)',
-  '--door-key <file>': 'key of that certificate (PEM)',
-  '--door-insecure':
+  '--dns-insecure':
+    'allow --dns on a non-loopback address, where anyone can look up services without authentication',
+  '--etcd <address>': 'serve the etcd v3 API on this address, such as 127.0.0.1:2379',
+  '--zookeeper <address>': 'serve the ZooKeeper API on this address, such as 127.0.0.1:2181',
+  '--endpoint-cert <file>': 'certificate for --etcd and --zookeeper (PEM; default: --tls-cert)',
+  '--endpoint-key <file>': 'private key for --endpoint-cert (PEM)',
+  '--endpoint-insecure':
     'let --etcd and --zookeeper serve other machines without a certificate, and while access control is off',
+  '--door-cert <file>': 'older name of --endpoint-cert',
+  '--door-key <file>': 'older name of --endpoint-key',
+  '--door-insecure': 'older name of --endpoint-insecure',
   '--checks <which>': [
     'health checks that this node may run; `all` includes programs, so everyone who may register a service can run programs on this machine',
     'network',
     ['off', 'network', 'all'],
   ],
-  '--drain <duration>': ['on SIGTERM: time to hand over leaderships', '10s'],
-  '--heartbeat <duration>': ['longest silence of the leader', '100ms'],
-  '--election-timeout <duration>': ['silence after which a follower starts an election', '1s'],
+  '--drain <duration>': ['how long to wait for leadership transfers on SIGTERM', '10s'],
+  '--heartbeat <duration>': ['heartbeat interval of the leader', '100ms'],
+  '--election-timeout <duration>': [
+    'how long a follower waits without a heartbeat before it starts an election',
+    '1s',
+  ],
 } as const
 
 /**
@@ -93,10 +101,22 @@ export async function runNodeServer(
 function doorsFrom(
   given: Typed<typeof nodeForm>,
 ): Pick<NodeServerOptions, 'doors' | 'doorTls' | 'isDoorInsecure'> {
-  const { etcd, zookeeper, doorCert: certFile, doorKey: keyFile, doorInsecure: isDoorInsecure } = given
-  const doorTls = certificateFiles('--door-', certFile, keyFile)
+  const {
+    etcd,
+    zookeeper,
+    doorCert: certFile,
+    doorKey: keyFile,
+    doorInsecure: isDoorInsecure,
+  } = resolveAliases(given, {
+    endpointCert: 'doorCert',
+    endpointKey: 'doorKey',
+    endpointInsecure: 'doorInsecure',
+  })
+  const prefix =
+    (given.doorCert ?? given.doorKey ?? given.doorInsecure) === undefined ? '--endpoint-' : '--door-'
+  const doorTls = certificateFiles(prefix, certFile, keyFile)
   if (etcd === undefined && zookeeper === undefined && (doorTls !== undefined || isDoorInsecure === true)) {
-    const flag = doorTls === undefined ? '--door-insecure' : '--door-cert'
+    const flag = doorTls === undefined ? `${prefix}insecure` : `${prefix}cert`
     throw invalidArgument(flag, certFile ?? true, 'given together with --etcd or --zookeeper')
   }
   return { doors: { etcd, zookeeper }, doorTls, isDoorInsecure }

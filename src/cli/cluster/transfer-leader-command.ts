@@ -18,7 +18,7 @@ const pollMs = 100
 export function registerTransferLeaderCommand(program: Command): void {
   addCommand(program, 'transfer-leader', {
     about: 'make another member the leader, for example before you restart a machine',
-    takes: { '<id>': 'the new leader' },
+    takes: { '<id>': 'member id of the new leader' },
     run: async (options) => {
       const to = wholeNumber('id', options.id)
       const from = await withCluster(options, 'Handing over', (world, url) => handOver(world, url, to))
@@ -44,7 +44,9 @@ async function handOver(world: World, url: string, to: number): Promise<number> 
   const hasTaken = async (): Promise<boolean> => leaderAmong(await askMembers(world, url))?.id === to
   if (await pollUntil(world, hasTaken, { everyMs: pollMs, timeoutMs: transferTimeoutMs })) return leader.id
   const seconds = transferTimeoutMs / 1_000
-  throw new AlthingError('timeout', `node ${to} does not lead after ${seconds} s`, { outcome: 'unknown' })
+  throw new AlthingError('timeout', `node ${to} did not become the leader within ${seconds} s`, {
+    outcome: 'unknown',
+  })
 }
 
 async function askLeader(world: World, address: string, to: number): Promise<void> {

@@ -15,11 +15,14 @@ import { delaysAbout } from './run-node.ts'
 const defaultData = './data/up'
 
 const takes = {
-  '--nodes <number>': ['number of nodes; without this flag pbft gets 4, and a folder keeps its own', '3'],
+  '--nodes <number>': [
+    'number of nodes; if omitted, pbft uses 4, and an existing cluster keeps its size',
+    '3',
+  ],
   ...protocolForm,
-  '--data <folder>': ['folder for the data, which stays between runs', defaultData],
-  '--regions <list>': 'regions, given to the nodes in turn, such as eu,us,asia',
-  '--zones <list>': 'zones, given in turn to the nodes of each region, such as a,b',
+  '--data <folder>': ['data folder, which is kept between runs', defaultData],
+  '--regions <list>': 'regions to assign to the nodes round-robin, such as eu,us,asia',
+  '--zones <list>': 'zones to assign round-robin within each region, such as a,b',
   '--delays <list>': delaysAbout,
   ...localDoorsForm,
   '--json': 'print one JSON object when ready',

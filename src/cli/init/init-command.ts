@@ -14,9 +14,9 @@ import { packageNameOf, serviceFiles } from './service-files.ts'
 import { ServiceFolder } from './service-folder.ts'
 
 const takes = {
-  '[folder]': 'where to write it; by default, this folder',
-  '--framework <name>': ['the web framework; a terminal asks for it', undefined, frameworks],
-  '--json': 'print one JSON object, and ask nothing',
+  '[folder]': 'folder to create the service in (default: the current folder)',
+  '--framework <name>': ['web framework to use (default: prompt for it)', undefined, frameworks],
+  '--json': 'print one JSON object, and never prompt',
 } as const
 
 const more = `
@@ -31,7 +31,7 @@ const archive = `vendor/althing-${version}.tgz`
 
 /** `althing init`: a small service that works. */
 export function registerInitCommand(program: Command): void {
-  const about = 'write a small working service in TypeScript'
+  const about = 'generate a small working service in TypeScript'
   addCommand(program, 'init', { about, isLocal: true, takes, more, run: init })
 }
 

@@ -92,13 +92,16 @@ export function registerCheckCommand(program: Command, terminal: CheckTerminal =
       'check whether a recorded history is correct (`check replicas` compares the replicas of a running cluster)',
     )
     .argument('<file>', "history in Althing's, Jepsen's or porcupine's format; - reads standard input")
-    .option('--model <name>', `the recorded object: ${names.join(', ')}`)
-    .option('--initial <json>', `the value of every key at first (${cellModelNames.join(', ')})`)
-    .option('--nil-read <meaning>', 'what a read of nil says: empty (the default), or unknown as in Knossos')
+    .option('--model <name>', `model to check the history against: ${names.join(', ')}`)
+    .option('--initial <json>', `initial value of every key (for the models ${cellModelNames.join(', ')})`)
+    .option(
+      '--nil-read <meaning>',
+      'how to interpret a read that returned nil: empty (the default), or unknown as in Knossos',
+    )
     .option('--independent', "each value is a pair [key value], as Jepsen's independent tests write it")
     .option('--timeout <duration>', 'stop after this time, with the verdict unknown', '60s')
-    .option('--html <file>', 'draw the shortest failing part as a web page')
-    .option('--svg <file>', 'draw the shortest failing part as a picture')
+    .option('--html <file>', 'write the shortest failing part of the history as an HTML page')
+    .option('--svg <file>', 'write the shortest failing part of the history as an SVG image')
     .option('--json', 'print one JSON object')
     .addHelpText('after', '\nExit code: 0 ok, 1 violation, 2 bad input, 3 unknown.')
     .action(async (file: string, options: Partial<CheckOptions> & Omit<CheckOptions, 'model'>) => {

@@ -19,7 +19,8 @@ const form = {
 /** `althing lab [FOLDER]` */
 export function registerLabCommand(program: Command): void {
   addCommand(program, 'lab', {
-    about: 'show where the lab is, or copy it: break protocols in a browser, without a server',
+    about:
+      'print the location of the lab, or copy it; the lab injects faults into protocols in a browser, without a server',
     takes: form,
     isLocal: true,
     run: placeLab,

@@ -46,8 +46,8 @@ async function loadMachines(): Promise<Readonly<Record<MachineName, MachineSim>>
 }
 
 const takes = {
-  '--seeds <range>': ['one seed, or FIRST..LAST', '1..100'],
-  '--seconds <number>': 'virtual seconds under faults',
+  '--seeds <range>': ['random seed to run, or a range FIRST..LAST', '1..100'],
+  '--seconds <number>': 'simulated seconds of fault injection',
   '--stop-on-first': 'stop at the first seed that fails',
   '--json': 'print one JSON object',
 } as const
@@ -62,12 +62,15 @@ export async function registerMachineSims(sim: Command, terminal: SimTerminal): 
   for (const machine of Object.keys(machines) as MachineName[])
     addCommand(sim, machine, {
       about: `simulate ${machine}, one run for each seed`,
-      more: '\nExit code: 0 all held, 1 something was broken.',
+      more: '\nExit code: 0 if every guarantee held, 1 if one was violated.',
       isLocal: true,
       takes: {
         ...takes,
-        '--faults <list>': [`all, none, or of: ${machines[machine].faults.join(', ')}`, 'all'],
-        '--nodes <number>': `nodes at the start, ${machines[machine].nodes.join(' to ')} (default: drawn)`,
+        '--faults <list>': [
+          `faults to inject: all, none, or any of ${machines[machine].faults.join(', ')}`,
+          'all',
+        ],
+        '--nodes <number>': `initial number of nodes, ${machines[machine].nodes.join(' to ')} (default: random)`,
       },
       run: async (options) => {
         process.exitCode = await runMachineSim(machine, options, terminal)

@@ -28,29 +28,34 @@ import { SimJob } from './sim-jobs.ts'
 import { type BlockSimName, blockSims, isBlockSim, runSimTask, type SimTask } from './sim-task.ts'
 
 const shared = {
-  '--seeds <range>': ['one seed, or FIRST..LAST', '1..100'],
-  '--faults <list>': ['all, none, or classes set off by commas (docs/guides/testing.md)', 'all'],
-  '--seconds <number>': 'virtual seconds under faults (default: drawn of 8 to 20)',
-  '--jobs <number>': ['seeds to run at the same time, each in a process', '2'],
+  '--seeds <range>': ['random seed to run, or a range FIRST..LAST', '1..100'],
+  '--faults <list>': [
+    'faults to inject: all, none, or fault classes separated by commas (docs/guides/testing.md)',
+    'all',
+  ],
+  '--seconds <number>': 'simulated seconds of fault injection (default: random, 8 to 20)',
+  '--jobs <number>': ['number of seeds to run in parallel, each in its own process', '2'],
   '--stop-on-first': 'stop at the first seed that fails',
-  '--twice': 'run each seed twice and compare the logs',
+  '--twice': 'check determinism: run each seed twice and compare the logs',
   '--json': 'print one JSON object',
 } as const
 const ofStore = {
-  '--nodes <number>': 'size of the clusters, 3 or 5; with pbft 4 or 7 (default: drawn)',
+  '--nodes <number>': 'cluster size: 3 or 5, or with pbft 4 or 7 (default: random)',
   '--cluster-protocol <name>': 'protocol of the default store: raft, paxos, zab or pbft (default: raft)',
   '--protocol <name>': 'add groups that are replicated by primary-backup or chain',
-  '--judge <view>': 'clients: judge only what clients saw, under aimed faults (default: everything)',
-  '--trace <file>': 'write every protocol event of a single seed, one JSON object a line',
+  '--judge <view>':
+    'clients: inject targeted faults, and check only what clients observed (default: check all invariants)',
+  '--trace <file>': 'write every protocol event of a single seed to this file, as JSON lines',
 } as const
 const ofConsensus = {
-  '--faults <list>': [`all, none, or of: ${consensusFaults.join(', ')}`, 'all'],
-  '--seconds <number>': 'virtual seconds under faults (default: drawn of 4 to 12)',
-  '--nodes <number>': 'members at the start, up to 64 (default: drawn)',
+  '--faults <list>': [`faults to inject: all, none, or any of ${consensusFaults.join(', ')}`, 'all'],
+  '--seconds <number>': 'simulated seconds of fault injection (default: random, 4 to 12)',
+  '--nodes <number>': 'initial number of members, up to 64 (default: random)',
   '--trace <file>': ofStore['--trace <file>'],
 } as const
 const ofLiars = {
-  '--liars <number>': 'members that lie (default: none, or as many as are tolerated)',
+  '--liars <number>':
+    'number of Byzantine members (default: either none, or the most that the protocol tolerates)',
 } as const
 
 export type SimOptions = Typed<typeof shared & typeof ofStore & typeof ofLiars> & {
@@ -80,7 +85,7 @@ export async function registerSimCommand(
   const add = (what: SimSubject, about: string, takes: Form): void => {
     addCommand(sim, what, {
       about,
-      more: '\nExit code: 0 all held, 1 an invariant was broken or a history could not be judged.',
+      more: '\nExit code: 0 if every invariant held, 1 if one was violated or a history could not be checked.',
       isLocal: true,
       takes: { ...shared, ...takes },
       run: async (options: object) => {
@@ -94,13 +99,13 @@ export async function registerSimCommand(
     add(name, simulation.about, simulation.takes)
   }
   for (const protocol of consensusProtocols)
-    add(protocol, `simulate the machines of ${protocol} alone, one run for each seed`, {
+    add(protocol, `simulate the ${protocol} protocol in isolation, one run for each seed`, {
       ...ofConsensus,
       ...(protocolCapabilities[protocol].toleratesLiars && ofLiars),
     })
   for (const recipe of recipeNames)
-    add(recipe, `simulate users of ${recipe}, one run for each seed`, {
-      '--engine <name>': ['local or cluster', 'cluster'],
+    add(recipe, `simulate clients that use ${recipe}, one run for each seed`, {
+      '--engine <name>': ['engine to simulate: local or cluster', 'cluster'],
     })
   await registerMachineSims(sim, terminal)
 }
@@ -162,7 +167,7 @@ async function runTwice(run: RunSeed, task: SimTask): Promise<RunReport> {
   const first = await run(task)
   const second = await run(task)
   if (first.logHash === second.logHash) return first
-  const message = `two runs of seed ${task.options.seed} took different courses: ${first.logHash} and ${second.logHash}`
+  const message = `two runs of seed ${task.options.seed} diverged, with log hashes ${first.logHash} and ${second.logHash}`
   return {
     ...first,
     verdict: 'violation',

@@ -30,17 +30,17 @@ import { openExistingShards } from '../../blocks/declared-adapters.ts'
 const takes = {
   '<file>': 'file to write, or - for standard output',
   '--group <name>': [
-    'a group by name or number (default: the store, 1, with topics, sharded stores and blobs)',
+    'group to back up, by name or number (default: the default store, with topics, sharded stores and blobs)',
     undefined,
     once,
   ],
-  '--all': 'every group',
+  '--all': 'back up every group',
   '--keep <count>':
-    'FILE is a folder: add a backup named by its time, verify it, and delete all but the newest COUNT',
+    'treat FILE as a folder: add a timestamped backup, verify it, and delete all but the newest COUNT',
   '--node <id>': 'read from this member where it has a replica (default: a ready follower)',
   '--without-access': 'leave out users, roles and tokens',
   '--without-messages': 'save the settings and offsets of topics, but not their messages',
-  '--without-blobs': 'leave out blobs, and with them the bytes of files',
+  '--without-blobs': 'leave out blobs, including the contents of files',
   '--serializable': 'read without the leader, if the cluster has lost its quorum',
 } as const
 

@@ -23,7 +23,7 @@ export interface BackupChoice {
 export function planBackup(sources: readonly BackupSource[], choice: BackupChoice): BackupSource[] {
   const offered = choice.node === undefined ? sources : sources.filter(({ node }) => node === choice.node)
   if (offered.length === 0 && choice.node !== undefined)
-    throw new AlthingError('unavailable', `node ${choice.node} does not answer, or has no copy to read`)
+    throw new AlthingError('unavailable', `node ${choice.node} does not answer, or has no replica to read`)
   const wanted = choice.all === true ? everyGroup(offered) : [oneGroup(offered, choice.group ?? 'default')]
   return wanted.map((group) => bestOf(offered.filter((source) => source.group === group)))
 }

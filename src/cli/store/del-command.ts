@@ -14,7 +14,7 @@ export function registerDelCommand(program: Command): void {
     takes: {
       '<key>': '',
       '--prefix': 'delete all keys that start with KEY, in one revision',
-      '--yes': 'do not ask at a terminal before an empty prefix deletes every key',
+      '--yes': 'skip the confirmation prompt when an empty prefix would delete every key',
     },
     run: async ({ key, prefix, yes, ...options }) => {
       const range = prefix === true ? prefixKeyRange(key) : keyRange(key)

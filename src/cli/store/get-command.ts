@@ -11,16 +11,12 @@ import { withRawStore } from '../target.ts'
 
 const takes = {
   '<key>': '',
-  '--prefix': 'print all keys that start with KEY, one a line: key, tab, value',
+  '--prefix': 'print all keys that start with KEY, one per line: key, tab, value',
   '--limit <number>': ['with --prefix: print at most this many keys', '1000'],
   '--revision <number>': 'read the store as it was at this revision',
   '--serializable': 'read from one node: works without a quorum, but may be out of date',
-  '--consistency <level>': [
-    'how fresh the answer must be (default: the strongest)',
-    undefined,
-    consistencies,
-  ],
-  '--max-staleness <duration>': 'with --consistency eventual: the answer is at most this old',
+  '--consistency <level>': ['read consistency level (default: the strongest)', undefined, consistencies],
+  '--max-staleness <duration>': 'with --consistency eventual: maximum age of the data returned',
 } as const
 
 /** `althing get KEY` */

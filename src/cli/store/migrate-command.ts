@@ -18,10 +18,11 @@ import { formatPlan, type MigrationWording, storeWording, zooKeeperWording } fro
 const takes = {
   '<from>': 'URL of the current store, or zookeeper://HOST:PORT,HOST:PORT',
   '<to>': 'URL of the new store',
-  '--prefix <prefix>': 'move only keys that start with this; of ZooKeeper, only this node and all below it',
-  '--replace': 'replace what the new store already has there',
+  '--prefix <prefix>':
+    'migrate only keys with this prefix; for ZooKeeper, only this znode and its descendants',
+  '--replace': 'replace existing keys of the new store in the migrated range',
   '--without-topics': 'move only keys; the messages of topics stay where they are',
-  '--without-blobs': 'blobs and the bytes of files stay where they are; never use the old store again',
+  '--without-blobs': 'leave blobs and file contents where they are; the old store must never be used again',
   '--dry-run': 'list what would move and what would stay, and change nothing',
   '--cut-over': 'finish the move, after all writes to the old store have stopped',
   '--json': 'print JSON',

@@ -16,7 +16,7 @@ To write the value -, or one that begins with @: printf %s "$value" | althing pu
 const takes = {
   '<key>': '',
   '<value>': 'the value, - for standard input, or @FILE for a file',
-  '--lease <id>': 'delete the key when this lease ends',
+  '--lease <id>': 'attach the key to this lease, so that it is deleted when the lease ends',
   '--if-revision <number>': 'write only if the key has this revision (0: if it does not exist)',
 } as const
 

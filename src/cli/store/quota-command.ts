@@ -17,7 +17,7 @@ export function registerQuotaCommand(program: Command): void {
     about: 'show how full a store is, or set its quota',
     takes: {
       '[size]': 'the new quota for all members, such as 4GiB',
-      '--group <name>': "the store of this group (default: the cluster's own)",
+      '--group <name>': 'use the store of this group (default: the default store)',
     },
     call: ({ size }) => (size === undefined ? 'store.space' : 'store.set-quota'),
     progress: 'Asking about the quota',

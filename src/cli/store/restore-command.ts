@@ -25,19 +25,24 @@ import { withScratchKeys } from './scratch-keys.ts'
 import { bytesOfFile } from './verify-command.ts'
 
 const takes = {
-  '<file>': 'a backup; - reads standard input',
+  '<file>': 'backup file, or - for standard input',
   '--data <folder>': ['parent folder; each member gets a folder node-ID in it', required],
   '--members <list>': ['members of the new cluster: 1=127.0.0.1:7401,2=127.0.0.1:7402', required],
   '--cluster <name>': 'name of the new cluster (default: the old name)',
-  '--protocol <name>': ['its consensus protocol, whatever the old one ran', 'raft', consensusProtocols],
+  '--protocol <name>': [
+    'consensus protocol of the new cluster; it may differ from the old one',
+    'raft',
+    consensusProtocols,
+  ],
   '--cluster-id <id>':
-    'its full id, if you create folders on several machines; use a new one for each restore',
+    'full id of the new cluster, needed to restore on several machines; use a new one for each restore',
   '--id <number>': 'create only the folder of this member; needs --cluster-id',
   '--advertise <address>':
     'instead of --id: restore the member with this address into --data itself, for `althing node --advertise`',
   '--group <number>': 'restore this group of the backup as the store of the new cluster',
   '--bump-revision <number>': ['raise the revision by this number', String(bumpRevisionDefault)],
-  '--blobs-elsewhere': 'the bytes of files are not in the backup, and the old store will not use them',
+  '--blobs-elsewhere':
+    'confirm that file contents are stored outside the backup, and that the old store will no longer use them',
   '--json': 'print one JSON object',
 } as const
 

@@ -54,3 +54,7 @@ test('--linger takes 0 to 50 ms', () => {
   expect(['0ms', '50ms'].map((linger) => storeFrom({ linger }).lingerMs)).toEqual([0, 50])
   expect(() => storeFrom({ linger: '51ms' })).toThrow('--linger is "51ms", but must be from 0 to 50ms')
 })
+
+test('--max-leases is an alias of --leases-max', () => {
+  expect(storeFrom({ maxLeases: '7' })).toEqual(storeFrom({ leasesMax: '7' }))
+})

@@ -11,16 +11,18 @@ import type { Typed } from '../command-form.ts'
 export const storeForm = {
   '--quota <size>':
     'maximum size of a store, unless `althing quota` has set another (default: 8GiB; 2GiB for a shard and under pbft)',
-  '--cache <size>': 'a larger store keeps its keys on disk, and about this much in memory (default: 96MiB)',
+  '--cache <size>':
+    'approximate memory for the keys of a store; a larger store keeps its keys on disk (default: 96MiB)',
   '--keep <duration>': 'how long to keep older revisions (default: 1h)',
   '--keep-revisions <number>': 'how many older revisions to keep (default: 25000)',
   '--snapshot-entries <number>':
-    'cut the log of a store to its last 10000 entries when it is longer than this (default: 100000, or 64MiB)',
+    'take a snapshot after this many log entries, and truncate the log to its last 10000 (default: 100000, or 64MiB)',
   '--linger <duration>':
-    'let a busy store commit once in this time, to save CPU and syncs; at most 50ms (default: off)',
-  '--leases-max <number>': 'maximum number of leases in a store (default: 200000)',
+    'batch the commits of a busy store at this interval, to save CPU and disk syncs; at most 50ms (default: off)',
+  '--max-leases <number>': 'maximum number of leases in a store (default: 200000)',
+  '--leases-max <number>': 'older name of --max-leases',
   '--lease-reads <share>':
-    'serve reads under a lease of the leader: the largest difference in speed between any two clocks, such as 0.1; the same on all nodes (default: off)',
+    'serve reads under a leader lease, given the maximum clock drift between nodes, such as 0.1; use the same value on all nodes (default: off)',
 } as const
 
 type StoreSettings = Pick<
@@ -32,7 +34,7 @@ export function storeFrom(given: Typed<typeof storeForm>): StoreSettings {
   const { quota, cache, keep, keepRevisions, snapshotEntries, leasesMax, leaseReads, linger } = given
   const bounds = {
     quotaBytes: quota === undefined ? undefined : quotaSize('--quota', quota),
-    leasesMax: wholeNumber('--leases-max', leasesMax),
+    leasesMax: wholeNumber('--leases-max', leasesMax) ?? wholeNumber('--max-leases', given.maxLeases),
   }
   const cacheBytes = cache === undefined ? undefined : cacheSize(cache)
   const store = { bounds, cacheBytes, keepMs: durationMs('--keep', keep) }

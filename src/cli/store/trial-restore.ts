@@ -75,7 +75,10 @@ function isolatedWorld(folder: string): World {
     },
     threads: {
       start() {
-        throw refusal('unavailable', 'a trial restore starts no thread, which would have the real network')
+        throw refusal(
+          'unavailable',
+          'a trial restore cannot start threads, because they would use the real network',
+        )
       },
     },
   }

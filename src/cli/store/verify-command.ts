@@ -26,11 +26,11 @@ interface VerifyOptions {
 export function registerVerifyCommand(backup: Command): void {
   backup
     .command('verify')
-    .argument('<file>', 'a backup; - reads standard input')
+    .argument('<file>', 'backup file, or - for standard input')
     .description(
       'restore a backup into a scratch folder, and read all of it; exit code 1 if damaged, 3 if incomplete',
     )
-    .option('--scratch <folder>', "where to restore it (default: the system's temporary folder)")
+    .option('--scratch <folder>', "folder for the trial restore (default: the system's temporary folder)")
     .option('--quick', 'check checksums and structure, but restore nothing')
     .option('--json', 'print JSON')
     // The option is the parent's too, which would keep it for itself.

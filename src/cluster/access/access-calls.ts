@@ -262,7 +262,8 @@ export class AccessCalls {
         ...this.#needRole(name).grants.filter((each) => !isSameRange(each, grant)),
         plainGrant(grant),
       ]
-      if (grants.length > 1_000) throw new AlthingError('too-large', `role ${name} has 1000 grants`, none)
+      if (grants.length > 1_000)
+        throw new AlthingError('too-large', `role ${name} has reached the limit of 1000 grants`, none)
       return [{ key: rolesPrefix + name, value: { version: 1, grants } }]
     })
     return { name }
@@ -312,7 +313,7 @@ export class AccessCalls {
     const { user, label = '', ttlMs } = fields
     validateName('user', user)
     if (typeof label !== 'string' || label.length > 200)
-      throw invalidArgument('label', label, 'a text of at most 200')
+      throw invalidArgument('label', label, 'a string of at most 200 characters')
     if (ttlMs !== undefined && !(typeof ttlMs === 'number' && ttlMs > 0 && Number.isFinite(ttlMs)))
       throw invalidArgument('ttlMs', ttlMs, 'milliseconds > 0')
     const token = createToken(this.#random)
@@ -375,7 +376,11 @@ export class AccessCalls {
       if (await this.#store.change([guard, ...others.slice(-writtenMax)]))
         return Math.max(0, others.length - writtenMax)
     }
-    throw new AlthingError('conflict', 'the users and roles are being changed by others all the time', none)
+    throw new AlthingError(
+      'conflict',
+      'the update kept conflicting with concurrent changes to users and roles; try again',
+      none,
+    )
   }
 
   /** With access control on, somebody must be left who can change it. */
@@ -404,13 +409,15 @@ export class AccessCalls {
     if ([...after<UserRecord>(usersPrefix)].some(isRoot)) return
     // Switching access control off is always possible for who can still do it.
     if (changes.some(({ key, value }) => key === settingsKey && !(value as AccessSettings).isEnabled)) return
-    throw conflict('nobody with the role root could sign in any more: give it to another user first')
+    throw conflict(
+      'this change would leave no user with the role root who can sign in: give it to another user first',
+    )
   }
 
   async #hash(password: unknown) {
-    if (typeof password !== 'string') throw invalidArgument('password', typeof password, 'a text')
+    if (typeof password !== 'string') throw invalidArgument('password', typeof password, 'a string')
     if (this.#passwords === undefined)
-      throw new AlthingError('permission-denied', 'this node makes no passwords: use tokens', none)
+      throw new AlthingError('permission-denied', 'this node does not support passwords: use tokens', none)
     return this.#passwords.hash(password)
   }
 
@@ -459,7 +466,11 @@ export class AccessCalls {
 
   #needRoom(prefix: string): void {
     if (this.#store.list(prefix).length >= recordsMax)
-      throw new AlthingError('too-large', `there are ${recordsMax} of them already`, none)
+      throw new AlthingError(
+        'too-large',
+        `the limit of ${recordsMax} users, roles or tokens is reached: remove unused ones`,
+        none,
+      )
   }
 }
 

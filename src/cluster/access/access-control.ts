@@ -111,7 +111,7 @@ export class AccessControl {
       'unauthenticated',
       ref[0] === 'anonymous'
         ? 'access control is on: sign in with a token, or a user and a password'
-        : 'what the caller signed in with is valid no more',
+        : 'the credentials are no longer valid: sign in again',
     )
   }
 
@@ -186,7 +186,7 @@ export class AccessControl {
     const found = this.#tokenRef(text)
     if (found !== undefined) return found
     this.#guard.failed(remoteAddress)
-    throw refused('the token is not valid: it was never made, or was revoked, or has ended')
+    throw refused('the token is not valid: it is unknown, revoked or expired')
   }
 
   #tokenRef(text: string): PrincipalRef | undefined {
@@ -210,7 +210,7 @@ export class AccessControl {
     }
     if (ref === undefined) {
       this.#guard.failed(remoteAddress, user)
-      throw refused('the user or the password is not right')
+      throw refused('the user name or password is incorrect')
     }
     this.#guard.succeeded(remoteAddress, user)
     return ref
@@ -227,7 +227,7 @@ export class AccessControl {
 
   async #checkPassword(name: string, password: string): Promise<PrincipalRef | undefined> {
     const { passwords } = this.#options
-    if (passwords === undefined) throw refused('this node checks no passwords: use a token')
+    if (passwords === undefined) throw refused('this node does not support passwords: use a token')
     const user = this.#state.user(name)
     const matches = await passwords.matches(password, user?.password)
     return matches && user !== undefined ? ['user', name, user.epoch] : undefined
@@ -240,10 +240,14 @@ export class AccessControl {
         if (error === undefined) resolve()
         else {
           reject(
-            new AlthingError('unavailable', 'this node cannot find out now who may sign in', {
-              outcome: 'none',
-              cause: error,
-            }),
+            new AlthingError(
+              'unavailable',
+              'this node cannot verify credentials, because it cannot confirm that its users and tokens are current; retry later',
+              {
+                outcome: 'none',
+                cause: error,
+              },
+            ),
           )
         }
       })

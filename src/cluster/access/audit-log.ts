@@ -84,7 +84,7 @@ export class AuditLog {
   /** Resolves when the line is on the disk. Rejects with `unavailable` (outcome none) when it cannot be written; the next call tries anew. */
   record(entry: AuditEntry): Promise<void> {
     if (this.#waiting >= waitingMax)
-      return Promise.reject(unwritable(`${waitingMax} lines wait for the disk`))
+      return Promise.reject(unwritable(`${waitingMax} entries are already waiting to be written`))
     const line = Buffer.from(
       `${JSON.stringify({ atMs: this.#world.clock.wallMs(), node: this.#node, ...entry })}\n`,
     )
@@ -266,10 +266,14 @@ function nameOf(path: string): string {
 function unwritable(cause: unknown): AlthingError {
   if (cause instanceof AlthingError && cause.details?.['auditLog'] === true) return cause
   const reason = errorText(cause)
-  return new AlthingError('unavailable', `the audit log cannot be written, so nothing is done: ${reason}`, {
-    outcome: 'none',
-    cause,
-    retryable: false,
-    details: { auditLog: true },
-  })
+  return new AlthingError(
+    'unavailable',
+    `the audit log cannot be written, so the operation was rejected: ${reason}`,
+    {
+      outcome: 'none',
+      cause,
+      retryable: false,
+      details: { auditLog: true },
+    },
+  )
 }

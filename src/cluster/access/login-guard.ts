@@ -37,7 +37,9 @@ export class LoginGuard {
     if (found === undefined) return
     const retryAfterMs = Math.ceil(found.untilMs - this.#clock.monotonicMs())
     if (retryAfterMs <= 0) return
-    throw refusal('overloaded', 'too many failed sign-ins from this address: wait', { retryAfterMs })
+    throw refusal('overloaded', 'too many failed sign-ins from this address: wait before you retry', {
+      retryAfterMs,
+    })
   }
 
   /** `user`: the name that was given with a password. */

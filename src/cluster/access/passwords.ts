@@ -80,9 +80,13 @@ export class Passwords {
 
   #turn(): Promise<void> {
     if (this.#waiting.length >= waitingMax) {
-      throw refusal('overloaded', `${waitingMax} sign-ins wait for their password to be checked`, {
-        retryAfterMs: 1_000,
-      })
+      throw refusal(
+        'overloaded',
+        `${waitingMax} sign-ins are already waiting for a password check; retry later`,
+        {
+          retryAfterMs: 1_000,
+        },
+      )
     }
     return new Promise((resolve) => this.#waiting.push(resolve))
   }

@@ -25,7 +25,7 @@ export function principalRefFrom(wire: unknown): PrincipalRef {
     if ((kind === 'token' || kind === 'certificate') && name !== undefined) return [kind, name]
     if (kind === 'user' && name !== undefined && epoch !== undefined) return [kind, name, epoch]
   }
-  throw new AlthingError('corrupt', 'malformed principal')
+  throw new AlthingError('corrupt', 'a forwarded request has a malformed caller identity')
 }
 
 /** A caller with what it may do. Holds for the moment: ask again for each request. */

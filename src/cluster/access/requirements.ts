@@ -49,7 +49,7 @@ export function authorizeRead(rights: RightSet, range: KeyRange): void {
 
 /** Throws `permission-denied`. */
 export function needAny(rights: RightSet, right: Right): void {
-  if (!rights.has(right)) throw denied(`it needs the right '${right}'`)
+  if (!rights.has(right)) throw denied(`it needs the permission '${right}'`)
 }
 
 /** The leases that a caller may list, each with the keys that it may read. Throws `permission-denied`. */
@@ -85,7 +85,7 @@ export function needRange(rights: RightSet, right: Right, range: KeyRange): void
   const hint = range.key.startsWith('/althing/')
     ? '. To grant what a block needs, run `althing access role grant ROLE --block BLOCK`'
     : ''
-  throw denied(`it needs the right '${right}' on ${show(range)}${hint}`)
+  throw denied(`it needs the permission '${right}' on ${show(range)}${hint}`)
 }
 
 function denied(reason: string): AlthingError {

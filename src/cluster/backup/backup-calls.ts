@@ -181,7 +181,7 @@ export class OpenBackups {
     const have = groups.map((each) => each.name).join(', ')
     throw refusal(
       'not-found',
-      `node ${this.options.nodeId} has no copy of group ${String(group)}, but of ${have}`,
+      `node ${this.options.nodeId} has no replica of group ${String(group)}; it has ${have}`,
     )
   }
 

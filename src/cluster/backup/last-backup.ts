@@ -46,7 +46,7 @@ export async function recordBackup(
 ): Promise<Plain> {
   const fields = fieldsOf(argument, ['revision', 'bytes', 'lacks', 'isIncomplete', 'isPartial'])
   const host = groups().find(({ group }) => group === 1)?.host
-  if (host === undefined) throw refusal('unavailable', 'this node has no copy of the store')
+  if (host === undefined) throw refusal('unavailable', 'this node has no replica of the store')
   const atMs = Math.round(world.clock.wallMs())
   const revision = requiredWhole(fields, 'revision')
   const isIncomplete = optionalFlag(fields, 'isIncomplete') === true

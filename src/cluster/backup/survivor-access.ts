@@ -53,7 +53,9 @@ export class SurvivorAccess {
 
   #arm(): void {
     const failed = (error: unknown) =>
-      this.#world.logger.log('error', 'the users in the log cannot be read', { reason: errorText(error) })
+      this.#world.logger.log('error', 'could not recover users and tokens from the replication log', {
+        reason: errorText(error),
+      })
     this.#timer = this.#world.timers.after(lookEveryMs, () => void this.#look().catch(failed))
   }
 

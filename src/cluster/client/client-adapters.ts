@@ -33,5 +33,5 @@ export interface ClientAdapters<Link = unknown> {
 }
 
 export function noAdapter(contract: string): Promise<never> {
-  return Promise.reject(refusal('missing-guarantee', `this store was made without ${contract}`))
+  return Promise.reject(refusal('missing-guarantee', `this store was opened without support for ${contract}`))
 }

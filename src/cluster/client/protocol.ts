@@ -306,7 +306,7 @@ function decodeArray(frame: Uint8Array): readonly unknown[] {
   try {
     value = packr.unpack(frame)
   } catch (cause) {
-    throw new AlthingError('corrupt', 'a frame is not MessagePack', { cause })
+    throw new AlthingError('corrupt', 'received a frame that is not valid MessagePack', { cause })
   }
   if (!Array.isArray(value)) throw malformed('frame')
   return value

@@ -82,9 +82,9 @@ export class RpcConnection {
         reject(error)
       }
       const abort = (): void =>
-        fail(new AlthingError('aborted', `the greeting of ${address} was given up by the caller`))
+        fail(new AlthingError('aborted', `the handshake with ${address} was aborted by the caller`))
       const timer = world.timers.after(timeoutMs, () => {
-        fail(new AlthingError('timeout', `${address} did not answer the greeting within ${timeoutMs} ms`))
+        fail(new AlthingError('timeout', `${address} did not complete the handshake within ${timeoutMs} ms`))
       })
       connection.handle({
         frame: (frame) => {
@@ -101,7 +101,7 @@ export class RpcConnection {
         },
         closed: (cause) =>
           fail(
-            new AlthingError('unavailable', `${address} closed the connection during the greeting`, {
+            new AlthingError('unavailable', `${address} closed the connection during the handshake`, {
               cause,
             }),
           ),
@@ -144,7 +144,13 @@ export class RpcConnection {
       return 0
     }
     if (this.#handlers.size >= requestsMax) {
-      handler.done(refusal('overloaded', `${this.#handlers.size} requests are under way`), undefined)
+      handler.done(
+        refusal(
+          'overloaded',
+          `${this.#handlers.size} requests are already in flight on this connection; retry later`,
+        ),
+        undefined,
+      )
       return 0
     }
     const id = this.#handlers.add(handler)

@@ -41,10 +41,11 @@ export function dialStaggered<T>(
       underWay--
       failures.push(error)
       if (isDone) return
-      if (failures.length === candidates.length) reject(new AggregateError(failures, 'every address failed'))
+      if (failures.length === candidates.length)
+        reject(new AggregateError(failures, 'could not connect to any of the addresses'))
       else begin()
     }
-    if (candidates.length === 0) reject(new AggregateError([], 'there is no address'))
+    if (candidates.length === 0) reject(new AggregateError([], 'there is no address to connect to'))
     else begin()
   })
 }

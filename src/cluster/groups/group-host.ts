@@ -133,7 +133,7 @@ export class GroupHost {
     copy.close()
     this.#copies.delete(id)
     await (livesOn ? storage.retireGroup(id, last) : storage.removeGroup(id))
-    const done = livesOn ? 'copy of a group given up' : 'group removed'
+    const done = livesOn ? "removed this node's replica of a group" : 'group removed'
     world.logger.log('info', done, { node: self, group: id })
   }
 
@@ -141,7 +141,9 @@ export class GroupHost {
     this.#isWorking = false
     if (this.#isClosed) return
     const { code, message } = asAlthingError(error)
-    this.#options.world.logger.log('error', 'a group cannot be created or removed', { reason: message })
+    this.#options.world.logger.log('error', "could not create or remove this node's replica of a group", {
+      reason: message,
+    })
     // What a failed disk leaves is for the node to end; all else may pass.
     if (code === 'disk-failed' || code === 'corrupt') this.#options.failed(error)
     else this.#retry = this.#options.world.timers.after(retryMs, () => this.#options.again())

@@ -112,7 +112,7 @@ export class GroupRegistry {
       .change(changes)
       .catch((error: unknown) => {
         const reason = errorText(error)
-        world.logger.log('debug', 'descriptors of groups were not written', { reason })
+        world.logger.log('debug', 'could not save the replica placement of groups', { reason })
       })
       .finally(() => (this.#isPlacing = false))
   }
@@ -132,7 +132,7 @@ export class GroupRegistry {
     const taken = names.find((name) => known.named(name) !== undefined)
     if (taken !== undefined) throw conflict(`there is a group ${taken} already`)
     if (known.all.size + names.length > groupsMax)
-      throw conflict(`there are ${known.all.size} groups already, and may be ${groupsMax}`)
+      throw conflict(`there are ${known.all.size} groups already, and the limit is ${groupsMax}`)
     const counter = system.get<number>(groupKeys.counter)
     const first = this.nextId
     const added: GroupDescriptor[] = []
@@ -302,7 +302,8 @@ export class GroupRegistry {
 
   #named(fields: Fields): GroupDescriptor {
     const name = requiredText(fields, 'name')
-    if (name === ownGroupName) throw conflict(`every member has a copy of group ${name}: it is not placed`)
+    if (name === ownGroupName)
+      throw conflict(`every member has a replica of group ${name}, so its placement cannot be changed`)
     const group = this.#options.groups.named(name)
     if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
     return group
@@ -314,11 +315,12 @@ export class GroupRegistry {
     const count = Math.min(replicas, ids.length)
     const isChoice = Array.isArray(nodes) && nodes.every((id) => ids.includes(id))
     if (!isChoice || nodes.length !== count || new Set(nodes).size !== count)
-      throw invalidArgument('nodes', nodes, `${count} different ones of the members ${ids.join(', ')}`)
+      throw invalidArgument('nodes', nodes, `${count} distinct ids among the members ${ids.join(', ')}`)
     for (const { id, isAvailable } of places) {
       if (!nodes.includes(id) || members.includes(id)) continue
       if (!isAvailable) throw conflict(`node ${id} does not answer`)
-      if (former.includes(id)) throw conflict(`node ${id} is still giving up its copy of ${name}: try again`)
+      if (former.includes(id))
+        throw conflict(`node ${id} is still removing its replica of ${name}: try again`)
     }
   }
 

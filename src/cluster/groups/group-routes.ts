@@ -126,7 +126,7 @@ export class GroupRoutes {
 
 function elsewhere(name: string, members: readonly Member[]): never {
   const places = members.map(({ address }) => address)
-  throw refusal('unavailable', `this node has no copy of group ${name}; ask ${places.join(', ')}`, {
+  throw refusal('unavailable', `this node has no replica of group ${name}; ask ${places.join(', ')}`, {
     members: places,
   })
 }

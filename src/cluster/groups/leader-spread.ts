@@ -79,7 +79,7 @@ export class LeaderSpread {
     this.#handOvers++
     const before = this.#offers.get(id)
     this.#offers.set(id, { atMs: nowMs, waitMs: Math.min(againMsMax, (before?.waitMs ?? againMs / 2) * 2) })
-    world.logger.log('info', 'handing a group to the member that should lead it', {
+    world.logger.log('info', 'transferring leadership of a group to its preferred leader', {
       group: id,
       to: preferred,
     })

@@ -58,7 +58,7 @@ export class Admission {
   admit(hello: Hello): void {
     const { from, storageId, address, peerVersion = 1, region, zone } = hello
     if (peerVersion < peerVersionMin) {
-      const problem = `node ${from} speaks version ${peerVersion} of the messages between nodes, this one ${peerVersionMin} and later`
+      const problem = `node ${from} uses peer protocol version ${peerVersion}, but this node needs ${peerVersionMin} or later: upgrade that node`
       throw new AlthingError('incompatible-peer', problem)
     }
     this.#assertFits(hello)
@@ -133,7 +133,7 @@ function misfitOf(
 export function removedMember(id: NodeId): AlthingError {
   return refusal(
     'not-member',
-    `node ${id} was removed from the cluster: it may not take part any more. Its data folder is of no use to the cluster; to use this machine again, ` +
+    `node ${id} was removed from the cluster, and cannot rejoin with its data folder. To use this machine again, ` +
       'add it as a new member with an empty folder',
   )
 }
@@ -144,7 +144,7 @@ function otherStorage(id: NodeId, { name }: ClusterProtocol): AlthingError {
     : `The members of ${name} are fixed: take a backup, and restore it as a new cluster`
   return refusal(
     'not-member',
-    `node ${id} comes with another data folder than the one the cluster knows: what it had promised is lost, so it may not take part under its old ` +
-      `number. ${advice}`,
+    `node ${id} has another data folder than the one it joined with. Its votes and acknowledged writes are lost, so it cannot rejoin under its old ` +
+      `id. ${advice}`,
   )
 }

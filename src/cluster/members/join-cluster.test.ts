@@ -14,7 +14,9 @@ describe('a node that is not let in', () => {
     await simulation.runUntil(20_000)
     isOver = true
     await simulation.runUntil(40_000)
-    const said = process.log.lines.filter(({ message }) => message === 'not yet admitted to the cluster')
+    const said = process.log.lines.filter(
+      ({ message }) => message === 'could not join the cluster yet; retrying',
+    )
     expect(said.map(({ level, fields }) => [level, /node\d/.exec(String(fields?.['reason']))?.[0]])).toEqual([
       ['warn', 'node1'],
       ['warn', 'node2'],

@@ -39,7 +39,8 @@ const final: ReadonlySet<string> = new Set([
 export async function joinCluster(options: JoinOptions): Promise<void> {
   const { world, id, members } = options
   const others = members.filter((member) => member.id !== id)
-  if (others.length === 0) throw refusal('invalid-argument', 'there is no member to ask for admission')
+  if (others.length === 0)
+    throw refusal('invalid-argument', 'cannot join the cluster: no address of an existing member is known')
   const said = new Map<NodeId, string>()
   for (let i = 0; !options.isOver(); i++) {
     const asked = others[i % others.length] as Member
@@ -51,7 +52,7 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
       if (final.has(error.code)) throw error
       // Twice a second, until someone mends it: a line for each new reason of each member is enough.
       if (said.get(asked.id) !== error.message)
-        world.logger.log('warn', 'not yet admitted to the cluster', { reason: error.message })
+        world.logger.log('warn', 'could not join the cluster yet; retrying', { reason: error.message })
       said.set(asked.id, error.message)
     }
     await pause(world, againMs)

@@ -58,7 +58,7 @@ export class KnownMembers {
       // Written with the next change, or after the next start; a failing disk ends the node elsewhere.
       this.#isChanged = true
       const reason = asAlthingError(error).message
-      this.#world.logger.log('warn', 'the list of known members was not written', { reason })
+      this.#world.logger.log('warn', 'could not save the list of known members to disk', { reason })
     } finally {
       this.#isWriting = false
     }
@@ -85,8 +85,8 @@ function decode(bytes: Uint8Array): Map<NodeId, string> | undefined {
 function damaged(file: string): never {
   throw new AlthingError(
     'corrupt',
-    `${file} is damaged. Nothing was changed. It says with which data folder each member came, so that none that has lost its disk votes on what it has forgotten. ` +
-      'Where no other member has lost its disk, remove this file and start the node again: it is written anew',
+    `${file} is damaged. Nothing was changed. This file identifies each member's data folder, which prevents a member that has lost its disk from voting. ` +
+      'If no other member has lost its disk, remove this file and start the node again to recreate it',
     { details: { file, offset: 0 } },
   )
 }

@@ -111,7 +111,7 @@ export class MemberCalls {
     if (optionalFlag(fields, 'force') !== true) {
       if (answering.has(dead))
         throw conflict(
-          `node ${dead} answers: it is not dead; to exchange a living member, add the new one and then remove this one`,
+          `node ${dead} answers: it is not dead. To replace a running member, add the new one and then remove this one`,
         )
       this.#assertSafe(configuration.voters, configuration.voters)
     }
@@ -174,7 +174,7 @@ export class MemberCalls {
     const next = Math.max(counter, ...given.map((id) => id + 1))
     if (wanted === undefined) return next
     if (given.includes(wanted) || wanted < counter) {
-      const problem = `the id ${wanted} was given before; ids are never given twice (the next one is ${next})`
+      const problem = `the id ${wanted} has been used before, and ids cannot be reused (the next one is ${next})`
       if (membership.entry(wanted)?.value.state === 'removed') throw refusal('not-member', problem)
       throw conflict(problem)
     }
@@ -189,7 +189,7 @@ export class MemberCalls {
     const address = optionalAddress(fields, 'address') ?? missing('address')
     const storageId = requiredText(fields, 'storageId')
     const entry = membership.entry(id)
-    if (entry === undefined) throw refusal('not-found', `nobody was invited as node ${id}`)
+    if (entry === undefined) throw refusal('not-found', `there is no invitation for node ${id}`)
     const { secretHash, expiresWallMs, ...kept } = entry.value
     if (kept.state === 'removed' || kept.state === 'leaving') throw removedMember(id)
     if (kept.storageId === undefined || kept.storageId !== storageId) {
@@ -198,7 +198,7 @@ export class MemberCalls {
       if (expiresWallMs === undefined || world.clock.wallMs() > expiresWallMs)
         throw refusal(
           'permission-denied',
-          `the invitation of node ${id} is over; make a new one: althing member add`,
+          `the invitation of node ${id} has expired; create a new one: althing member add`,
         )
       this.#assertFree(address, id)
       const peerVersion = requiredWhole(fields, 'peerVersion')
@@ -235,7 +235,7 @@ export class MemberCalls {
       await this.#change(id, { state: 'leaving' })
     } else {
       const voters = configuration.voters.filter((voter) => voter !== id)
-      if (voters.length === 0) throw conflict(`node ${id} is the last voter: a cluster of none cannot be`)
+      if (voters.length === 0) throw conflict(`node ${id} is the last voter, and cannot be removed`)
       if (optionalFlag(fields, 'force') !== true && voters.length < configuration.voters.length)
         this.#assertSafe(configuration.voters, voters)
       await this.#change(id, { state: 'leaving', replacedBy: undefined })
@@ -298,7 +298,7 @@ export class MemberCalls {
 
   #assertSafe(voters: readonly NodeId[], target: readonly NodeId[]): void {
     const risk = riskOf({ voters, target, answering: this.#options.membership.answering })
-    if (risk !== undefined) throw conflict(`${risk}. To do it all the same: --force`)
+    if (risk !== undefined) throw conflict(`${risk}. To proceed anyway, use --force`)
   }
 }
 

@@ -75,7 +75,7 @@ export class MemberWatch {
       message = decodeSwimMessage(bytes)
     } catch (error) {
       const reason = asAlthingError(error).message
-      this.#options.world.logger.log('debug', 'gossip that cannot be read', { from, reason })
+      this.#options.world.logger.log('debug', 'ignored a malformed gossip message', { from, reason })
       return
     }
     // The connection says who sends: nobody speaks for another.

@@ -137,13 +137,13 @@ export class Membership {
     if (old.length > 0)
       throw refusal(
         'incompatible-peer',
-        `still run the release before: nodes ${old.join(', ')}. Upgrade them first`,
+        `nodes ${old.join(', ')} run an older release that lacks this feature. Upgrade them first`,
       )
     const unseen = members.filter((id) => versionOf(id) === undefined)
     if (unseen.length > 0)
       throw refusal(
         'unavailable',
-        `were never seen, and may run the release before: nodes ${unseen.join(', ')}. Start or remove them first`,
+        `nodes ${unseen.join(', ')} were never seen, and may run an older release. Start or remove them first`,
       )
   }
 
@@ -160,7 +160,7 @@ export class Membership {
     host.group.changeConfiguration(next, (error) => {
       this.#isChanging = false
       if (error !== undefined)
-        world.logger.log('info', 'the change of members was not made', { reason: error.message })
+        world.logger.log('info', 'could not change the members of the cluster', { reason: error.message })
       this.wake()
     })
   }
@@ -187,7 +187,7 @@ export class Membership {
     const [heir] = heirs
     if (heir === undefined) return false
     this.#handOvers++
-    world.logger.log('info', 'handing over before leaving the cluster', { to: heir })
+    world.logger.log('info', 'transferring leadership before leaving the cluster', { to: heir })
     host.group.transferLeadership(heir)
     return true
   }
@@ -257,7 +257,7 @@ export class Membership {
       .change(changes)
       .catch((error: unknown) => {
         const reason = asAlthingError(error).message
-        this.#options.world.logger.log('debug', 'records of members were not written', { reason })
+        this.#options.world.logger.log('debug', 'could not save the member records', { reason })
       })
       .finally(() => {
         this.#isWriting = false

@@ -265,7 +265,7 @@ export class ClusterDuties {
       name,
       (argument: Plain, caller: Caller) => {
         if (group.isLeaderReady) return call(argument, caller)
-        if (caller.isForwarded === true) throw unavailable('this node does not lead')
+        if (caller.isForwarded === true) throw unavailable('this node is not the leader')
         return this.#handOn(name, argument, () => call(argument, caller))
       },
     ])

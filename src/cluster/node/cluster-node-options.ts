@@ -132,7 +132,7 @@ export function validateOptions({ id, members, clusterId, lingerMs }: ClusterNod
   if (!ids.every((each) => Number.isSafeInteger(each) && each > 0))
     throw invalidArgument('members', ids, 'whole numbers > 0')
   if (new Set(ids).size !== ids.length)
-    throw invalidArgument('members', ids, 'a list in which each member id stands once')
+    throw invalidArgument('members', ids, 'a list without duplicate member ids')
   if (ids.length > 0 && !ids.includes(id))
     throw invalidArgument('id', id, `one of the members: ${ids.join(', ')}`)
 }

@@ -36,8 +36,7 @@ import { Readiness } from './readiness.ts'
 import { OwnMembership } from './own-membership.ts'
 import type { BlobGauges } from '../operating/operations-status.ts'
 
-const diskLow =
-  'the disk of the node that leads is all but full: delete keys, compact, or make room on the disk'
+const diskLow = "the leader's disk is almost full: delete keys, compact, or free disk space"
 
 /** One member of a cluster. `openClusterNode` makes and starts it. */
 export class ClusterNode {
@@ -531,7 +530,9 @@ export class ClusterNode {
       await this.#storage.close()
     } catch (error) {
       // After a failed write the log cannot be closed in good order either; the reason is already known.
-      this.#world.logger.log('warn', 'closing the log failed', { reason: asAlthingError(error).message })
+      this.#world.logger.log('warn', 'could not close the write-ahead log', {
+        reason: asAlthingError(error).message,
+      })
     }
     this.#resolveClosed(reason)
   }

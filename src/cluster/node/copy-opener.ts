@@ -99,11 +99,15 @@ export class CopyOpener {
         observer.stateChanged?.(status)
       },
       lostData: (peer, matchIndex) => {
-        this.#options.world.logger.log('error', 'a member has lost what it had acknowledged: replace it', {
-          group,
-          member: peer,
-          matchIndex,
-        })
+        this.#options.world.logger.log(
+          'error',
+          'a member has lost writes that it had acknowledged: replace it',
+          {
+            group,
+            member: peer,
+            matchIndex,
+          },
+        )
         observer.lostData?.(peer, matchIndex)
       },
       failed: (error) => {

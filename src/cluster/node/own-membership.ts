@@ -52,7 +52,7 @@ export class OwnMembership {
     if (isSame || flags.length === 0 || voters.length === 0) return
     this.#options.world.logger.log(
       'info',
-      'the members given at the start are not those of the log, which holds',
+      'ignoring the configured member list, which differs from the membership stored in the log',
       {
         given: flags,
         members: this.#node.members,
@@ -87,7 +87,10 @@ export class OwnMembership {
       decodeWelcome(frame)
     } catch (error) {
       if (!isAlthingError(error, 'not-member')) return
-      this.#options.world.logger.log('warn', 'refused by a member', { peer, reason: error.message })
+      this.#options.world.logger.log('warn', 'another member refused to accept this node as a peer', {
+        peer,
+        reason: error.message,
+      })
       this.#refusers.add(peer)
       // Where members may lie, the word of a few must not end this node.
       const liars = liarsTolerated(this.#node.protocol, this.#node.host.group.configuration.voters.length)
@@ -99,15 +102,19 @@ export class OwnMembership {
   #leave(reason: AlthingError): void {
     if (this.#node.isClosing || this.#isLeaving) return
     this.#isLeaving = true
-    this.#options.world.logger.log('error', 'this node belongs to the cluster no more', {
+    this.#options.world.logger.log('error', 'this node is no longer a member of the cluster', {
       reason: reason.message,
     })
     markRemoved(this.#options.world.disk, this.#options.directory, reason)
       .catch((error: unknown) => {
         const problem = asAlthingError(error).message
-        this.#options.world.logger.log('warn', 'the folder could not be marked as removed', {
-          reason: problem,
-        })
+        this.#options.world.logger.log(
+          'warn',
+          'could not record in the data folder that this node was removed',
+          {
+            reason: problem,
+          },
+        )
       })
       .finally(() => this.#options.world.timers.after(farewellMs, () => void this.#close(reason)))
   }

@@ -37,7 +37,7 @@ export function optionalFlag(fields: Fields, name: string): boolean | undefined 
 
 export function requiredText(fields: Fields, name: string): string {
   const value = fields[name]
-  if (typeof value !== 'string' || value === '') throw invalidArgument(name, value, 'a text')
+  if (typeof value !== 'string' || value === '') throw invalidArgument(name, value, 'a string')
   return value
 }
 

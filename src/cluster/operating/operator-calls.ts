@@ -81,7 +81,7 @@ export class OperatorCalls {
     if (typeof name !== 'string') throw malformed('operator call')
     const call = this.#calls.get(name)
     if (call === undefined) {
-      throw refusal('incompatible-peer', `this node knows no operator call ${name}`)
+      throw refusal('incompatible-peer', `this node does not support the admin operation ${name}`)
     }
     return call((argument ?? null) as Plain, caller)
   }

@@ -48,5 +48,5 @@ function groupOf(options: StoreCallsOptions, argument: Plain): HostedGroup {
   const { group = 1 } = fieldsOf(argument, fieldNames)
   const found = options.groups().find((each) => each.group === group || each.name === group)
   if (found !== undefined) return found
-  throw refusal('not-found', `this node has no copy of a group ${String(group)}`)
+  throw refusal('not-found', `this node has no replica of group ${String(group)}`)
 }

@@ -42,7 +42,8 @@ async function checkpoint(options: ReplicaCallsOptions, argument: Plain): Promis
   const index = await new Promise<number>((resolve, reject) => {
     host.group.propose(encodeCommand(command), command, (result) => {
       if (!result.ok) reject(result.error)
-      else if (!(result.reply as StoreReply).ok) reject(refusal('internal', 'a checkpoint was refused'))
+      else if (!(result.reply as StoreReply).ok)
+        reject(refusal('internal', 'the store rejected the checkpoint for a replica consistency check'))
       else resolve(result.index)
     })
   })
@@ -59,7 +60,7 @@ function hashAt(options: ReplicaCallsOptions, argument: Plain): Plain {
     return { problem: `it has applied ${appliedIndex} of ${index} entries`, isWaiting: true }
   return {
     problem:
-      'it was restored from a snapshot, or started again, after that place, or was busy with a large delete',
+      'it has no hash for that log entry: it has since restarted or loaded a snapshot, or was busy with a large delete',
     isWaiting: false,
   }
 }
@@ -76,7 +77,7 @@ function condemn(options: ReplicaCallsOptions, argument: Plain): Plain {
   options.fail(
     new AlthingError(
       'corrupt',
-      `the copy of group ${group} on this node ${fault} at entry ${own.index}: ${advice}`,
+      `the replica of group ${group} on this node ${fault} at entry ${own.index}: ${advice}`,
     ),
   )
   return { isStopped: true }
@@ -92,5 +93,5 @@ function groupOf(options: ReplicaCallsOptions, argument: Plain): CheckedGroup {
   const { group = 1 } = fieldsOf(argument, ['group', 'index', 'hash', 'sessionsHash'])
   const found = options.find(group)
   if (found !== undefined) return found
-  throw refusal('not-found', `this node has no copy of group ${String(group)}`)
+  throw refusal('not-found', `this node has no replica of group ${String(group)}`)
 }

@@ -90,7 +90,7 @@ export class ReplicaChecker {
     } catch (error) {
       const problem = asAlthingError(error).message
       this.#note({ group, name, isSound: true, faulty: [], problem })
-      world.logger.log('info', 'the copies of a group could not be compared', { group, problem })
+      world.logger.log('info', 'could not compare the replicas of a group', { group, problem })
     }
   }
 
@@ -100,7 +100,12 @@ export class ReplicaChecker {
     this.#note({ group, name, isSound: isSound(comparison), faulty })
     if (isSound(comparison)) return
     const hashes = replicas.map(({ node, verdict, hash }) => `${node}: ${verdict} ${hash?.hash ?? ''}`)
-    this.#options.world.logger.log('error', 'copies of a group differ', { group, index, faulty, hashes })
+    this.#options.world.logger.log('error', 'the replicas of a group differ: run `althing check replicas`', {
+      group,
+      index,
+      faulty,
+      hashes,
+    })
   }
 
   #note(result: Omit<ReplicaCheckStatus, 'atMs'>): void {

@@ -7,10 +7,10 @@ export type ChangeCallback = (error?: AlthingError) => void
 type Refusal = Extract<RaftEffect, { type: 'configurationRefused' }>['reason']
 
 const refusals: Readonly<Record<Refusal, string>> = {
-  'not-leader': 'this node does not lead',
-  'in-progress': 'another change of the members is under way',
+  'not-leader': 'this node is not the leader',
+  'in-progress': 'another membership change is in progress',
   'not-ready': 'this leader has not yet committed an entry of its term',
-  transferring: 'leadership is being handed over',
+  transferring: 'a leadership transfer is in progress',
 }
 
 /** Those who asked for a change of the members on this node, until its last configuration is committed and applied. */

@@ -65,5 +65,5 @@ export function readUint53(source: Buffer, offset: number): number {
 }
 
 function malformed(reason: string): AlthingError {
-  return new AlthingError('corrupt', `the bytes of a log entry do not have their form: ${reason}`)
+  return new AlthingError('corrupt', `a log entry is malformed: ${reason}`)
 }

@@ -442,7 +442,7 @@ export class GroupShell {
     const reason = errorText(cause)
     const error = new AlthingError(
       'node-failed',
-      `this node has failed and serves nothing any more: ${reason}`,
+      `this node has failed and no longer serves requests: ${reason}`,
       { outcome: 'unknown', cause },
     )
     this.#world.logger.log('error', 'node failed', { reason })

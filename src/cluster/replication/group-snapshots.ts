@@ -116,7 +116,10 @@ export class GroupSnapshots {
     }
     const snapshot = this.#options.describe()
     if (snapshot === undefined) {
-      throw refusal('unavailable', 'the state of the group is not there to be kept now')
+      throw refusal(
+        'unavailable',
+        'cannot take a snapshot now: the group has no applied state, or is installing a snapshot',
+      )
     }
     this.#stopAgeing()
     if (this.#newest?.index === snapshot.index) {
@@ -212,7 +215,9 @@ export class GroupSnapshots {
   /** A full disk is not the end: there may be room later, and until then the log grows. */
   #postponed(cause: unknown): void {
     if (isAlthingError(cause, 'no-space') || isAlthingError(cause, 'unavailable')) {
-      this.#options.logger.log('warn', 'a snapshot is put off', { reason: cause.message })
+      this.#options.logger.log('warn', 'could not take a snapshot; it is postponed', {
+        reason: cause.message,
+      })
       if (this.#ageing === undefined) this.#startAgeing()
       return
     }

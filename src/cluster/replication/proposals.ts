@@ -48,7 +48,7 @@ export class Proposals {
   add(data: Uint8Array, hint: unknown, done: ProposalCallback, diskBytes: number): boolean {
     const unwrittenBytes = this.#waitingBytes + diskBytes
     if (this.#waiting.length >= this.#waitingMax || unwrittenBytes > this.#unwrittenBytesMax) {
-      const problem = `${this.#waiting.length} commands wait to enter the log, ${unwrittenBytes} bytes wait for the disk`
+      const problem = `too many pending writes: ${this.#waiting.length} commands are queued for the log, and ${unwrittenBytes} bytes for the disk`
       done({ ok: false, error: refusal('overloaded', problem) })
       return false
     }
@@ -123,10 +123,11 @@ export class Proposals {
 
 function droppedError(reason: DropReason, leader: NodeId): AlthingError {
   if (reason === 'overloaded') {
-    return refusal('overloaded', 'too many bytes of commands are not yet committed')
+    return refusal('overloaded', 'too many bytes of writes are waiting to be committed; retry later')
   }
-  if (reason === 'out-of-sync') return refusal('unavailable', 'too few copies of the group are in sync')
-  const problem = reason === 'transferring' ? 'leadership is being handed over' : 'this node does not lead'
+  if (reason === 'out-of-sync') return refusal('unavailable', 'too few replicas of the group are in sync')
+  const problem =
+    reason === 'transferring' ? 'a leadership transfer is in progress' : 'this node is not the leader'
   return refusal('unavailable', problem, { leader })
 }
 

@@ -33,7 +33,7 @@ export class Readers {
   /** Returns whether it was taken; one that was not has been answered. */
   add(done: ReadCallback): boolean {
     if (this.#count >= this.#max) {
-      done(refusal('overloaded', `${this.#count} reads wait already`))
+      done(refusal('overloaded', `${this.#count} reads are already waiting; retry later`))
       return false
     }
     this.#count++
@@ -106,5 +106,5 @@ function behind(): AlthingError {
 }
 
 function noLeader(): AlthingError {
-  return refusal('unavailable', 'no leader answers for this group now')
+  return refusal('unavailable', 'this group has no reachable leader; retry later')
 }

@@ -13,6 +13,6 @@ test('the storage lets go of the replayed log, but only once the copy is open', 
     const open = () => openCopy(opened, options, async ({ replayedIndex }) => replayedIndex)
     expect(await open()).toBe(1)
     expect(opened.restored.initialConfiguration).toEqual({ voters: [1] })
-    await expect(open()).rejects.toThrow('opens only once')
+    await expect(open()).rejects.toThrow('opened only once')
   })
 })

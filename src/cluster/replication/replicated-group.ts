@@ -122,7 +122,7 @@ function withoutEntries({ entries: _entries, ...rest }: OpenedGroup['restored'])
   return {
     ...rest,
     get entries(): never {
-      throw new Error('a copy of a group opens only once')
+      throw new Error('a replica of a group can be opened only once')
     },
   }
 }

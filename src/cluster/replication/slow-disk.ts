@@ -78,7 +78,7 @@ export class SlowDisk {
     this.#slowMs = nowMs
     if (this.#isSlow) this.#reconsider(nowMs)
     if (this.#isSlow || nowMs < this.#lenientUntilMs || this.#isClosed) return
-    this.#options.logger.log('warn', 'the disk is slow: this node does not lead until it is fast again', {
+    this.#options.logger.log('warn', 'the disk is slow: this node will not act as leader until it recovers', {
       writeMs: Math.round(forMs),
     })
     this.#isSlow = true
@@ -94,7 +94,12 @@ export class SlowDisk {
     const isLeaderless = nowMs - this.#leaderMs >= leaderlessTimeouts * electionTimeoutMs
     if (!isFast && !isLeaderless) return
     if (!isFast) this.#lenientUntilMs = nowMs + fastTimeouts * electionTimeoutMs
-    logger.log('info', isFast ? 'the disk is fast again' : 'nobody leads: this node may, with its slow disk')
+    logger.log(
+      'info',
+      isFast
+        ? 'the disk is fast again'
+        : 'there is no leader, so this node may stand for election despite its slow disk',
+    )
     this.#isSlow = false
     this.#timer?.cancel()
     this.#options.changed()

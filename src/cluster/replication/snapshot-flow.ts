@@ -58,7 +58,7 @@ export class SnapshotFlow {
     if (this.#shell.machine.vouchesFor !== undefined) return this.own.takeSoon(0)
     this.own.take(0).catch((cause: unknown) => {
       const reason = errorText(cause)
-      this.#options.world.logger.log('warn', 'the log cannot be cut now', { reason })
+      this.#options.world.logger.log('warn', 'could not truncate the replication log', { reason })
     })
   }
 

@@ -129,7 +129,7 @@ export class SnapshotInbox {
     } catch (cause) {
       if (this.#transfer !== transfer) return false
       this.#abandon()
-      this.#options.logger.log('warn', 'what a snapshot refers to cannot be fetched', {
+      this.#options.logger.log('warn', "could not fetch the files that the leader's snapshot refers to", {
         from,
         reason: errorText(cause),
       })

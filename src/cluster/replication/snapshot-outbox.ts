@@ -162,7 +162,10 @@ export class SnapshotOutbox {
       return
     }
     const reason = errorText(cause)
-    this.#options.world.logger.log('error', 'snapshot cannot be sent', { to: stream.to, reason })
+    this.#options.world.logger.log('error', 'could not send a snapshot to a follower', {
+      to: stream.to,
+      reason,
+    })
     this.#end(stream, false)
   }
 

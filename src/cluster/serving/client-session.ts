@@ -217,7 +217,10 @@ export class ClientSession {
 
   #dutyOf(method: number): NodeDuty {
     for (const duty of this.#options.duties) if (duty.method === method) return duty
-    throw refusal('incompatible-peer', `this node knows no method ${method}`)
+    throw refusal(
+      'incompatible-peer',
+      `this node does not support request method ${method}; it may run an older release`,
+    )
   }
 
   #operate(request: OwnedRequest): void {
@@ -287,7 +290,8 @@ export class ClientSession {
           }
         }),
       )
-    } else throw refusal('invalid-argument', `what group ${name} holds cannot do this`)
+    } else
+      throw refusal('invalid-argument', `the data model of group ${name} does not support this operation`)
   }
 }
 

@@ -126,13 +126,19 @@ export class ClusterServer {
 
   #greet(connection: Connection): void {
     if (this.#greetings >= greetingsMax) {
-      this.#refuse(connection, new AlthingError('overloaded', `${greetingsMax} callers have not greeted yet`))
+      this.#refuse(
+        connection,
+        new AlthingError(
+          'overloaded',
+          `${greetingsMax} connections are already waiting to complete their handshake`,
+        ),
+      )
       return
     }
     this.#greetings++
     const { world, roundTripMsTo } = this.#options
     const timer = world.timers.after(helloTimeoutMs, () =>
-      this.#refuse(connection, new AlthingError('timeout', 'no greeting')),
+      this.#refuse(connection, new AlthingError('timeout', 'the caller sent no handshake in time')),
     )
     let isWaiting = true
     const finish = (): void => {
@@ -179,7 +185,7 @@ export class ClusterServer {
       if (connection.identity?.isNode === false)
         throw new AlthingError(
           'unauthenticated',
-          'the caller has not shown that it is a node of this cluster',
+          'the caller has not authenticated as a node of this cluster',
         )
       this.#options.admitPeer(hello)
       transport.accept(hello.from, hello.peerVersion ?? peerVersionMin, connection)

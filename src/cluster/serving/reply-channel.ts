@@ -52,8 +52,8 @@ export class ReplyChannel {
 
   assertCanFollow(id: number): void {
     if (this.#followed.size >= watchersMax)
-      throw new AlthingError('overloaded', `${watchersMax} watches on one connection`)
-    if (this.#followed.has(id)) throw invalidArgument('id', id, 'the id of no other watch of the connection')
+      throw new AlthingError('overloaded', `the limit of ${watchersMax} watches on one connection is reached`)
+    if (this.#followed.has(id)) throw invalidArgument('id', id, 'unique among the watches of the connection')
   }
 
   /** `start` sets the watch or feed. Nothing is pushed once it is cancelled. */
@@ -169,7 +169,11 @@ export class ReplyChannel {
 
 /** The call has been carried out; only its answer cannot be given. */
 function replyTooLarge(bytes: number): AlthingError {
-  return new AlthingError('too-large', `the reply has ${bytes} bytes, but a frame at most ${maxFrameBytes}`, {
-    outcome: 'unknown',
-  })
+  return new AlthingError(
+    'too-large',
+    `the reply has ${bytes} bytes, which exceeds the frame limit of ${maxFrameBytes}`,
+    {
+      outcome: 'unknown',
+    },
+  )
 }

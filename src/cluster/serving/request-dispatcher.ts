@@ -98,7 +98,7 @@ export class RequestDispatcher {
     const isForwarded = (request.flags & forwardedFlag) !== 0
     if (leader === 0 || isForwarded) {
       const problem = isForwarded
-        ? 'this node leads no more'
+        ? 'this node is no longer the leader'
         : 'no leader is known: a quorum of the members is needed'
       throw failure ?? refusal('unavailable', problem, { leader })
     }

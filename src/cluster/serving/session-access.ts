@@ -50,7 +50,7 @@ function spokenFor(control: AccessControl, ref: PrincipalRef, as: unknown): Prin
   const wanted = principalRefFrom(as)
   if (ref[0] === 'node') return wanted
   if (!control.isEnabled) return ref
-  throw new AlthingError('unavailable', 'the caller has not shown that it is a node', none)
+  throw new AlthingError('unavailable', 'the caller has not authenticated as a node of this cluster', none)
 }
 
 /** A request with who makes it: the caller, or somebody whom a node speaks for. */
@@ -98,7 +98,11 @@ export class SessionAccess {
       if (isNode) return { ...request, body, ref }
       // A node that dialled before access control was switched on must do so again.
       if (this.control.isEnabled)
-        throw new AlthingError('unavailable', 'the caller has not shown that it is a node', none)
+        throw new AlthingError(
+          'unavailable',
+          'the caller has not authenticated as a node of this cluster',
+          none,
+        )
       return { ...request, body, ref: this.#ref }
     }
     // What a node hands on for nobody in particular must not be done in its own name.
@@ -118,7 +122,7 @@ export class SessionAccess {
     if (ref[0] === 'node') return command
     if (command.type === 'openSession') return command
     if ('session' in command) return clientMutation(command)
-    const problem = `only the cluster itself does this: ${command.type}`
+    const problem = `clients cannot send the internal command ${command.type}`
     throw new AlthingError('permission-denied', problem, none)
   }
 

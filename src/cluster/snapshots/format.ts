@@ -69,7 +69,7 @@ export function snapshotHeaderBytes(prelude: Buffer): number | string {
     return `format version ${version} is not one of 1 to ${snapshotFormatVersionMax}`
   const metaBytes = prelude.readUInt32LE(16)
   return metaBytes > metaBytesMax
-    ? `the meta is said to have ${metaBytes} bytes`
+    ? `the metadata has an invalid length of ${metaBytes} bytes`
     : snapshotPreludeBytes + metaBytes
 }
 
@@ -91,13 +91,13 @@ export function decodeSnapshotHeader(bytes: Buffer): SnapshotLayout | string {
 function decodeMeta(bytes: Uint8Array): SnapshotMeta | string {
   try {
     const { index, term, configuration } = JSON.parse(textFromBytes(bytes)) as Record<string, unknown>
-    if (!isWholeNumber(index) || !isWholeNumber(term)) return 'the meta has no index or term'
+    if (!isWholeNumber(index) || !isWholeNumber(term)) return 'the metadata has no index or term'
     const problem = configurationProblem(configuration)
-    if (problem !== undefined) return `the meta has a configuration that is not one: ${problem}`
+    if (problem !== undefined) return `the metadata has an invalid member configuration: ${problem}`
     const trimmed = decodeConfiguration(bytesFromText(JSON.stringify(configuration)))
     return { index, term, configuration: trimmed }
   } catch {
-    return 'the meta is not JSON'
+    return 'the metadata is not JSON'
   }
 }
 

@@ -105,7 +105,10 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
         const chunks = reader.chunks()[Symbol.asyncIterator]()
         while (!(await chunks.next()).done);
       } else if (!isVouchedFor(await ContentDigest.of(reader.chunks())))
-        throw new AlthingError('corrupt', `too few members vouch for the snapshot of index ${meta.index}`)
+        throw new AlthingError(
+          'corrupt',
+          `too few members confirm the digest of the snapshot at index ${meta.index}`,
+        )
     } finally {
       await reader.close()
     }
@@ -128,7 +131,7 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
   }
 
   #checkUnderWay(): void {
-    if (this.#over) throw new AlthingError('closed', 'the transfer of the snapshot is over')
+    if (this.#over) throw new AlthingError('closed', 'the snapshot transfer has already ended')
   }
 
   #inOrder<T>(work: () => Promise<T>): Promise<T> {

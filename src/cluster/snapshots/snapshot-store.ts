@@ -60,7 +60,11 @@ export class SnapshotStore {
     const reader = await this.open()
     try {
       if (reader !== undefined && !this.#names.at(-1)?.startsWith(baseName(reader.meta))) {
-        throw corruptFile(`${this.#directory}/${this.#names.at(-1)}`, 0, 'its content is another snapshot')
+        throw corruptFile(
+          `${this.#directory}/${this.#names.at(-1)}`,
+          0,
+          'the file contains a different snapshot than its name says',
+        )
       }
       return reader?.meta
     } finally {

@@ -35,7 +35,8 @@ export class StreamedSnapshot implements SnapshotSource {
 
   /** One at a time. Rejects with `unavailable` for bytes that are gone. */
   async read(offset: number, length: number): Promise<Uint8Array> {
-    if (offset < this.#start) throw refusal('unavailable', 'the start of a streamed snapshot is not kept')
+    if (offset < this.#start)
+      throw refusal('unavailable', 'a streamed snapshot cannot be read again from an earlier offset')
     while (this.#end <= offset + length && this.#end < this.size) {
       await new Promise<void>((resolve) => this.#timers.immediate(resolve))
       const next = this.#parts.next()

@@ -129,7 +129,7 @@ export class CheckpointReader {
 
   finish(): CheckpointHeader {
     if (this.#header === undefined || this.#unread.length > 0)
-      throw new AlthingError('corrupt', 'the checkpoint ends within a record')
+      throw new AlthingError('corrupt', 'the checkpoint is truncated in the middle of a record')
     return this.#header
   }
 

@@ -258,7 +258,7 @@ describe('a store that outgrows its cache', () => {
       await store.close()
       await (await world.disk.open(path)).truncate(earlier)
       await expect(openStore(world)).rejects.toThrow(
-        /is damaged: the keys are of flush \d+, but the snapshot/,
+        /is damaged: the key files \(flush \d+\) do not match the snapshot/,
       )
     }))
 

@@ -199,9 +199,13 @@ export class DiskState {
           })
       })
       .catch((cause: unknown) =>
-        this.#world.logger.log('warn', 'the keys of a store stay in memory for now', {
-          reason: errorText(cause),
-        }),
+        this.#world.logger.log(
+          'warn',
+          'could not move the keys of a store to disk; they stay in memory for now',
+          {
+            reason: errorText(cause),
+          },
+        ),
       )
   }
 
@@ -345,7 +349,9 @@ export class DiskState {
     } catch (error) {
       if (!isAlthingError(error, 'missing-guarantee')) throw error
       this.#hasEngine = false
-      this.#world.logger.log('warn', 'a large store stays in memory', { reason: error.message })
+      this.#world.logger.log('warn', 'on-disk key storage is unavailable, so a large store stays in memory', {
+        reason: error.message,
+      })
       return undefined
     }
   }

@@ -174,7 +174,10 @@ export class HistoryFiles {
 }
 
 function gone(): AlthingError {
-  return new UnreadableKeys('unavailable', 'this state of the store is no longer there')
+  return new UnreadableKeys(
+    'unavailable',
+    'the version of the store that was being read is no longer on disk; retry the read',
+  )
 }
 
 /** Sorted by id, so that the engine appends. */

@@ -110,7 +110,7 @@ export class KeyFiles {
     if (flushes === this.flushes || flushes === this.flushes + 1) return flushes > this.flushes
     throw damage(
       this.#options,
-      `the keys are of flush ${this.flushes}, but the snapshot is of flush ${flushes}`,
+      `the key files (flush ${this.flushes}) do not match the snapshot (flush ${flushes})`,
     )
   }
 
@@ -231,7 +231,10 @@ export class KeyFiles {
     const { cacheBytes, damaged } = this.#options
     const unreadable = (cause: unknown): AlthingError => {
       if (this.isClosed)
-        return new UnreadableKeys('unavailable', 'this state of the store is no longer there')
+        return new UnreadableKeys(
+          'unavailable',
+          'the version of the store that was being read is no longer on disk; retry the read',
+        )
       const error = isAlthingError(cause, 'disk-failed') ? cause : damage(this.#options, cause)
       damaged(error)
       return new UnreadableKeys(error.code, error.message, { details: error.details })

@@ -240,7 +240,7 @@ export class DiskNodeStorage implements NodeStorage {
 
   #checkUnchanging(id: GroupId): void {
     if (!this.#changing.has(id)) return
-    throw refusal('conflict', `group ${id} is being made, retired or removed on this node`)
+    throw refusal('conflict', `the replica of group ${id} on this node is still being created or removed`)
   }
 
   #check(): void {
@@ -266,7 +266,7 @@ function decideIdentity(
   if (identity === undefined) {
     throw new AlthingError(
       'not-found',
-      `${directory} holds no node's data, and no identity was given to make it`,
+      `${directory} contains no node data, and no node identity was given to initialize it`,
     )
   }
   if (found !== undefined && wanted !== undefined) matchIdentity(directory, found, wanted)

@@ -15,7 +15,7 @@ export class HeldWrites {
   /** Returns what the command is to be refused with, if too many wait. */
   hold(bytes: number, go: () => void): AlthingError | undefined {
     if (this.#held.length >= heldMax || this.#bytes >= heldBytesMax)
-      return refusal('overloaded', 'writes come faster than the disk takes them')
+      return refusal('overloaded', 'writes are arriving faster than the disk can store them; retry later')
     this.#held.push(go)
     this.#bytes += bytes
     return undefined

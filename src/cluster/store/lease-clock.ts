@@ -62,7 +62,7 @@ export class LeaseClock {
     if (ttlMs !== undefined) return { lease, ttlMs }
     return this.#lessor.remainingMs(lease, nowMs) === undefined
       ? refusal('lease-not-found', `lease ${lease} has ended, or was never granted`)
-      : refusal('unavailable', `lease ${lease} is just expiring`)
+      : refusal('unavailable', `lease ${lease} cannot be renewed while it is expiring`)
   }
 
   withRemaining(status: LeaseStatus): LeaseStatus {

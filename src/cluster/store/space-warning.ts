@@ -18,7 +18,7 @@ export class SpaceWarning {
     this.#said = state
     const fields = { bytes, quotaBytes, reason }
     if (state === 'full')
-      this.#logger.log('error', 'the store is full: only what makes room is accepted', fields)
+      this.#logger.log('error', 'the store is full: only writes that free space are accepted', fields)
     else if (state === 'nearly-full') this.#logger.log('warn', 'the store is nearly full', fields)
     else this.#logger.log('info', 'the store has room again', fields)
   }

@@ -302,7 +302,7 @@ export class StoreHost implements GroupCopy {
    */
   keepLeasesAlive(leases: readonly LeaseId[], done: Callback<readonly (LeaseGrant | AlthingError)[]>): void {
     if (!this.group.isLeaderReady) {
-      const notLeading = refusal('unavailable', 'this node does not lead')
+      const notLeading = refusal('unavailable', 'this node is not the leader')
       done(this.group.failure ?? notLeading, undefined)
       return
     }
@@ -448,7 +448,9 @@ export class StoreHost implements GroupCopy {
       return this.#commandOf(entry)
     } catch (error) {
       if (!this.mayHaveLiars || !isAlthingError(error)) throw error
-      this.#world.logger.log('warn', 'a member ordered bytes that are no command', { index: entry.index })
+      this.#world.logger.log('warn', 'ignored a committed log entry that is not a valid command', {
+        index: entry.index,
+      })
       return error
     }
   }
@@ -477,7 +479,7 @@ export class StoreHost implements GroupCopy {
 /** The copy of a group that holds a store. Throws `invalid-argument` for another. */
 export function storeOf(copy: GroupCopy): StoreHost {
   if (copy instanceof StoreHost) return copy
-  throw refusal('invalid-argument', 'the group holds no store')
+  throw refusal('invalid-argument', 'this group is not a key-value store')
 }
 
 async function restore(world: World, model: StoreModel, snapshot: AsyncIterable<Uint8Array>): Promise<void> {

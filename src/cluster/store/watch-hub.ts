@@ -386,12 +386,16 @@ export class WatchHub {
     const nowMs = this.#world.clock.monotonicMs()
     if (nowMs - this.#warnedMs < warnEveryMs) return
     this.#warnedMs = nowMs
-    this.#world.logger.log('warn', 'a watcher fell so far behind that what it missed is compacted', {
-      key: range.key,
-      fromRevision,
-      compactRevision: this.#reader.compactRevision,
-      resyncsTotal: this.#resyncsTotal,
-    })
+    this.#world.logger.log(
+      'warn',
+      'a watcher fell behind compaction, and will receive its whole range again',
+      {
+        key: range.key,
+        fromRevision,
+        compactRevision: this.#reader.compactRevision,
+        resyncsTotal: this.#resyncsTotal,
+      },
+    )
   }
 
   #wholeRange(range: KeyRange): readonly KeyValue[] {

@@ -40,7 +40,7 @@ export function decodeGossipFrame(bytes: Uint8Array): GossipFrame {
       !isWholeNumber(to) ||
       !(message instanceof Uint8Array)
     )
-      throw new Error('not of the form stated')
+      throw new Error('the gossip frame has an unexpected structure')
     return { from, to, message }
   } catch (cause) {
     throw new AlthingError('corrupt', 'malformed frame of gossip', { cause })

@@ -92,7 +92,7 @@ export function decodeFrame(bytes: Uint8Array): PeerFrame {
   try {
     const fields = new FieldReader(packr.unpack(bytes))
     const version = fields.integer()
-    if (version !== frameVersion) throw new Error(`unknown version ${version}`)
+    if (version !== frameVersion) throw new Error(`unknown version ${version} of a peer message`)
     const from = fields.integer()
     const to = fields.integer()
     const messages = fields.array().map((item) => groupMessageFrom(new FieldReader(item), from, to))
@@ -140,7 +140,7 @@ function itemOf({ group, message }: GroupMessage): unknown[] {
 
 function groupMessageFrom(fields: FieldReader, from: NodeId, to: NodeId): GroupMessage {
   const group = fields.integer()
-  if (!isGroupId(group)) throw new Error('not the number of a group')
+  if (!isGroupId(group)) throw new Error('a peer message has an invalid group id')
   const code = fields.integer()
   const type = types[code - 1]
   if (type === undefined) throw new Error(`unknown message type ${code}`)
@@ -156,43 +156,44 @@ class FieldReader {
   #next = 0
 
   constructor(items: unknown) {
-    if (!Array.isArray(items)) throw new Error('not an array')
+    if (!Array.isArray(items)) throw new Error('expected an array in a peer message')
     this.#items = items
   }
 
   integer(): number {
     const value = this.#items[this.#next++]
-    if (!Number.isSafeInteger(value) || (value as number) < 0) throw new Error('not a whole number')
+    if (!Number.isSafeInteger(value) || (value as number) < 0)
+      throw new Error('expected a whole number in a peer message')
     return value as number
   }
 
   boolean(): boolean {
     const value = this.#items[this.#next++]
-    if (typeof value !== 'boolean') throw new Error('not a boolean')
+    if (typeof value !== 'boolean') throw new Error('expected a boolean in a peer message')
     return value
   }
 
   bytes(): Uint8Array {
     const value = this.#items[this.#next++]
-    if (!(value instanceof Uint8Array)) throw new Error('not bytes')
+    if (!(value instanceof Uint8Array)) throw new Error('expected bytes in a peer message')
     return fitToKeep([value])[0] as Uint8Array
   }
 
   array(): readonly unknown[] {
     const value = this.#items[this.#next++]
-    if (!Array.isArray(value)) throw new Error('not an array')
+    if (!Array.isArray(value)) throw new Error('expected an array in a peer message')
     return value
   }
 
   entries(): Entry[] {
     const items = this.array().map((item) => {
-      if (!(item instanceof Uint8Array)) throw new Error('an entry is not bytes')
+      if (!(item instanceof Uint8Array)) throw new Error('a log entry in a peer message is not a byte array')
       return item
     })
     const entries = fitToKeep(items).map(decodeEntry)
     for (let i = 1; i < entries.length; i++) {
       if (entries[i]?.index !== (entries[i - 1] as Entry).index + 1)
-        throw new Error('entries are not consecutive')
+        throw new Error('the log entries in a peer message are not consecutive')
     }
     return entries
   }
@@ -204,6 +205,6 @@ class FieldReader {
   }
 
   end(): void {
-    if (this.#next !== this.#items.length) throw new Error('items left over')
+    if (this.#next !== this.#items.length) throw new Error('a peer message has unexpected trailing fields')
   }
 }

@@ -137,7 +137,7 @@ export class PeerLink {
     const { queuedBytesMax = 32 * 1024 * 1024 } = this.#options
     if (connection.queuedBytes + this.#waitingBytes > queuedBytesMax) return false
     if (!this.#isSilent()) return true
-    this.#lost(connection, new Error('the peer is silent'))
+    this.#lost(connection, new Error('the peer has stopped responding'))
     connection.close()
     return false
   }
@@ -177,10 +177,14 @@ export class PeerLink {
   }
 
   #logTooLarge(bytes: number): void {
-    this.#world.logger.log('error', 'a message to a peer is larger than a frame: dropped', {
-      peer: this.#peer,
-      bytes,
-    })
+    this.#world.logger.log(
+      'error',
+      'dropped a message to a peer, because it exceeds the maximum frame size',
+      {
+        peer: this.#peer,
+        bytes,
+      },
+    )
   }
 
   /** `replaced` stays in use until the new connection is open. */

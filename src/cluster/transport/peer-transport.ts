@@ -183,7 +183,7 @@ export class PeerTransport {
     try {
       frame = isGossipFrame(bytes) ? decodeGossipFrame(bytes) : decodeFrame(bytes)
       if (frame.from !== peer || frame.to !== this.#options.self)
-        throw new Error('the messages name other members')
+        throw new Error("a message's sender or recipient does not match the peer connection")
     } catch (cause) {
       this.#refuse(peer, connection, cause)
       return

@@ -25,7 +25,7 @@ const formatVersion = 1
 export function checkIdentity(identity: StorageIdentity): void {
   const bytes = bytesFromText(identity.clusterId).byteLength
   if (bytes < 1 || bytes > clusterIdBytesMax) {
-    throw invalidArgument('clusterId', identity.clusterId, `a text of 1 to ${clusterIdBytesMax} bytes`)
+    throw invalidArgument('clusterId', identity.clusterId, `a string of 1 to ${clusterIdBytesMax} bytes`)
   }
   wholeNumber('nodeId', identity.nodeId, 1)
 }
@@ -42,7 +42,8 @@ export async function readIdentity(disk: Disk, directory: string): Promise<Stora
       nodeId: json['nodeId'] as number,
       storageId: json['storageId'] as string | undefined,
     }
-    if (!Buffer.from(encode(identity)).equals(bytes)) throw new Error('its checksum or form is wrong')
+    if (!Buffer.from(encode(identity)).equals(bytes))
+      throw new Error('the identity file has an invalid checksum or format')
     return identity
   } catch (error) {
     throw corruptFile(path, 0, errorText(error))

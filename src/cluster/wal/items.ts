@@ -125,7 +125,7 @@ export function readItems(payload: Buffer): Item[] {
 function readItem(reader: ItemReader): Item {
   const tag = reader.byte()
   const group = reader.u32()
-  if (!isGroupId(group)) throw malformed(`an item names the group ${group}`)
+  if (!isGroupId(group)) throw malformed(`an item has the invalid group id ${group}`)
   switch (tag) {
     case tags.hardState:
       return { type: 'hardState', group, hardState: { term: reader.u53(), vote: reader.u53() } }
@@ -204,12 +204,12 @@ class ItemReader {
 
   #take(length: number): number {
     const from = this.#offset
-    if (from + length > this.#payload.length) throw malformed('an item goes over the end')
+    if (from + length > this.#payload.length) throw malformed('an item extends past the end of the record')
     this.#offset = from + length
     return from
   }
 }
 
 function malformed(reason: string): AlthingError {
-  return new AlthingError('corrupt', `a record of the write-ahead log does not have its form: ${reason}`)
+  return new AlthingError('corrupt', `a record of the write-ahead log is malformed: ${reason}`)
 }

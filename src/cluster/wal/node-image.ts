@@ -41,7 +41,7 @@ export class NodeImage {
   compare(items: readonly Item[]): string | undefined {
     const groups = items.filter((item) => item.type === 'group')
     if (groups.length !== this.groups.size)
-      return `${groups.length} groups go on, but there are ${this.groups.size}`
+      return `the segment lists ${groups.length} groups, but the log before it has ${this.groups.size}`
     for (const { group, start } of groups) {
       const problem = this.#compareGroup(group, start)
       if (problem !== undefined) return problem
@@ -63,7 +63,7 @@ export class NodeImage {
         return this.#retire(item.group, item.kept)
       case 'group':
       case 'gone':
-        return `an item of type ${item.type} stands only in the first record of a segment`
+        return `an item of type ${item.type} is allowed only in the first record of a segment`
       default: {
         const group = this.groups.get(item.group)
         if (group === undefined) return `group ${item.group} does not exist`

@@ -216,14 +216,15 @@ function checkEnd(path: string, { end }: ReadSegment, isLast: boolean): void {
 function checkSeal(path: string, bytes: Buffer, end: WholeEnd, isLast: boolean): void {
   const seal = decodeSeal(bytes)
   if (seal === 'none') return
-  if (seal === 'damaged') throw corruptFile(path, sealOffset, 'the seal fails its checksum')
+  if (seal === 'damaged')
+    throw corruptFile(path, sealOffset, "the seal (the segment's end marker) fails its checksum")
   if (isLast) throw corruptFile(path, sealOffset, 'the segment is finished, but the next one is missing')
   if (seal === 'torn') return
   if (seal.crc !== end.crc || seal.endOffset !== end.offset) {
     throw corruptFile(
       path,
       end.offset,
-      `the records end here, but by the seal they end at offset ${seal.endOffset}`,
+      `the records end here, but the segment's end marker says offset ${seal.endOffset}`,
     )
   }
 }
@@ -256,7 +257,7 @@ async function cutTail(
   } finally {
     await file.close()
   }
-  logger.log('warn', 'the write-ahead log ended in an incomplete record, which was cut', {
+  logger.log('warn', 'discarded an incomplete record at the end of the write-ahead log', {
     file: path,
     offset,
     copy: copyPath,

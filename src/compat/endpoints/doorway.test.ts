@@ -66,7 +66,7 @@ describe('a door that other machines can reach', () => {
   const exposed = '[::ffff:127.0.0.1]'
 
   test('needs a certificate, as does any door of a cluster with a secret', () => {
-    expect(() => assertDoorsMayListen(exposure)).toThrow(/--etcd.*--door-cert/)
+    expect(() => assertDoorsMayListen(exposure)).toThrow(/--etcd.*--endpoint-cert/)
     expect(() => assertDoorsMayListen({ ...local, isSecured: true })).toThrow(/--zookeeper.*cluster secret/)
     expect(() => assertDoorsMayListen({ ...local, addresses: { etcd: '2379' } })).toThrow(/--etcd.*HOST:PORT/)
     for (const fine of [local, { ...exposure, hasTls: true }, { ...exposure, isInsecure: true }])

@@ -158,7 +158,7 @@ export class Doorway {
   #objection({ identity }: CallerOrigin, needsAccessControl: boolean): string | undefined {
     if (this.node.access.isEnabled) return undefined
     if (needsAccessControl)
-      return 'access control is off, and other machines can reach this address: switch it on (`althing access enable`), or start the node with --door-insecure'
+      return 'access control is off, and other machines can reach this address: switch it on (`althing access enable`), or start the node with --endpoint-insecure'
     if (identity?.kind === 'anonymous') return 'access control is off, so clients must present a certificate'
     return undefined
   }

@@ -174,7 +174,7 @@ test('access control is switched on only for a root who can sign in, and root st
   await own.operate('access.user.add', { name: 'root' })
   expect(await client.outcome(auth.enable, {})).toBe('9 etcdserver: root user does not have root role')
   await client.call(auth.userGrantRole, { name: 'root', role: 'root' })
-  expect(await client.outcome(auth.enable, {})).toMatch(/^9 .*nobody with the role root could sign in/)
+  expect(await client.outcome(auth.enable, {})).toMatch(/^9 .*no user with the role root who can sign in/)
   await client.call(auth.userChangePassword, { name: 'root', password })
   await client.call(auth.enable, {})
   expect(await own.operate('access.status')).toMatchObject({ isEnabled: true, tokens: 0 })

@@ -320,7 +320,7 @@ function withoutOutcome(error: AlthingError): AlthingError {
 function overloaded({ repetition }: EtcdCall<unknown>): AlthingError {
   return new AlthingError(
     'overloaded',
-    `more than ${callsMax} calls, or ${bytesMax} bytes of their requests, wait for the servers`,
+    `more than ${callsMax} calls, or ${bytesMax} bytes of requests, are already waiting for etcd; retry later`,
     { details: { limit: callsMax }, ...(repetition === 'read' ? {} : { outcome: 'none' as const }) },
   )
 }

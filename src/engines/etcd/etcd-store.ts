@@ -193,7 +193,7 @@ export class EtcdStore extends CommandStore implements Store {
           compactRevision: await this.#compact(mutation.revision, options),
         }
       case 'closeSession':
-        throw invalidArgument('type', mutation.type, 'a mutation that etcd knows')
+        throw invalidArgument('type', mutation.type, 'a mutation type that etcd supports')
     }
   }
 

@@ -323,7 +323,7 @@ function endedBy(endpoint: Endpoint): AlthingError {
 }
 
 function watchEventOf({ type, kv, prevKv }: EtcdEvent): WatchEvent {
-  if (kv === undefined) throw new AlthingError('corrupt', 'an event of etcd has no key')
+  if (kv === undefined) throw new AlthingError('corrupt', 'etcd sent a watch event without a key')
   const previous = { previous: prevKv }
   return type === eventType.delete
     ? { type: 'delete', key: kv.key, modRevision: kv.modRevision, ...previous }

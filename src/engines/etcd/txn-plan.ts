@@ -117,7 +117,7 @@ function replyOf(
 }
 
 function unexpected(what: string): AlthingError {
-  return new AlthingError('internal', `etcd's answer to a transaction has ${what}, which was not asked for`, {
+  return new AlthingError('internal', `unexpected reply from etcd to a transaction: it has ${what}`, {
     outcome: 'unknown',
   })
 }

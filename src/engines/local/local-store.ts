@@ -247,7 +247,7 @@ export class LocalStore extends CommandStore implements Store {
   async openLog(): Promise<Log> {
     if (this.#closing !== undefined) throw closedError()
     if (this.#loadTopics === undefined)
-      throw refusal('missing-guarantee', 'this store was made without topics')
+      throw refusal('missing-guarantee', 'this store was opened without support for topics')
     this.#topics ??= this.#loadTopics().catch((error: unknown) => {
       this.#topics = undefined
       throw error
@@ -259,7 +259,8 @@ export class LocalStore extends CommandStore implements Store {
 
   async openBlobs(): Promise<Blobs> {
     if (this.#closing !== undefined) throw closedError()
-    if (this.#loadBlobs === undefined) throw refusal('missing-guarantee', 'this store was made without blobs')
+    if (this.#loadBlobs === undefined)
+      throw refusal('missing-guarantee', 'this store was opened without support for blobs')
     this.#blobs ??= this.#loadBlobs().catch((error: unknown) => {
       this.#blobs = undefined
       throw error

@@ -37,7 +37,7 @@ export function refusedFlowControl({ type, error }: NatsStatus, stream: string):
   if (type !== 'error' || root !== '$JS' || kind !== 'FC' || !rest.includes(stream)) return undefined
   return new AlthingError(
     'permission-denied',
-    `the user may not publish on '$JS.FC.>': without this right NATS stops sending the stream ${stream} after some megabytes`,
+    `the NATS user may not publish on '$JS.FC.>': without this permission, NATS stops delivering the stream ${stream} after a few megabytes`,
     { outcome: 'none', cause: error, details: { subject: '$JS.FC.>', stream } },
   )
 }

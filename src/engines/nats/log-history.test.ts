@@ -72,7 +72,7 @@ describe('the history of a log', () => {
       await expect(lab.open({ timeoutMs: 2_000 })).rejects.toMatchObject({
         code: 'unavailable',
         outcome: 'none',
-        message: expect.stringContaining('no snapshot reaches'),
+        message: expect.stringContaining('no snapshot covers'),
       })
     })
   })

@@ -56,7 +56,7 @@ export function decodeMessage(data: Uint8Array): WriterMessage | undefined {
   if (data[2] !== format) {
     throw refusal(
       'incompatible-peer',
-      `the log has a message of format ${String(data[2])}, but this program reads format ${format}: a later version of the program writes to this store`,
+      `the NATS stream has a message of format ${String(data[2])}, but this release reads format ${format}: a newer Althing writes to this store, so upgrade this process`,
     )
   }
   const input = new BinaryReader(data.subarray(3), 'a message of the log')

@@ -90,7 +90,7 @@ export class LogReader {
   wentBack(sequence: number): void {
     this.fail(
       corrupt(
-        `the log has gone back to message ${sequence}, though message ${this.sequence} had been read: the server has lost what it had acknowledged. Open the store anew to go on with what is left`,
+        `the NATS stream has gone back to message ${sequence} after message ${this.sequence} was read: the server has lost acknowledged writes. Reopen the store to continue with the remaining data`,
         { sequence, applied: this.sequence },
       ),
     )
@@ -118,7 +118,7 @@ export class LogReader {
     this.#identity ??= identity
     if (identity === this.#identity) return
     throw corrupt(
-      `the log is another (${identity}) than was read before (${this.#identity}): it was removed and made anew. Open the store anew to go on with that`,
+      `the NATS stream was deleted and recreated (it is now ${identity}, and was ${this.#identity}). Reopen the store to use the new stream`,
       { identity, before: this.#identity },
     )
   }
@@ -130,7 +130,7 @@ export class LogReader {
     if (manifest === undefined) {
       throw new AlthingError(
         'unavailable',
-        `the log begins with message ${first}, and no snapshot reaches up to it`,
+        `the NATS stream begins at message ${first}, and no snapshot covers the earlier messages`,
         { details: { first } },
       )
     }
@@ -189,8 +189,8 @@ export class LogReader {
   #missing(sequence: number): AlthingError {
     this.#gaps++
     if (this.#gaps <= gapsMax)
-      return new AlthingError('unavailable', `message ${sequence} of the log did not come`)
-    return corrupt(`the log has lost message ${sequence}, and goes on after it: what it said is not known`, {
+      return new AlthingError('unavailable', `message ${sequence} of the NATS stream was not delivered`)
+    return corrupt(`the NATS stream has lost message ${sequence}, so later messages cannot be applied`, {
       sequence,
     })
   }
@@ -199,7 +199,7 @@ export class LogReader {
     if (message.timeMs === last.timeMs && crc32(message.data) === last.checksum) return
     this.fail(
       corrupt(
-        `message ${last.sequence} of the log is not what it was when it was read: the server has lost what it had acknowledged. Open the store anew to go on with what is left`,
+        `message ${last.sequence} of the NATS stream has changed since it was read: the server has lost acknowledged writes. Reopen the store to continue with the remaining data`,
         { sequence: last.sequence },
       ),
     )

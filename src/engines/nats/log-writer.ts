@@ -135,13 +135,13 @@ export class LogWriter {
     if (bytes > bytesMax)
       return refusal(
         'too-large',
-        `the command takes ${bytes} bytes, but a message of the log at most ${bytesMax}`,
+        `the command has ${bytes} bytes, which exceeds the NATS message limit of ${bytesMax}`,
         { bytes, limit: bytesMax },
       )
     if (this.#queue.length < queuedItemsMax && this.#queuedBytes + bytes <= queuedBytesMax) return undefined
     return refusal(
       'overloaded',
-      `${this.#queue.length} calls of ${this.#queuedBytes} bytes wait for the log already`,
+      `${this.#queue.length} calls (${this.#queuedBytes} bytes) are already waiting to be written to NATS; retry later`,
     )
   }
 

@@ -73,7 +73,8 @@ export async function restoreMachine(
     if (modelChunk !== undefined) await runInSlices(world, reader.add(modelChunk), always)
   }
   const { position } = content
-  if (position?.sequence !== manifest.sequence) throw corrupt(manifest, 'is of another message')
+  if (position?.sequence !== manifest.sequence)
+    throw corrupt(manifest, 'does not match its log sequence number')
   await runInSlices(world, machine.model.adopting(reader), always)
   machine.adopt(position, content.terms)
   const { hash, sessionsHash } = machine.model.stateHash()
@@ -82,7 +83,8 @@ export async function restoreMachine(
       manifest,
       `has the hash ${hash}/${sessionsHash}, not ${manifest.hash}/${manifest.sessionsHash}`,
     )
-  if (content.terms.length !== machine.model.leaseCount) throw corrupt(manifest, 'has leases without a time')
+  if (content.terms.length !== machine.model.leaseCount)
+    throw corrupt(manifest, 'has leases without a timestamp')
 }
 
 class Content {

@@ -122,7 +122,9 @@ export class NatsConsumer {
   #heard(): void {
     this.#timer?.cancel()
     this.#timer = this.#options.world.timers.after(silenceMsMax, () => {
-      this.end(new AlthingError('unavailable', 'nothing was heard of the log for too long'))
+      this.end(
+        new AlthingError('unavailable', 'the NATS stream has sent no messages or heartbeats for too long'),
+      )
       this.#options.silent()
     })
   }
@@ -151,5 +153,5 @@ function placeOf(
 }
 
 function lostMessage(): AlthingError {
-  return new AlthingError('unavailable', 'a message of the log was lost on the way')
+  return new AlthingError('unavailable', 'a message from the NATS stream was lost in transit')
 }

@@ -97,7 +97,7 @@ export interface StreamInfo {
 }
 
 const version = '3.3.1'
-const neededFor = 'the engine of NATS'
+const neededFor = 'the NATS engine'
 
 export async function loadTransport(): Promise<NatsTransport> {
   return await loadOptionalPackage<NatsTransport>(

@@ -69,7 +69,7 @@ async function prepare(
   if (wrong.length === 0) return found
   throw refusal(
     'incompatible-peer',
-    `the stream ${wanted.name} cannot carry a store: ${wrong.map((name) => `${name} is ${JSON.stringify(config[name])}`).join(', ')}`,
+    `the stream ${wanted.name} cannot host a store: ${wrong.map((name) => `${name} is ${JSON.stringify(config[name])}`).join(', ')}`,
     { stream: wanted.name, wrong },
   )
 }
@@ -97,7 +97,7 @@ async function made(manager: JetStreamManager, create: boolean, wanted: WantedSt
     if (failure.details?.['code'] === boundRequired) {
       throw new AlthingError(
         'incompatible-peer',
-        `this account of NATS wants a bound on every stream (max_bytes), and only you can know it: make the stream ${wanted.name} yourself, with the subjects ${wanted.subjects.join(', ')}, discard 'new' and the max_bytes you want`,
+        `this NATS account requires a size limit (max_bytes) on every stream: create the stream ${wanted.name} yourself, with the subjects ${wanted.subjects.join(', ')}, discard 'new' and the max_bytes you want`,
         { outcome: 'none', cause: error, details: { stream: wanted.name, subjects: wanted.subjects } },
       )
     }

@@ -70,7 +70,10 @@ export class SnapshotKeeper {
       .then(() => this.#save(kept))
       .catch((error: unknown) => {
         const { code, message } = asAlthingError(error)
-        this.#options.world.logger.log('warn', 'a snapshot of the store could not be made', { code, message })
+        this.#options.world.logger.log('warn', 'could not save a snapshot of the store to NATS', {
+          code,
+          message,
+        })
         return false
       })
       .finally(() => {

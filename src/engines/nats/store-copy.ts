@@ -131,7 +131,8 @@ export class StoreCopy {
 
   /** What is in the way at present. */
   get trouble(): AlthingError | undefined {
-    if (!this.#log.isConnected) return new AlthingError('unavailable', 'there is no connection to the log')
+    if (!this.#log.isConnected)
+      return new AlthingError('unavailable', "there is no connection to the store's NATS stream")
     return this.#reader.lastError
   }
 
@@ -241,10 +242,14 @@ export class StoreCopy {
       following: () => this.#writer.resume(),
       failed: (error) => {
         this.#failure = error
-        this.#world.logger.log('error', 'the store is of no use any more', {
-          code: error.code,
-          message: error.message,
-        })
+        this.#world.logger.log(
+          'error',
+          'the NATS store has failed, and rejects all calls until it is reopened',
+          {
+            code: error.code,
+            message: error.message,
+          },
+        )
         this.#stop(error)
         this.#onFailed(error)
       },

@@ -49,7 +49,7 @@ export function tlsOf(
     throw invalidArgument(
       'secret',
       'given',
-      'absent where `tls` is given: connections are secured by one of the two',
+      'omitted when `tls` is set: use only one of them to secure connections',
     )
   if (secret !== undefined) return { secret }
   if (tls !== undefined) return tls
@@ -89,7 +89,7 @@ function readPem(field: string, file: string): string {
 /** `names`: where these were given, for messages. */
 function shownBy({ token, user, password }: ClientSecurity, names = fields): Credentials | undefined {
   if (token !== undefined && (user !== undefined || password !== undefined))
-    throw invalidArgument(names.token, 'given', `absent where ${names.user} or ${names.password} is given`)
+    throw invalidArgument(names.token, 'given', `omitted when ${names.user} or ${names.password} is set`)
   if (user === undefined && password !== undefined)
     throw invalidArgument(names.user, 'absent', `given together with ${names.password}`)
   if (user !== undefined && password === undefined)

@@ -14,8 +14,8 @@ export function etcdSecurityOf(
   env: Environment = process.env,
 ): Pick<EtcdStoreOptions, 'tls' | 'user'> {
   if (options.token !== undefined)
-    throw invalidArgument('token', 'given', 'absent: etcd takes `user` and `password`')
-  if (options.secret !== undefined) throw invalidArgument('secret', 'given', 'absent: etcd takes `tls`')
+    throw invalidArgument('token', 'given', 'omitted: etcd takes `user` and `password`')
+  if (options.secret !== undefined) throw invalidArgument('secret', 'given', 'omitted: etcd takes `tls`')
   // What is there for a cluster beside it says nothing to an etcd.
   const known = {
     ...env,

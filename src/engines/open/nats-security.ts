@@ -13,7 +13,7 @@ export function natsSecurityOf(
   options: ClientSecurity,
   env: Environment = process.env,
 ): Readonly<Record<string, unknown>> {
-  if (options.secret !== undefined) throw invalidArgument('secret', 'given', 'absent: NATS takes `tls`')
+  if (options.secret !== undefined) throw invalidArgument('secret', 'given', 'omitted: NATS takes `tls`')
   // A secret that is there for a cluster beside it says nothing to NATS.
   const known = { ...env, ALTHING_SECRET: undefined, ALTHING_SECRET_FILE: undefined }
   const tls = tlsOf(options, known)

@@ -92,13 +92,13 @@ export function engineKindOf(url: string): EngineKind {
     throw invalidArgument(
       'url',
       withoutCredentials(url),
-      'that of a store: ZooKeeper is no engine. Copy its tree with `althing migrate zookeeper://HOST:PORT althing://HOST:PORT`, then open the new store and use `althing.tree`',
+      'the URL of a store: ZooKeeper is not a supported engine. Copy its tree with `althing migrate zookeeper://HOST:PORT althing://HOST:PORT`, then open the new store and use `althing.tree`',
     )
   if (typeof url !== 'string' || !isKafkaUrl(url)) throw invalidUrl(url)
   throw invalidArgument(
     'url',
     withoutCredentials(url),
-    "that of a store: Kafka keeps only topics. Pair it with one, as in open('file:./data', { log: 'kafka://HOST:PORT' })",
+    "the URL of a store: Kafka keeps only topics. Pair it with one, as in open('file:./data', { log: 'kafka://HOST:PORT' })",
   )
 }
 
@@ -237,7 +237,11 @@ function worldOf(options: EngineOptions): World {
   const { world, secret, tls } = options
   if (world === undefined) return quietWorld('.', { tls: tlsOf(options) })
   if (secret === undefined && tls === undefined) return world
-  throw invalidArgument('world', 'given', 'absent where `secret` or `tls` is given: the world has its own')
+  throw invalidArgument(
+    'world',
+    'given',
+    'omitted when `secret` or `tls` is set: a custom world has its own TLS settings',
+  )
 }
 
 /** An application's own world: only what is wrong is worth a line in its log. */

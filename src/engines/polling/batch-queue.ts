@@ -195,7 +195,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
   #overloaded(): AlthingError {
     return new AlthingError(
       'overloaded',
-      `more than ${waitingMax} requests, or ${waitingBytesMax} bytes of them, wait for the server`,
+      `more than ${waitingMax} requests, or ${waitingBytesMax} bytes of requests, are already waiting for the server; retry later`,
       { details: { limit: waitingMax }, ...(this.#options.isMutation ? { outcome: 'none' as const } : {}) },
     )
   }

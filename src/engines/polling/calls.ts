@@ -25,7 +25,7 @@ export class Attempt {
   }
 
   /** Nobody waits for it any more. What was sent may be carried out all the same; what was not never is. */
-  abandon(why = 'nobody waits for the answer any more'): void {
+  abandon(why = 'the call was abandoned before the server replied'): void {
     if (this.#reason !== undefined) return
     this.#reason = new Error(why)
     this.#reject?.(this.#reason)

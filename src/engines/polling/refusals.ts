@@ -18,6 +18,6 @@ export function refusalError(name: string, first = 0, second = 0): AlthingError 
         { limit: first },
       )
     default:
-      return refusal('internal', `the server refuses with an unknown reason: ${name}`)
+      return refusal('internal', `the server rejected the request for an unknown reason: ${name}`)
   }
 }

@@ -113,7 +113,7 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
     this.#echoTimer = this.#parts.calls.world.timers.after(echoMsMax, () => {
       this.#lastError = new AlthingError(
         'unavailable',
-        'the server passes nothing on over this connection; a pooler before it must keep sessions (pool_mode = session)',
+        'the server delivers no notifications on this connection; a connection pooler must use session pooling (pool_mode = session)',
       )
       this.#lost()
       this.#listener.distrust()

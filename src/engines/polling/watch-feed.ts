@@ -267,10 +267,14 @@ export class WatchFeed {
     const hasLost = this.#line.move(epoch, lostAfter)
     if (lostAfter === undefined) return
     if (hasLost)
-      this.#world.logger.log('warn', 'the server has lost changes that were acknowledged or told', {
-        store: this.#storeName,
-        lostAfter,
-      })
+      this.#world.logger.log(
+        'warn',
+        'the server has lost changes that were already acknowledged or delivered to watchers',
+        {
+          store: this.#storeName,
+          lostAfter,
+        },
+      )
     for (const watch of this.#watches) watch.historyLost(lostAfter)
     this.#published = Math.min(this.#published, lostAfter)
     this.#isWoken = true

@@ -56,7 +56,7 @@ export async function loadPostgresLibrary(): Promise<Library> {
   return await loadOptionalPackage<Library>(
     'pg',
     '8.23.1',
-    'the engine of PostgreSQL',
+    'the PostgreSQL engine',
     async () => (await import('pg')) as unknown as Library,
   )
 }

@@ -1,5 +1,6 @@
 import { withoutCredentials } from '../../core/base/url-text.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkPollingOptions, type CheckedPollingOptions, type PollingOptions } from '../polling/options.ts'
 import type { PostgresConfig, PostgresPool } from './library.ts'
@@ -21,6 +22,8 @@ export interface PostgresStoreOptions extends PollingOptions {
   readonly migrate?: boolean
   /** Connections at most (default 6; 3..100). For `url` and `config`. */
   readonly connectionsMax?: number
+  /** Size of the connection pool, from 3 to 100. Ignored with `pool`. Default: 6. */
+  readonly maxConnections?: number
   /** Statements are prepared once a connection (default true). Not with a pooler that gives each statement another session and does not know prepared ones. */
   readonly prepare?: boolean
 }
@@ -56,14 +59,15 @@ function sourceOf(
   timeoutMs: number,
   isPooled: boolean,
 ): CheckedOptions['source'] {
-  const { pool, config, connectionsMax = 6 } = options
+  const { pool, config, connectionsMax = 6 } = resolveAliases(options, { maxConnections: 'connectionsMax' })
   if (pool !== undefined) {
     const max = pool.options?.max
     if (max !== undefined && max < connectionsMin)
       throw invalidArgument('pool', `a pool of ${max}`, `one of at least ${connectionsMin} connections`)
     return { pool }
   }
-  wholeNumber('connectionsMax', connectionsMax, connectionsMin, 100)
+  const field = options.connectionsMax === undefined ? 'maxConnections' : 'connectionsMax'
+  wholeNumber(field, connectionsMax, connectionsMin, 100)
   const settings = {
     // A statement that nobody waits for any more ends in the server too.
     statement_timeout: Math.round(timeoutMs * 2),

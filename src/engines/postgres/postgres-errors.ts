@@ -82,6 +82,6 @@ export function isOfNames(error: unknown): boolean {
 export function standbyError(): AlthingError {
   return refusal(
     'unavailable',
-    'this server is a standby or read-only (pg_is_in_recovery, transaction_read_only), and may not have the newest: connect to the primary',
+    'this server is a standby or read-only (pg_is_in_recovery, transaction_read_only), and may have stale data: connect to the primary',
   )
 }

@@ -82,5 +82,5 @@ function durabilityOf(settings: Row): StoreCapabilities['durability'] {
 }
 
 function unfit(why: string): AlthingError {
-  return refusal('incompatible-peer', `this PostgreSQL server cannot carry a store: ${why}`)
+  return refusal('incompatible-peer', `this PostgreSQL server cannot host a store: ${why}`)
 }

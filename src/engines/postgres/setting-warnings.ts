@@ -10,7 +10,7 @@ const honoured: ReadonlySet<string> = new Set([
 ])
 
 const replacements: ReadonlyMap<string, string> = new Map([
-  ['connection_limit', 'the option connectionsMax'],
+  ['connection_limit', 'the option maxConnections'],
   ['connect_timeout', 'the option timeout'],
   ['pool_timeout', 'the option timeout'],
   ['socket_timeout', 'the option timeout'],
@@ -18,12 +18,13 @@ const replacements: ReadonlyMap<string, string> = new Map([
   ['sslidentity', 'sslcert and sslkey'],
   ['channel_binding', 'config.enableChannelBinding'],
   ['schema', 'the option schema'],
+  ['maxConnections', "the pool's max"],
   ['connectionsMax', "the pool's max"],
 ])
 
 /** Applications reuse a URL that was written for another client, such as Prisma. Logs no values: they may be secret. */
 export function warnOfSettings(logger: Logger, options: PostgresStoreOptions): void {
-  const { url, config, pool, schema, connectionsMax } = options
+  const { url, config, pool, schema, connectionsMax, maxConnections } = options
   const text = url ?? config?.['connectionString']
   const parameters = new URLSearchParams(typeof text === 'string' ? /\?([^#]*)/.exec(text)?.[1] : '')
   if (url !== undefined && schema === undefined && parameters.get('schema') === 'public')
@@ -37,6 +38,7 @@ export function warnOfSettings(logger: Logger, options: PostgresStoreOptions): v
   if (url !== undefined || schema !== undefined) parameters.delete('schema')
   const unused = [...parameters.keys()].filter((name) => !honoured.has(name))
   if (pool !== undefined && connectionsMax !== undefined) unused.push('connectionsMax')
+  if (pool !== undefined && maxConnections !== undefined) unused.push('maxConnections')
   if (unused.length === 0) return
   const hinted = unused.map((name) =>
     replacements.has(name) ? `${name} (use ${replacements.get(name)})` : name,

@@ -144,6 +144,6 @@ export function assertSameRun(before: string, now: string): void {
   if (before === now) return
   throw new AlthingError(
     'unavailable',
-    'another server, or the same one started anew, answers than a moment ago',
+    'the Redis server restarted or failed over while changes were being read',
   )
 }

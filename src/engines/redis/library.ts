@@ -35,7 +35,7 @@ export async function loadRedisLibrary(): Promise<Library> {
   return await loadOptionalPackage<Library>(
     'ioredis',
     '6.0.0',
-    'the engine of Redis',
+    'the Redis engine',
     async () => (await import('ioredis')) as unknown as Library,
   )
 }

@@ -61,9 +61,13 @@ export async function connectRedis(
     if (found.layout !== layoutVersion) throw ofAnotherProgram(checked, found.layout)
     if (clusterError !== undefined && found.founding.partitions > 1) throw clusterError
     if (founding.isGuarded)
-      world.logger.log('warn', 'a full server may evict the whole store: keep nothing in it that must last', {
-        'maxmemory-policy': settings.evictionPolicy,
-      })
+      world.logger.log(
+        'warn',
+        "a full server may evict the whole store: set 'maxmemory-policy noeviction', or store only disposable data",
+        {
+          'maxmemory-policy': settings.evictionPolicy,
+        },
+      )
     return storeOn({ world, checked, server, connection, adapters }, found)
   } catch (error) {
     await connection.close()
@@ -166,7 +170,7 @@ async function inspect({ world, checked, server, connection }: Opening, partitio
     if (isWeaker || !['none', evictedKeys(server.settings)].includes(evictedKeys(settings)))
       world.logger.log(
         'error',
-        'the server does not keep any more what it kept when the store was opened: acknowledged writes may be lost',
+        'the Redis server is less durable than when the store was opened: acknowledged writes may be lost',
         { store, settings },
       )
     if (Number(await link.command('hget', [checked.place.keys[0] as string, 'partitions'])) !== partitions)

@@ -78,9 +78,13 @@ export class RangeReader {
     } catch (error) {
       // Who asked for the newest did not choose the revision: a newer one does as well.
       if (isOlder || !isAlthingError(error) || error.code !== 'compacted') throw error
-      throw new AlthingError('unavailable', 'what was being read was compacted away meanwhile', {
-        cause: error,
-      })
+      throw new AlthingError(
+        'unavailable',
+        'the revision was compacted while it was being read; retry the read',
+        {
+          cause: error,
+        },
+      )
     }
   }
 

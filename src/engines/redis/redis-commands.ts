@@ -247,7 +247,7 @@ export function refusalOf(name: string, first = 0, second = 0): Error {
     case 'no-space':
       return refusal(
         'no-space',
-        'the memory of the server is full (maxmemory): delete keys, compact, or give it more',
+        'the memory of the server is full (maxmemory): delete keys, compact, or raise maxmemory',
       )
     default:
       return refusalError(name, first, second)

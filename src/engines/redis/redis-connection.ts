@@ -172,13 +172,19 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   async #lost(cause: unknown): Promise<AlthingError> {
     const { world, place, mayBeginAnew } = this.#options
     if (!mayBeginAnew) {
-      const message = `the store '${place.name}' that was opened here is not on the server any more, although the server was to keep all that it acknowledged: it was removed, or an older state was put in its place. Nothing was done. Open the store anew to begin again, and restart who holds rights from it`
+      const message = `the store '${place.name}' is no longer on the Redis server: it was deleted, or replaced by an older state. The call had no effect. Reopen the store, and restart every process that holds its locks or leases`
       return new AlthingError('corrupt', message, { cause, outcome: 'none' })
     }
     const before = this.#identity
     await this.found()
     if (this.#identity !== before)
-      world.logger.log('warn', 'the server has lost the store: it begins anew', { store: place.name })
-    return new AlthingError('unavailable', 'the server had lost the store', { cause, outcome: 'none' })
+      world.logger.log('warn', 'the server has lost the store: starting again with an empty one', {
+        store: place.name,
+      })
+    return new AlthingError(
+      'unavailable',
+      "the Redis server lost the store's data, and an empty store was created",
+      { cause, outcome: 'none' },
+    )
   }
 }

@@ -158,5 +158,5 @@ function fieldsOf(info: string): ReadonlyMap<string, string> {
 }
 
 function unfit(why: string): AlthingError {
-  return refusal('incompatible-peer', `this server cannot carry a store: ${why}`)
+  return refusal('incompatible-peer', `this server cannot host a store: ${why}`)
 }

@@ -45,7 +45,7 @@ export async function* readBackup(
       yield part
     }
     const rest = await bytes.take(1)
-    if (rest.byteLength > 0) throw scan.corrupt('goes on after its end')
+    if (rest.byteLength > 0) throw scan.corrupt('unexpected data after the end of the backup')
   } finally {
     await bytes.close()
   }
@@ -77,7 +77,7 @@ class BackupScan {
 
   head(head: Buffer): void {
     if (head.length < backupHeadBytes || head.toString('latin1', 0, 8) !== backupMagic)
-      throw this.corrupt('this is no backup of Althing')
+      throw this.corrupt('this is not an Althing backup')
     const version = head.readUInt32LE(8)
     const newest = Math.max(...this.#sections.map(({ format }) => format))
     if (version < oldestFormat || version > newest) {
@@ -91,14 +91,15 @@ class BackupScan {
   }
 
   dataLength(head: Buffer): number {
-    if (head.length < blockHeadBytes) throw this.corrupt('the backup ends here, before its end: it is torn')
+    if (head.length < blockHeadBytes) throw this.corrupt('the backup is truncated')
     const length = head.readUInt32LE(0)
-    if (length > blockBytesMax) throw this.corrupt(`a block is said to have ${length} bytes`)
+    if (length > blockBytesMax) throw this.corrupt(`a block has an invalid length of ${length} bytes`)
     return length
   }
 
   block(head: Buffer, data: Buffer): BackupPart {
-    if (data.length < head.readUInt32LE(0)) throw this.corrupt('the backup ends within a block: it is torn')
+    if (data.length < head.readUInt32LE(0))
+      throw this.corrupt('the backup is truncated in the middle of a block')
     const kind = head.readUInt8(4)
     const checksum = blockChecksum(this.#number, kind, data, this.#checksum)
     if (checksum !== head.readUInt32LE(5)) throw this.corrupt('a block fails its checksum')
@@ -113,7 +114,7 @@ class BackupScan {
   }
 
   #part(kind: number, data: Buffer): BackupPart {
-    if (!this.#mayCome(kind)) throw this.corrupt(`a block of kind ${kind} may not stand here`)
+    if (!this.#mayCome(kind)) throw this.corrupt(`unexpected block of kind ${kind}`)
     const section = this.#sections.find(({ code }) => code === kind)
     if (section !== undefined) {
       this.#groups++
@@ -173,7 +174,7 @@ class BackupScan {
     } catch {
       // Said below.
     }
-    if (typeof value !== 'object' || value === null) throw this.corrupt('a block is no JSON object')
+    if (typeof value !== 'object' || value === null) throw this.corrupt('a block is not a JSON object')
     return value as T
   }
 }

@@ -41,7 +41,7 @@ export async function endBackup(node: CalledNode, id: number): Promise<void> {
 }
 
 export function unreadable(part: string, cause: AlthingError): AlthingError {
-  const advice = 'Try again. If its copies are lost for good, --serializable saves what is left'
+  const advice = 'Try again. If its replicas are permanently lost, --serializable saves what is left'
   const problem = `${part} cannot be read: ${cause.message}. ${advice}`
   return new AlthingError(cause.code, problem, { cause })
 }

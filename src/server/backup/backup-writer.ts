@@ -68,7 +68,7 @@ export class BackupWriter {
   }
 
   #openGroup(): { readonly digest: Hash; bytes: number } {
-    if (this.#group === undefined) throw new Error('data of a backup belongs to a group that was begun')
+    if (this.#group === undefined) throw new Error('backup data was written before its group was started')
     return this.#group
   }
 

@@ -133,7 +133,7 @@ async function* takeStore(
   try {
     if (first === undefined) yield writer.begin(manifestOf(begun, options), formatOf(begun))
     else if (first.origin.clusterId !== begun.origin.clusterId)
-      throw new AlthingError('incompatible-peer', 'the groups are not of one cluster')
+      throw new AlthingError('incompatible-peer', 'the groups to back up belong to different clusters')
     yield* section(writer, groupSection, group, chunks(), options)
   } finally {
     if (!staysOpen) await endBackup(node, begun.id)

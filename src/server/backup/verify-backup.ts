@@ -60,12 +60,11 @@ export async function verifyBackup(
       if (open === undefined)
         throw new AlthingError(
           'incompatible-peer',
-          `${name} has a section (${part.type}) that no block reads`,
+          `${name} has a section (${part.type}) that this release cannot read`,
         )
     }
   }
-  if (manifest === undefined || end === undefined)
-    throw new AlthingError('corrupt', `${name} ends before its end`)
+  if (manifest === undefined || end === undefined) throw new AlthingError('corrupt', `${name} is truncated`)
   const own = groups.find(({ group }) => group === 1)
   const backup = { manifest, groups, end, scratch } as Partial<VerifiedBackup> as VerifiedBackup
   for (const each of checks) Object.assign(backup, each.finish(own))
@@ -108,7 +107,7 @@ function checkStore(
       const { revision, current } = state.keys
       if (revision !== head.revision || current.size !== head.keys)
         throw new Error(
-          `it has revision ${revision} and ${current.size} keys, not ${head.revision} and ${head.keys}`,
+          `the restored store has revision ${revision} and ${current.size} keys, not ${head.revision} and ${head.keys}`,
         )
       found.push({ ...head, bytes, state })
     },

@@ -29,7 +29,7 @@ describe('the examination of any store', () => {
       expect(told).toContain('warning: acknowledged writes are in memory only')
       const refused = told.filter((each) => each.includes('which the store does not guarantee'))
       expect(refused).toEqual([])
-      expect(told).toContain('ok: leases end by the clock of the engine')
+      expect(told).toContain("ok: leases expire by the server's clock")
       expect(told.filter((each) => /^ok: (reads|writes) are answered in /.test(each))).toHaveLength(2)
       expect((await store.range({ key: '\u0001', end: null })).count).toBe(0)
     })

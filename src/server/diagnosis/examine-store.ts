@@ -61,11 +61,11 @@ function described(capabilities: StoreCapabilities): Finding[] {
   const limits = limitsOf(capabilities)
   const clock =
     capabilities.timeAuthority === 'server'
-      ? ok('clock', 'leases end by the clock of the engine')
+      ? ok('clock', "leases expire by the server's clock")
       : warning(
           'clock',
-          'leases end by the clocks of the programs: a clock that is ahead ends the leases of others',
-          'keep the clocks much closer together than your shortest ttl',
+          "leases expire by the clients' clocks: a clock that is ahead expires the leases of other clients early",
+          'keep the clock skew far below your shortest TTL',
         )
   const step = Math.max(limits.leaseTtlMsMin, capabilities.leaseTtlStepMs ?? 0)
   return [

@@ -42,7 +42,7 @@ function noMajority({ name, forMs, voters, silent, inSync }: TroubledGroup): Fin
   const message =
     inSync === undefined
       ? `group ${name} has no majority: ${answering} of its ${voters.length} voters answer`
-      : `group ${name} has too few copies in sync that answer`
+      : `group ${name} has too few reachable in-sync replicas`
   const some = inSync === undefined && missing < silentVoters.length ? `${missing} of ` : ''
   const hint = familyOf(name)?.hint
   const advice =
@@ -54,19 +54,19 @@ function noMajority({ name, forMs, voters, silent, inSync }: TroubledGroup): Fin
 }
 
 function fewCopies({ name, forMs, members, silent, wanted }: TroubledGroup): Finding {
-  const message = `group ${name} has ${members.length} of ${wanted} copies, on ${nodes(members)}`
+  const message = `group ${name} has ${members.length} of ${wanted} replicas, on ${nodes(members)}`
   const advice =
     silent.length === 0
-      ? 'wait: a member without a copy gets one as soon as it can. If there is none, add a member'
+      ? 'wait: the cluster adds a replica on a member that has none. If there is no such member, add a member'
       : `start ${nodes(silent)}, or replace it. Until then the group survives fewer failures`
   return warning('groups', message, advice, { subject: name, forMs, command })
 }
 
 function moving({ name, forMs, members, voters, silent }: TroubledGroup): Finding {
-  const message = `the copies of group ${name} are still moving: they are on ${nodes(voters)}, and belong on ${nodes(members)}`
+  const message = `the replicas of group ${name} are still moving: they are on ${nodes(voters)}, and belong on ${nodes(members)}`
   const advice =
     silent.length === 0
-      ? 'wait: a large copy takes time. If it takes too long, check the network between these nodes and their logs'
+      ? 'wait: a large replica takes time to move. If it takes too long, check the network between these nodes and their logs'
       : `start ${nodes(silent)}: the move waits for it. If it is lost, replace it`
   return warning('groups', message, advice, { subject: name, forMs, command })
 }
@@ -81,7 +81,7 @@ function leaderlessFindings(members: readonly MemberAnswer[], except: ReadonlySe
       const those = answering.filter(({ operations }) => operations?.leaderless.includes(name) === true)
       const message = `group ${name} has no leader, as node ${those.map(({ id }) => id).join(', ')} says`
       const advice =
-        'wait a second or two for an election. Most of its copies must answer, so start their nodes'
+        'wait a second or two for an election. A majority of its replicas must be reachable, so start their nodes'
       return problem('groups', message, advice, { subject: name, command })
     })
 }

@@ -31,7 +31,7 @@ export function guaranteeFindings(
   const atRisk = warning(
     'guarantees',
     `these start with a warning, since a crash or failover can lose acknowledged writes: ${names(warned)}`,
-    'check that their work can bear it, or change the set-up (docs/engines/README.md)',
+    'check that your application tolerates this, or change the set-up (docs/engines/README.md)',
   )
   return [
     ok('guarantees', `safe here: ${names(safe.filter((each) => !apart.includes(each)))}`),
@@ -52,10 +52,15 @@ function acceptedFindings(accepted: readonly AcceptedWeakness[], nowMs: number):
     const forMs = Math.max(0, nowMs - Math.min(...programs.map(({ sinceMs }) => sinceMs)))
     const who = programs.map(({ program }) => program).join('; ')
     const message = `${what} runs in ${programs.length} program${programs.length === 1 ? '' : 's'}: ${who}`
-    return warning('guarantees', message, 'check that their work can bear it, or choose another engine', {
-      subject: what,
-      forMs,
-    })
+    return warning(
+      'guarantees',
+      message,
+      'check that your application tolerates this, or choose another engine',
+      {
+        subject: what,
+        forMs,
+      },
+    )
   })
 }
 

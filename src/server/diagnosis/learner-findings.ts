@@ -27,5 +27,5 @@ export function learnerFindings(learner: MemberStatus, lastIndex: number): Findi
   if (learnerForMs <= catchUpMsMax) return [ok('learner', `${doing}: then it votes`, about)]
   const advice =
     'it is too slow for this load, or has a bad connection to the leader. Check its disk and network'
-  return [warning('learner', `${doing}: it does not get there`, advice, about)]
+  return [warning('learner', `${doing}: this is taking too long`, advice, about)]
 }

@@ -28,7 +28,7 @@ function accessFindings(members: readonly MemberAnswer[]): Finding[] {
     const why = operations?.access.auditProblem
     if (why === undefined) return []
     const message = `node ${id} cannot write its audit log: ${why}`
-    const advice = 'until it can, it refuses the calls of operators. Check its disk'
+    const advice = 'the node rejects admin operations until the log is writable. Check its disk'
     return [problem('audit', message, advice, { node: id })]
   })
   const isEnabled = known.some(({ operations }) => operations?.access.isEnabled === true)
@@ -46,15 +46,15 @@ function certificateFindings({ id, status }: MemberAnswer, nowMs: number): Findi
     const about = { node: id, subject: file }
     const name = `the certificate ${file} of node ${id}`
     if (leftMs >= certificateMsWarning)
-      return ok('certificates', `${name} holds for ${formatDurationMs(leftMs)}`, about)
+      return ok('certificates', `${name} is valid for ${formatDurationMs(leftMs)}`, about)
     const advice =
       'replace the file with a renewed one. New connections use it without a restart (docs/operations/security.md)'
     if (leftMs <= 0) {
-      const message = `${name} ended ${formatDurationMs(-leftMs)} ago: new connections fail`
+      const message = `${name} expired ${formatDurationMs(-leftMs)} ago: new connections fail`
       return problem('certificates', message, advice, about)
     }
     const judge = leftMs < certificateMsProblem ? problem : warning
-    return judge('certificates', `${name} ends in ${formatDurationMs(leftMs)}`, advice, about)
+    return judge('certificates', `${name} expires in ${formatDurationMs(leftMs)}`, advice, about)
   })
 }
 
@@ -100,15 +100,17 @@ function replicaFindings({ id, status }: MemberAnswer): Finding[] {
     ({ name, isSound, faulty, problem: why }): Finding[] => {
       const about = { node: id, subject: name }
       if (why !== undefined) {
-        const message = `node ${id} could not compare the copies of group ${name}: ${why}`
-        return [warning('replicas', message, 'it tries again. Check that every copy answers', about)]
+        const message = `node ${id} could not compare the replicas of group ${name}: ${why}`
+        return [
+          warning('replicas', message, 'the node will retry. Check that every replica is reachable', about),
+        ]
       }
       if (isSound) return []
       const where = faulty.length === 0 ? '' : `: node ${faulty.join(', ')} is wrong`
-      const message = `the copies of group ${name} differ${where}`
+      const message = `the replicas of group ${name} differ${where}`
       const advice =
         faulty.length === 0
-          ? 'no majority agrees. Back up each copy first, then compare again'
+          ? 'no majority agrees. Back up each replica first, then compare again'
           : 'that node has stopped: replace it (docs/operations/cluster.md)'
       const command = faulty.length === 0 ? 'althing check replicas' : `althing member replace ${faulty[0]}`
       return [problem('replicas', message, advice, { ...about, command })]
@@ -124,6 +126,6 @@ function soundFinding(members: readonly MemberAnswer[], nowMs: number): Finding[
   if (sound.length === 0) return []
   const groups = new Set(sound.map(({ group }) => group)).size
   const ageMs = Math.max(0, nowMs - Math.max(...sound.map(({ atMs }) => atMs)))
-  const what = groups === 1 ? 'the copies of one group' : `the copies of ${groups} groups`
+  const what = groups === 1 ? 'the replicas of one group' : `the replicas of ${groups} groups`
   return [ok('replicas', `${what} are the same; last compared ${formatDurationMs(ageMs)} ago`)]
 }

@@ -31,6 +31,6 @@ function wireFinding(members: readonly MemberAnswer[]): Finding[] {
   const list = old.map(({ id, protocol }) => `node ${id} version ${protocol}`).join(', ')
   const message = `messages between nodes: this version speaks ${peerVersion}, ${list}`
   const advice =
-    'upgrade those nodes. Until then, they are not monitored. Below version 2, you cannot change members and groups, set quotas or compare copies'
+    'upgrade those nodes. Until then, they are not monitored. Below version 2, you cannot change members and groups, set quotas or compare replicas'
   return [warning('version', message, advice, { subject: 'wire' })]
 }

@@ -25,7 +25,7 @@ export const errorAnswer = z
       outcome: z
         .enum(['none', 'unknown'])
         .optional()
-        .describe('whether what was to be changed may have been'),
+        .describe('whether the failed write took effect: `none` (no) or `unknown` (perhaps)'),
       details: z.record(z.string(), z.unknown()).optional(),
     }),
   })
@@ -35,11 +35,11 @@ const operationsStatus = z.object({
   store: z
     .object({
       bytes: whole,
-      historyBytes: whole.describe('the part of it that compaction can free'),
+      historyBytes: whole.describe('bytes of history that compaction can free'),
       quotaBytes: whole,
       state: z.enum(['ok', 'nearly-full', 'full']),
     })
-    .describe("the cluster's own store"),
+    .describe('size and quota of the default store'),
   crowded: z
     .array(
       z.object({
@@ -49,47 +49,49 @@ const operationsStatus = z.object({
         state: z.enum(['nearly-full', 'full']),
       }),
     )
-    .describe('other groups here that are nearly full or full'),
-  leaderless: z.array(z.string()).describe('other groups here without a leader, as far as this node knows'),
+    .describe('other groups on this node that are full or nearly full'),
+  leaderless: z.array(z.string()).describe('other groups on this node that have no known leader'),
   blocks: z
     .object({ blocks: z.number(), degraded: z.number(), unreadable: z.number() })
     .optional()
-    .describe('of files and blobs; only on the leader'),
+    .describe('health of the data blocks of files and blobs; reported only by the leader'),
   troubled: z
     .array(
       z.object({
         name: z.string(),
         trouble: z.enum(['no-majority', 'few-copies', 'moving']),
         forMs: z.number(),
-        members: z.array(whole).describe('where its copies belong'),
-        voters: z.array(whole).describe('who votes in it, as its leader reported last'),
-        silent: z.array(whole).describe('those of them that do not answer'),
-        wanted: whole.describe('copies that it could have'),
+        members: z.array(whole).describe("members that should hold the group's replicas"),
+        voters: z.array(whole).describe("the group's voters, as last reported by its leader"),
+        silent: z.array(whole).describe('members of the group that do not respond'),
+        wanted: whole.describe('target number of replicas'),
         inSync: z
           .array(whole)
           .optional()
-          .describe('of a primary-backup group or a chain: the copies that may lead'),
+          .describe('in-sync replicas of a primary-backup or chain group; only these can become leader'),
       }),
     )
     .optional()
-    .describe(
-      'groups of the cluster that need somebody to see to them, as its leader knows; empty elsewhere',
-    ),
-  activity: z.object({ reads: whole, writes: whole }).describe('of all groups, since the start'),
+    .describe("groups that need an operator's attention; empty except on the cluster's leader"),
+  activity: z
+    .object({ reads: whole, writes: whole })
+    .describe('reads and writes in all groups since the node started'),
   leadership: z
     .object({
       changesTotal: whole,
       changesLastHour: whole,
-      forMs: z.number().optional().describe('since the leader, or its absence, has been the same'),
+      forMs: z.number().optional().describe('milliseconds since the leader last changed or was lost'),
     })
-    .describe("of the cluster's own group, as this node sees it"),
+    .describe('leader changes of the default store, as seen by this node'),
   disk: z.object({ freeBytes: z.number().optional(), isLow: z.boolean() }),
   watchers: z
     .object({ setAside: whole, setAsideTotal: whole, resyncsTotal: whole })
-    .describe('clients that do not read what they watch, now and since the start'),
-  isEligible: z.boolean().describe('may lead: not while it drains, or while its disk is full or slow'),
-  hindrances: z.array(z.enum(['draining', 'no-space'])).describe('what keeps it from leading'),
-  rateLimitedTotal: whole.describe('requests refused to callers who ask for too much, since the start'),
+    .describe('watches that were paused because their clients read too slowly'),
+  isEligible: z
+    .boolean()
+    .describe('whether the node can become leader; false while it drains, or its disk is full or slow'),
+  hindrances: z.array(z.enum(['draining', 'no-space'])).describe('reasons why the node cannot become leader'),
+  rateLimitedTotal: whole.describe('requests rejected by rate limits since the node started'),
   access: z.object({ isEnabled: z.boolean(), auditProblem: z.string().optional() }),
   lastBackup: z
     .object({
@@ -113,7 +115,7 @@ const operationsStatus = z.object({
         problem: z.string().optional(),
       }),
     )
-    .describe('the comparisons of copies that this node has made'),
+    .describe("results of this node's replica consistency checks"),
 })
 
 const memberSight = z
@@ -121,27 +123,29 @@ const memberSight = z
     state: z.enum(['alive', 'degraded', 'suspect', 'failed', 'recovered', 'left']),
     forMs: z.number(),
     incarnation: whole,
-    degraded: z.string().optional().describe('why, of one that is degraded'),
-    suspectedBy: z.array(whole).optional().describe('who had no answer from it'),
+    degraded: z.string().optional().describe('why the member is degraded'),
+    suspectedBy: z.array(whole).optional().describe('members whose probes this member did not answer'),
     roundTripMs: z.number().optional(),
-    healthScore: z.number().optional().describe('0 is best, 8 is worst'),
+    healthScore: z.number().optional().describe("the member's local health score: 0 is best, 8 is worst"),
   })
-  .describe('how the node that says so sees the member') satisfies Describes<MemberSight>
+  .describe("the member's health, as seen by the reporting node") satisfies Describes<MemberSight>
 
 const consensusStatus = z
   .object({
     protocol: z.enum(consensusProtocols),
-    faultsTolerated: whole.describe('voters that may fail, or lie where the protocol tolerates that'),
+    faultsTolerated: whole.describe(
+      'number of faulty voters that the cluster tolerates (Byzantine ones, with pbft)',
+    ),
     capabilities: z.object({
-      reconfiguration: z.boolean().describe('members can be added and removed'),
+      reconfiguration: z.boolean().describe('whether members can be added and removed'),
       learners: z.boolean(),
       leaseReads: z.boolean(),
-      transfer: z.boolean().describe('the leader can be chosen, and a node drained'),
+      transfer: z.boolean().describe('whether leadership can be transferred, and nodes drained'),
       toleratesLiars: z.boolean(),
-      independentSlots: z.boolean().describe('each entry of the log is decided alone'),
+      independentSlots: z.boolean().describe('whether consensus is reached on each log entry separately'),
     }),
   })
-  .describe("how the members agree on the cluster's own store") satisfies Describes<ConsensusStatus>
+  .describe('consensus protocol of the default store') satisfies Describes<ConsensusStatus>
 
 const doorAddress = z.object({
   name: z.enum(doorNames),
@@ -160,12 +164,12 @@ export const nodeStatus = z
     doors: z
       .array(doorAddress.extend({ clients: whole }))
       .optional()
-      .describe('its front doors, with their open connections'),
+      .describe("the node's etcd and ZooKeeper endpoints, with their connection counts"),
     version: z.string(),
     consensus: consensusStatus.optional(),
     role: z.enum(['follower', 'pre-candidate', 'candidate', 'leader']),
     term: whole,
-    leader: whole.describe('0: unknown'),
+    leader: whole.describe('member id of the leader, or 0 if unknown'),
     commitIndex: whole,
     appliedIndex: whole,
     lastIndex: whole,
@@ -190,20 +194,28 @@ export const nodeStatus = z
         diskSyncP50Ms: z.number().optional(),
         diskSyncP99Ms: z.number().optional(),
         sustainedP99Ms: z.object({ disk: z.number(), loop: z.number() }).optional(),
-        diskWaitP99Ms: z.number().optional().describe('without the time in which the process could not run'),
+        diskWaitP99Ms: z
+          .number()
+          .optional()
+          .describe(
+            '99th percentile of disk write latency, excluding time when the process was not scheduled',
+          ),
         heap: z.object({ usedBytes: z.number(), limitBytes: z.number() }).optional(),
-        recovery: z.string().optional().describe('how far the start has come, while it advances'),
+        recovery: z
+          .string()
+          .optional()
+          .describe('progress of startup recovery; present only while it advances'),
         certificates: z
           .array(z.object({ file: z.string(), endsWallMs: z.number() }))
           .optional()
-          .describe('that the node shows or trusts, and when they end'),
+          .describe('certificates that the node presents or trusts, with their expiry times'),
         unreadableCertificates: z
           .array(z.object({ file: z.string(), problem: z.string() }))
           .optional()
-          .describe('files of such certificates that cannot be read or parsed now'),
+          .describe('certificate files that currently cannot be read or parsed'),
       })
       .optional()
-      .describe('how the process does, of late'),
+      .describe("recent health metrics of the node's process"),
     isReady: z.boolean(),
     problem: z.string().optional(),
     members: z.array(
@@ -212,23 +224,38 @@ export const nodeStatus = z
         address: z.string(),
         region: z.string().optional(),
         zone: z.string().optional(),
-        isVoter: z.boolean().describe('false: a learner, which only receives'),
+        isVoter: z.boolean().describe('whether the member votes; false for a learner'),
         isConnected: z.boolean(),
-        protocol: whole.optional().describe('version of the messages between nodes that it speaks'),
+        protocol: whole.optional().describe('peer protocol version that the member supports'),
         learnerForMs: z
           .number()
           .optional()
-          .describe('on the leader: for how long a member that is to vote has been catching up'),
-        matchIndex: whole.optional().describe('on the leader: how far the log of the member is'),
+          .describe(
+            'milliseconds that a learner awaiting promotion has been catching up; reported only by the leader',
+          ),
+        matchIndex: whole
+          .optional()
+          .describe('highest log index replicated to the member; reported only by the leader'),
         state: z.enum(['probe', 'replicate', 'snapshot']).optional(),
-        sinceReplyMs: z.number().optional().describe('on the leader: since it last heard from the member'),
-        hasLostData: z.boolean().optional().describe('it no longer has what it had acknowledged'),
+        sinceReplyMs: z
+          .number()
+          .optional()
+          .describe('milliseconds since the member last replied; reported only by the leader'),
+        hasLostData: z
+          .boolean()
+          .optional()
+          .describe('whether the member has lost log entries that it had acknowledged'),
         seen: memberSight.optional(),
-        doors: z.array(doorAddress).optional().describe('its front doors, as it told the cluster last'),
+        doors: z
+          .array(doorAddress)
+          .optional()
+          .describe("the member's etcd and ZooKeeper endpoints, as last advertised"),
       }),
     ),
-    groups: z.object({ copies: whole, leading: whole }).describe('copies here, and how many of them lead'),
-    blocked: z.array(whole).describe('members that a fault drill has cut this node off from'),
+    groups: z
+      .object({ copies: whole, leading: whole })
+      .describe('number of replicas on this node, and how many of them are leaders'),
+    blocked: z.array(whole).describe('members that an injected network partition has cut this node off from'),
     operations: operationsStatus.optional(),
   })
   .meta({ id: 'NodeStatus' }) satisfies Describes<NodeStatus>
@@ -236,18 +263,18 @@ export const nodeStatus = z
 export const cluster = z
   .object({
     clusterId: z.string(),
-    leader: whole.describe('0: no member leads'),
+    leader: whole.describe('member id of the leader, or 0 if there is none'),
     members: z.array(
       z.object({
         id: whole,
         address: z.string(),
         httpAddress: z.string().optional(),
-        status: nodeStatus.nullable().describe('null: it does not answer'),
+        status: nodeStatus.nullable().describe("the member's status, or null if it does not respond"),
         clockAheadMs: z
           .number()
           .optional()
           .describe(
-            'of its wall clock against that of the node that asked, give or take half of roundTripMs',
+            "offset of the member's clock from the reporting node's, accurate to half of roundTripMs",
           ),
         roundTripMs: z.number().optional(),
       }),
@@ -261,11 +288,14 @@ export const finding = z
     check: z.enum(checks),
     severity: z.enum(['ok', 'warning', 'problem']),
     message: z.string(),
-    advice: z.string().optional().describe('what to do about it'),
-    command: z.string().optional().describe('the command that does it; fill in what stands in capitals'),
-    node: whole.optional().describe('the member that it is about; absent: the cluster'),
-    subject: z.string().optional().describe('the group or file that it is about'),
-    forMs: z.number().optional().describe('for how long it has been so, as far as known'),
+    advice: z.string().optional().describe('recommended action'),
+    command: z
+      .string()
+      .optional()
+      .describe('command for the recommended action; replace the upper-case placeholders'),
+    node: whole.optional().describe('the affected member; absent if the finding concerns the whole cluster'),
+    subject: z.string().optional().describe('the affected group or file'),
+    forMs: z.number().optional().describe('how long the condition is known to have lasted, in milliseconds'),
   })
   .meta({ id: 'Finding' }) satisfies Describes<Finding>
 
@@ -282,12 +312,12 @@ export const memberList = z
         state: z.enum(['invited', 'joined', 'leaving', 'removed']),
         isAnswering: z.boolean(),
         matchIndex: whole.optional(),
-        behind: whole.optional().describe('log entries'),
+        behind: whole.optional().describe('replication lag, in log entries'),
         replacedBy: whole.optional(),
-        expiresWallMs: z.number().optional().describe('when the invitation is void'),
+        expiresWallMs: z.number().optional().describe('when the invitation expires'),
         seen: memberSight
           .optional()
-          .describe('how the leader sees it; one of the version before does not say'),
+          .describe("the member's health, as seen by the leader; absent for older releases"),
       }),
     ),
   })
@@ -299,7 +329,7 @@ export type ListedMember = MemberList['members'][number]
 export const invitation = z
   .object({
     id: whole,
-    token: z.string().describe('for `althing join`'),
+    token: z.string().describe('token to pass to `althing join`'),
     expiresWallMs: z.number(),
   })
   .meta({ id: 'Invitation' })
@@ -310,7 +340,7 @@ export const createdGroup = z.object({
   id: whole,
   name: z.string(),
   members: z.array(whole),
-  isServing: z.boolean().describe('false: it is being set up, and serves soon'),
+  isServing: z.boolean().describe('whether the group serves requests; false while it is being created'),
 })
 
 export type CreatedGroup = Sent<z.output<typeof createdGroup>>
@@ -319,11 +349,13 @@ export const group = z
   .object({
     id: whole,
     name: z.string(),
-    protocol: z.string().describe('how its copies are kept equal'),
+    protocol: z.string().describe("the group's replication protocol"),
     replicas: whole,
-    members: z.array(whole).describe('where the copies belong; the first should lead'),
+    members: z
+      .array(whole)
+      .describe('members that should hold the replicas; the first is the preferred leader'),
     isSettled: z.boolean(),
-    leader: whole.describe('0: no copy says that it leads'),
+    leader: whole.describe('member id of the leader, or 0 if there is none'),
     term: whole,
     keys: whole,
     bytes: whole,
@@ -335,13 +367,16 @@ export const group = z
 export const item = z
   .object({
     key: z.string().optional(),
-    keyBase64: z.string().optional().describe('instead of `key`, when it is not UTF-8'),
+    keyBase64: z.string().optional().describe('the key in base64; replaces `key` if it is not valid UTF-8'),
     value: z.string().optional(),
-    valueBase64: z.string().optional().describe('instead of `value`, when it is not UTF-8'),
+    valueBase64: z
+      .string()
+      .optional()
+      .describe('the value in base64; replaces `value` if it is not valid UTF-8'),
     createRevision: whole,
     modRevision: whole,
     version: whole,
-    lease: whole.describe('0: none'),
+    lease: whole.describe("id of the key's lease, or 0 if it has none"),
   })
   .meta({ id: 'Item' })
 
@@ -349,15 +384,15 @@ const figure = z.number().optional()
 export const figures = z
   .object({
     atMs: whole.describe('milliseconds since 1970'),
-    entries: figure.describe('committed log entries, a counter'),
-    changes: figure.describe('revisions of the store, a counter'),
-    reads: figure.describe('a counter'),
-    writes: figure.describe('a counter'),
-    requests: figure.describe('answered by the gateways, a counter'),
-    errors: figure.describe('of these, a counter'),
+    entries: figure.describe('total number of committed log entries'),
+    changes: figure.describe('total number of store revisions'),
+    reads: figure.describe('total number of reads'),
+    writes: figure.describe('total number of writes'),
+    requests: figure.describe('total number of requests that the gateways answered'),
+    errors: figure.describe('total number of gateway requests that failed'),
     diskMs: figure.describe('99th percentile of durable writes, slowest member'),
     loopMs: figure.describe('99th percentile of the event loop delay, slowest member'),
-    leaderChanges: figure.describe('in the last hour'),
+    leaderChanges: figure.describe('leader changes in the last hour'),
   })
   .meta({ id: 'Figures' })
 
@@ -377,6 +412,9 @@ export const lease = z
     lease: whole,
     ttlMs: z.number(),
     keys: z.array(z.string()),
-    remainingMs: z.number().optional().describe('on the leader'),
+    remainingMs: z
+      .number()
+      .optional()
+      .describe('milliseconds until the lease expires; reported only by the leader'),
   })
   .meta({ id: 'Lease' })

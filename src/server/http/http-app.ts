@@ -109,7 +109,7 @@ export function createHttpApp(http: HttpContext, routes: readonly Route[], optio
   app.onError((error, context) => {
     const failure = asAlthingError(error)
     if (failure.code === 'internal')
-      http.world.logger.log('error', 'a request failed unexpectedly', { path: context.req.path, error })
+      http.world.logger.log('error', 'an HTTP request failed unexpectedly', { path: context.req.path, error })
     return errorReply(context, failure)
   })
   return app
@@ -204,5 +204,5 @@ function retryAfterOf(error: AlthingError): string {
 }
 
 function noSuchRoute(method: string, path: string): AlthingError {
-  return refusal('not-found', `there is no ${method} ${path}; /docs lists what there is`)
+  return refusal('not-found', `there is no ${method} ${path}; /docs lists the routes`)
 }

@@ -268,7 +268,8 @@ describe('the OpenAPI document', async () => {
       'get /ready',
     ])
     expect(document.security).toContainEqual({ token: [] })
-    for (const { operation } of operations) expect(operation.description).toMatch(/may ask|operators/i)
+    for (const { operation } of operations)
+      expect(operation.description).toMatch(/Requires .*(authentication|permission)/)
   })
 
   test('is served, and as a page to read that names every path and loads nothing', async () => {

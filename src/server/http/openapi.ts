@@ -33,7 +33,7 @@ export function openApiDocument(routes: readonly Route[], version: string): Open
       title: 'Althing: HTTP API of a node',
       version,
       description:
-        'Every error has the form `Error`. `outcome` tells of a change that failed whether it may have happened all the same: `none` (it did not) or `unknown` (it may have, or may yet).',
+        'Every error follows the `Error` schema. Its `outcome` says whether a failed write took effect: `none` (it did not) or `unknown` (it may have, or still may).',
     },
     paths,
     components: { schemas, securitySchemes },
@@ -48,10 +48,10 @@ const securitySchemes = {
 }
 
 const who: Readonly<Record<RouteAccess, string>> = {
-  open: 'Anybody may ask.',
-  caller: 'Whoever has signed in may ask; what it may see and change depends on the keys.',
-  overview: 'Who may read every key, and operators.',
-  operator: 'Operators only (the right `admin`).',
+  open: 'Requires no authentication.',
+  caller: 'Requires authentication, and permissions on the keys involved.',
+  overview: 'Requires `read` permission on all keys, or `admin`.',
+  operator: 'Requires the `admin` permission.',
 }
 
 function operation(route: Route, schemas: Record<string, Json>): Json {
@@ -87,7 +87,7 @@ function parametersOf(
 }
 
 function requestBody(body: NonNullable<Route['body']>, schemas: Record<string, Json>): Json {
-  const description = takesStream({ body }) ? 'Of any length' : `At most ${body.bytesMax} bytes`
+  const description = takesStream({ body }) ? 'The body has no size limit' : `At most ${body.bytesMax} bytes`
   const content =
     'json' in body
       ? { 'application/json': { schema: schemaOf(body.json, schemas) } }
@@ -102,7 +102,7 @@ function responsesOf(route: Route, schemas: Record<string, Json>): Json {
     status === '304' ? { description } : { description, content: contentOf(route.answer, schemas) },
   ])
   const error = {
-    description: 'It failed, or was refused',
+    description: 'The request failed or was rejected',
     content: { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } },
   }
   return { 200: good, ...Object.fromEntries(others), default: error }

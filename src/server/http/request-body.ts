@@ -29,5 +29,5 @@ export async function* streamedBody(incoming: IncomingMessage): AsyncGenerator<U
   } catch {
     // Whatever the reason, the caller has gone.
   }
-  throw refusal('aborted', 'the connection ended before the body did')
+  throw refusal('aborted', 'the connection closed before the request body was complete')
 }

@@ -59,5 +59,5 @@ async function readBlob({ key }: BlobInfo, blobs: Blobs): Promise<void> {
   const { info, body } = await blobs.get(key)
   let bytes = 0
   for await (const chunk of body) bytes += chunk.byteLength
-  if (bytes !== info.size) throw new Error(`it has ${bytes} of ${info.size} bytes`)
+  if (bytes !== info.size) throw new Error(`the blob has only ${bytes} of ${info.size} bytes`)
 }

@@ -19,18 +19,21 @@ export interface ProcessGauges {
 const roles = ['follower', 'pre-candidate', 'candidate', 'leader']
 
 export const memberMetrics: MetricTable<NodeGauges> = {
-  ready: ['1: this node knows a leader and has caught up', (node) => node.isReady],
+  ready: ['1 if this node knows a leader and has caught up', (node) => node.isReady],
   'raft_role{role}': [
     '1 for the role that the node has, 0 for the others',
     ({ role }) => roles.map((each) => [each, each === role]),
   ],
   raft_term: ['Term', (node) => node.term],
-  raft_leader: ['Member that leads, as this node knows; 0: none', (node) => node.leader],
-  raft_commit_index: ['Last log entry known to be committed', (node) => node.commitIndex],
-  raft_applied_index: ['Last log entry applied to the store', (node) => node.appliedIndex],
-  raft_last_index: ['Last log entry', (node) => node.lastIndex],
-  raft_first_index: ['First log entry that is kept', (node) => node.firstIndex],
-  raft_persisted_index: ['Last log entry that is on the disk of this node', (node) => node.persistedIndex],
+  raft_leader: ['Member id of the leader known to this node, or 0 if there is none', (node) => node.leader],
+  raft_commit_index: ['Index of the last log entry known to be committed', (node) => node.commitIndex],
+  raft_applied_index: ['Index of the last log entry applied to the store', (node) => node.appliedIndex],
+  raft_last_index: ['Index of the last log entry', (node) => node.lastIndex],
+  raft_first_index: ['Index of the oldest retained log entry', (node) => node.firstIndex],
+  raft_persisted_index: [
+    "Index of the last log entry synced to this node's disk",
+    (node) => node.persistedIndex,
+  ],
   store_revision: ['Revision of the replica of this node', (node) => node.revision],
   store_compact_revision: ['Oldest revision that can be read', (node) => node.compactRevision],
   store_keys: ['Keys', (node) => node.keys],
@@ -42,15 +45,15 @@ export const memberMetrics: MetricTable<NodeGauges> = {
     ({ doors = [] }) => doors.map(({ name, clients }) => [name, clients]),
   ],
   'peer_connected{peer}': [
-    '1: this node has a connection to the member',
+    '1 if this node is connected to the peer',
     ({ members }) => members.map(({ id, isConnected }) => [String(id), isConnected]),
   ],
   'peer_match_index{peer}': [
-    'On the leader: last log entry that the member is known to have',
+    'Highest log index replicated to the peer; reported only by the leader',
     ({ members }) => members.map(({ id, matchIndex }) => [String(id), matchIndex]),
   ],
   'members{kind}': [
-    'Members of the cluster, as this node knows',
+    'Number of cluster members known to this node',
     ({ members }) => [
       ['voter', members.filter(({ isVoter }) => isVoter).length],
       ['learner', members.filter(({ isVoter }) => !isVoter).length],
@@ -62,51 +65,66 @@ export const memberMetrics: MetricTable<NodeGauges> = {
       members.flatMap(({ id, seen }) => (seen === undefined ? [] : [[String(id), seen.state, 1]])),
   ],
   'member_round_trip_seconds{member}': [
-    'The last ping of a member that it answered in time',
+    'Round-trip time of the last successful ping to the member',
     ({ members }) => members.map(({ id, seen }) => [String(id), seconds(seen?.roundTripMs)]),
   ],
   'member_health_score{member}': [
-    'How far a member doubts its own findings, as it said last: 0 is best, 8 is worst',
+    'Local health score that the member last reported: 0 is best, 8 is worst',
     ({ members }) => members.map(({ id, seen }) => [String(id), seen?.healthScore]),
   ],
   'group_copies{kind}': [
-    'Copies of groups on this node',
+    'Number of group replicas on this node',
     ({ groups = { copies: 0, leading: 0 } }) => [
       ['leading', groups.leading],
       ['following', groups.copies - groups.leading],
     ],
   ],
   'certificate_end_timestamp_seconds{file}': [
-    'When a certificate that this node shows or trusts ends',
+    'Expiry time of a certificate that this node presents or trusts',
     ({ vitals }) => vitals?.certificates?.map(({ file, endsWallMs }) => [file, seconds(endsWallMs)]),
   ],
 }
 
 /** A table for each node, since its counters remember their last readings. */
 export const upkeepMetrics = (): MetricTable<OperationsStatus> => ({
-  store_bytes: ["Size of the cluster's own store, as its quota counts it", ({ store }) => store.bytes],
-  store_history_bytes: ['The part of it that compaction can free', ({ store }) => store.historyBytes],
-  store_quota_bytes: ['Its quota', ({ store }) => store.quotaBytes],
-  groups_crowded: ['Other groups here that are nearly full or full', ({ crowded }) => crowded.length],
-  groups_leaderless: ['Other groups here without a leader', ({ leaderless }) => leaderless.length],
+  store_bytes: ['Size of the default store, as counted against its quota', ({ store }) => store.bytes],
+  store_history_bytes: [
+    'Bytes of history in the default store that compaction can free',
+    ({ store }) => store.historyBytes,
+  ],
+  store_quota_bytes: ['Quota of the default store', ({ store }) => store.quotaBytes],
+  groups_crowded: [
+    'Groups on this node, besides the default store, that are full or nearly full',
+    ({ crowded }) => crowded.length,
+  ],
+  groups_leaderless: [
+    'Groups on this node, besides the default store, that have no leader',
+    ({ leaderless }) => leaderless.length,
+  ],
   leader_stable_seconds: [
-    'Since the leader, or the lack of one, has been the same',
+    'Time since the leader last changed or was lost',
     ({ leadership }) => seconds(leadership.forMs),
   ],
-  disk_free_bytes: ['Free on the disk of the data folder', ({ disk }) => disk.freeBytes],
-  disk_low: ['1: the disk is all but full; growth is refused', ({ disk }) => disk.isLow],
-  watchers_set_aside: ['Watches whose clients do not read', ({ watchers }) => watchers.setAside],
-  may_lead: ['1: the node may lead', ({ isEligible }) => isEligible],
-  draining: ['1: the node drains', ({ hindrances }) => hindrances.includes('draining')],
-  access_enabled: ['1: access control is on', ({ access }) => access.isEnabled],
-  audit_failing: ['1: the audit log cannot be written', ({ access }) => access.auditProblem !== undefined],
+  disk_free_bytes: ['Free space on the disk of the data folder', ({ disk }) => disk.freeBytes],
+  disk_low: [
+    '1 if the disk is almost full, so that writes that need space are rejected',
+    ({ disk }) => disk.isLow,
+  ],
+  watchers_set_aside: [
+    'Watches that are paused because their clients read too slowly',
+    ({ watchers }) => watchers.setAside,
+  ],
+  may_lead: ['1 if the node can become leader', ({ isEligible }) => isEligible],
+  draining: ['1 if the node is draining', ({ hindrances }) => hindrances.includes('draining')],
+  access_enabled: ['1 if access control is enabled', ({ access }) => access.isEnabled],
+  audit_failing: ['1 if the audit log cannot be written', ({ access }) => access.auditProblem !== undefined],
   backup_timestamp_seconds: [
-    'When the last backup was taken; absent: never',
+    'Time of the last backup; absent if none was taken',
     ({ lastBackup }) => seconds(lastBackup?.atMs),
   ],
   backup_bytes: ['Size of the last backup', ({ lastBackup }) => lastBackup?.bytes],
   replicas_unsound: [
-    'Groups whose replicas differ, as this node found',
+    "Groups whose replicas differed in this node's last consistency check",
     ({ replicaChecks }) => replicaChecks.filter(({ isSound }) => !isSound).length,
   ],
   'replicas_checked_timestamp_seconds{group}': [
@@ -119,15 +137,15 @@ export const upkeepMetrics = (): MetricTable<OperationsStatus> => ({
   ],
   reads_total: ['Reads that this node answered', neverFalling(({ activity }) => activity.reads)],
   writes_total: [
-    'Transactions that this node put through as leader',
+    'Transactions that this node committed as leader',
     neverFalling(({ activity }) => activity.writes),
   ],
   watchers_set_aside_total: [
-    'Times that a watch was set aside, since its client did not read',
+    'Times that a watch was paused because its client read too slowly',
     neverFalling(({ watchers }) => watchers.setAsideTotal),
   ],
   watch_resyncs_total: [
-    'Times that a watch was sent its whole range, since what it missed was compacted',
+    'Times that a watch was sent its whole range because the events it missed were compacted',
     neverFalling(({ watchers }) => watchers.resyncsTotal),
   ],
   rate_limited_total: ['Requests refused by rate limits', neverFalling((now) => now.rateLimitedTotal)],
@@ -144,9 +162,9 @@ function neverFalling(read: (now: OperationsStatus) => number): (now: Operations
 }
 
 export const processMetrics: MetricTable<ProcessGauges> = {
-  'info{version}': ['Always 1', ({ version }) => [[version, 1]]],
+  'info{version}': ['Always 1; the label holds the Althing version', ({ version }) => [[version, 1]]],
   'findings{severity,check}': [
-    'What endangers the cluster, as this node finds (see doctor)',
+    'Number of `althing doctor` findings that this node reports',
     (gauges) => {
       const found = gauges.findings().filter(({ severity }) => severity !== 'ok')
       const same = grouped(found, ({ severity, check }) => `${severity} ${check}`)
@@ -156,20 +174,20 @@ export const processMetrics: MetricTable<ProcessGauges> = {
     },
   ],
   'event_loop_delay_seconds{stat}': [
-    'How late the event loop runs its timers',
+    'Event loop delay',
     (gauges) => {
       const delay = gauges.loopDelay()
       return (['mean', 'p50', 'p99', 'max'] as const).map((stat) => [stat, seconds(delay[`${stat}Ms`])])
     },
   ],
   process_cpu_seconds_total: [
-    'User and system time of the process',
+    'User and system CPU time of the process',
     () => {
       const { user, system } = process.cpuUsage()
       return (user + system) / 1_000_000
     },
   ],
-  process_resident_bytes: ['Memory of the process', () => process.memoryUsage.rss()],
+  process_resident_bytes: ['Resident memory of the process', () => process.memoryUsage.rss()],
   process_heap_used_bytes: ['JavaScript heap in use', () => process.memoryUsage().heapUsed],
-  process_uptime_seconds: ['Since the process began', () => process.uptime()],
+  process_uptime_seconds: ['Time since the process started', () => process.uptime()],
 }

@@ -40,7 +40,7 @@ export class DoorMeter {
         ),
     )
     const name = 'althing_door_request_seconds'
-    registerMetric(registry, name, 'histogram', 'Until a front door has answered a request', () =>
+    registerMetric(registry, name, 'histogram', 'Duration of etcd and ZooKeeper API requests', () =>
       all().flatMap(({ labels, figures }) => histogramValues(name, labels, figures)),
     )
     registerMetric(

@@ -53,10 +53,7 @@ export class NodeMetrics {
   constructor(options: NodeMetricsOptions) {
     this.#options = options
     this.#registry.setDefaultLabels(options.labels)
-    this.#proposals = this.#counter(
-      'raft_proposals_total',
-      'Commands that this node put into the log as leader',
-    )
+    this.#proposals = this.#counter('raft_proposals_total', 'Commands that this node proposed as leader')
     this.#reads = this.#counter(
       'raft_reads_total',
       'Rounds of linearizable reads (read index) that this node asked for',
@@ -68,10 +65,13 @@ export class NodeMetrics {
     this.#elections = this.#counter('raft_elections_total', 'Elections that this node started')
     this.#commit = this.#histogram(
       'raft_commit_seconds',
-      'From the entry of a batch into the log of this leader until it is applied',
+      "Time from appending a batch to the leader's log until it is applied",
     )
-    this.#apply = this.#histogram('raft_apply_seconds', 'To apply a batch of committed entries to the store')
-    this.#sync = this.#histogram('disk_sync_seconds', 'To make a write durable (fdatasync)')
+    this.#apply = this.#histogram(
+      'raft_apply_seconds',
+      'Time to apply a batch of committed entries to the store',
+    )
+    this.#sync = this.#histogram('disk_sync_seconds', 'Duration of disk syncs (fdatasync)')
     const registers = [this.#registry]
     this.#requests = new Counter({
       name: 'althing_http_requests_total',
@@ -81,7 +81,7 @@ export class NodeMetrics {
     })
     this.#requestSeconds = new Histogram({
       name: 'althing_http_request_seconds',
-      help: 'Until the head of the reply (event streams go on)',
+      help: 'Time from receiving an HTTP request to sending the response headers',
       labelNames: ['route', 'method'],
       buckets: secondsBuckets,
       registers,

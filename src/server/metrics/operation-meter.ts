@@ -44,10 +44,10 @@ export class OperationMeter {
   register(registry: Registry): void {
     const all = this.#figures
     const name = 'althing_operation_seconds'
-    registerMetric(registry, name, 'histogram', 'Until an operation of a block has ended', () =>
+    registerMetric(registry, name, 'histogram', 'Duration of block operations', () =>
       [...all.values()].flatMap((figures) => histogramValues(name, figures.labels, figures)),
     )
-    const help = 'Operations that failed, by code of error'
+    const help = 'Failed operations, by error code'
     registerMetric(registry, 'althing_operation_failures_total', 'counter', help, () =>
       [...all.values()].flatMap(({ labels, failures }) =>
         [...failures].map(([code, value]) => ({ labels: { ...labels, code }, value })),
@@ -57,7 +57,7 @@ export class OperationMeter {
       registry,
       'althing_operation_bytes_total',
       'counter',
-      'Bytes of operations that succeeded',
+      'Payload bytes of successful operations',
       () =>
         [...all.values()].flatMap(({ labels, bytes }) =>
           bytes === undefined ? [] : [{ labels, value: bytes }],

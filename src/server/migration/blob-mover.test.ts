@@ -67,7 +67,9 @@ test('refuses before any change where blobs have no place, are taken, or would b
     const bare = new Proxy(replacing<Store>(to, {}), {
       get: (store, name): unknown => (name === 'openBlobs' ? undefined : Reflect.get(store, name)),
     })
-    await expect(Migration.begin({ from, to: bare, world })).rejects.toThrow('the new engine keeps none')
+    await expect(Migration.begin({ from, to: bare, world })).rejects.toThrow(
+      'the new engine does not store blobs',
+    )
     await (await to.openBlobs()).put('own', Buffer.from('other'))
     await expect(Migration.begin({ from, to, world })).rejects.toThrow('has another blob own')
     await cluster.operate(world, 'group.create', { name: 'second' })

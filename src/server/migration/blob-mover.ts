@@ -67,7 +67,7 @@ export class BlobMover {
         if ((await this.#patiently(() => to.head(key))) !== undefined)
           throw refusal(
             'conflict',
-            `the new store has another blob ${key}: let it make way (replace), or ${withoutBlobs}`,
+            `the new store has another blob ${key}: overwrite it (--replace), or ${withoutBlobs}`,
           )
     }
   }
@@ -220,7 +220,7 @@ export class BlobMover {
     if (to === undefined)
       throw refusal(
         'missing-guarantee',
-        `blobs and the bytes of files cannot be moved: the new engine keeps none. To let them stay where they are, ${withoutBlobs}`,
+        `blobs and file contents cannot be moved: the new engine does not store blobs. To keep them where they are, ${withoutBlobs}`,
       )
     this.#isOnePlace ??= await this.#probe(to)
     if (!this.#isOnePlace) return to
@@ -255,6 +255,6 @@ function receiptKey({ key }: BlobInfo): string {
 }
 
 function shared(why: string): Error {
-  const advice = `If nobody uses the old store after the hand-over, ${withoutBlobs}`
+  const advice = `If nobody uses the old store after the cut-over, ${withoutBlobs}`
   return refusal('conflict', `${why}, so each store would delete the other's files. ${advice}`)
 }

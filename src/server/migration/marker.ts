@@ -49,6 +49,6 @@ export function decodeMarker(bytes: Uint8Array): Marker {
   if (marker?.role === 'source' || marker?.role === 'target') return marker as Marker
   throw new AlthingError(
     'corrupt',
-    `the key ${JSON.stringify(markerKey)} holds what no migration has written`,
+    `the key ${JSON.stringify(markerKey)} does not contain a valid migration marker`,
   )
 }

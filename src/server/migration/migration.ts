@@ -460,7 +460,7 @@ function assertWhole(topics: TopicsPass | undefined): void {
   const [of] = topics?.heldUp ?? []
   if (of === undefined) return
   const advice =
-    'Stop its writer, wait until its lease has ended, read the topic to its end, and hand over again'
+    'Stop its writer, wait until its lease has expired, read the topic to its end, and retry the cut-over'
   throw refusal(
     'conflict',
     `partition ${of.partition} of topic ${of.topic} has an open transaction. ${advice}`,
@@ -493,7 +493,7 @@ async function assertEmpty(options: MigrationOptions): Promise<void> {
 export function stillWritten(): AlthingError {
   return refusal(
     'conflict',
-    `the old store has changed in each of ${passesMax} passes of comparison: stop all who write to it, then hand over again`,
+    `the old store changed during each of ${passesMax} comparison passes: stop all writers, then retry the cut-over`,
   )
 }
 

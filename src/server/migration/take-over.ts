@@ -39,18 +39,18 @@ export async function takeOver(
     return now?.role === 'target' && now.run === next.run
   })
   if (isTaken) return
-  throw refusal('conflict', 'another run of a migration has just begun in the new store')
+  throw refusal('conflict', 'another migration into the new store has just started')
 }
 
 export function occupied(count?: number): AlthingError {
   const what = count === undefined ? 'was moved from here before' : `has ${count} keys in the range already`
-  return refusal('conflict', `the new store ${what}: give an empty one, or let its keys make way (replace)`)
+  return refusal('conflict', `the new store ${what}: use an empty store, or overwrite its keys (--replace)`)
 }
 
 export function filledFromElsewhere(): AlthingError {
   return refusal(
     'conflict',
-    'the new store is being filled from another store, or its old one has moved elsewhere since',
+    'the new store is being filled from another store, or its source has since been migrated elsewhere',
   )
 }
 

@@ -11,7 +11,7 @@
 {{- end -}}
 {{- with .Values.doors -}}
 {{- if and (or .etcd .zookeeper) (not (or .certificate .insecure $.Values.security.certificates)) -}}
-{{- fail "clients of a front door cannot use the cluster secret. Set doors.certificate, or doors.insecure=true on a network that you trust" -}}
+{{- fail "etcd and ZooKeeper clients cannot use the cluster secret. Set doors.certificate, or doors.insecure=true on a network that you trust" -}}
 {{- end -}}
 {{- end -}}
 {{- if and .Values.metrics.podMonitor (not (include "althing.scheme" .)) -}}

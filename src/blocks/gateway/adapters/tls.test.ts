@@ -83,7 +83,7 @@ describe.skipIf(!hasOpenssl)('certificates', () => {
     await expect
       .poll(async () => [await nameSeen(proxy), logged.length > 0], { timeout: 60_000 })
       .toEqual(['old', true])
-    expect(logged).toEqual([expect.stringMatching(/^error .*what was read before stays in use/)])
+    expect(logged).toEqual([expect.stringMatching(/^error .*the previous ones stay in use/)])
   })
 
   test('are checked before the address is taken', async () => {

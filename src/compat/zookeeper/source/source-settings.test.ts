@@ -28,5 +28,5 @@ test.each([
 })
 
 test('opening a ZooKeeper as a store says what to do instead', async () => {
-  await expect(open('zookeeper://127.0.0.1:2181')).rejects.toThrow(/no engine.*althing migrate/)
+  await expect(open('zookeeper://127.0.0.1:2181')).rejects.toThrow(/not a supported engine.*althing migrate/)
 })

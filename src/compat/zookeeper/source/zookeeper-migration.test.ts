@@ -211,7 +211,7 @@ describe.skipIf(unavailable !== undefined)(
       await move({ to, replace: true })
       await expectEqualTrees()
       writes = Infinity
-      await expect(move({ to, replace: true })).rejects.toThrow(/has changed in each of 10 passes/)
+      await expect(move({ to, replace: true })).rejects.toThrow(/changed during each of 10 comparison passes/)
     })
 
     test('hands over while other parts of the same ZooKeeper are written', async () => {

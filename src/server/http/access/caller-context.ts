@@ -41,7 +41,9 @@ export function runFor<T>(caller: HttpCaller, work: () => T): T {
 export function currentCaller(): HttpCaller {
   const caller = callers.getStore()
   if (caller === undefined)
-    throw new AlthingError('internal', 'no request is being served', { outcome: 'none' })
+    throw new AlthingError('internal', "the caller's identity was read outside an HTTP request", {
+      outcome: 'none',
+    })
   return caller
 }
 

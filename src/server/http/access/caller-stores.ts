@@ -101,7 +101,11 @@ export class CallerStores {
       void closeAll(entry)
       return
     }
-    throw new AlthingError('overloaded', `${callersMax} callers have requests open`, { outcome: 'none' })
+    throw new AlthingError(
+      'overloaded',
+      `the limit of ${callersMax} callers with requests in flight is reached; retry later`,
+      { outcome: 'none' },
+    )
   }
 }
 

@@ -119,7 +119,7 @@ export class HttpAccess {
     if (changesState && request.headers.get(pageHeader) === null) {
       throw refusal(
         'permission-denied',
-        `a change by a browser that has signed in needs the header ${pageHeader}: it shows that a page of this node asks for it`,
+        `a write that is authenticated by a session cookie needs the header ${pageHeader}, which protects against cross-site request forgery`,
       )
     }
     return { principal: byCookie, isByCookie: true }

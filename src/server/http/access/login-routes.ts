@@ -5,7 +5,7 @@ import type { HttpContext } from '../http-context.ts'
 import { plainRoute, type Route } from '../route.ts'
 
 const login = z.object({
-  user: z.string().describe('empty while access control is off'),
+  user: z.string().describe("the caller's user name; empty while access control is off"),
   accessControl: z.boolean().describe('whether callers have to sign in'),
 })
 
@@ -20,7 +20,7 @@ export function loginRoutes(http: HttpContext): Route[] {
       at: 'GET /api/v1/login',
       id: 'getLogin',
       tag: 'access',
-      summary: 'Who the caller is',
+      summary: "Returns the caller's identity",
       answer: { json: login },
       handle: async () => shown(),
     }),
@@ -28,7 +28,7 @@ export function loginRoutes(http: HttpContext): Route[] {
       at: 'POST /api/v1/login',
       id: 'login',
       tag: 'access',
-      summary: 'Signs a browser in: the answer sets a cookie',
+      summary: 'Signs a browser in by setting a session cookie',
       description: 'With `Authorization: Bearer TOKEN`, or Basic with user and password.',
       answer: { json: login },
       handle: async ({ context }) => {

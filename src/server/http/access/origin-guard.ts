@@ -14,9 +14,9 @@ export function assertOwnPage(request: Request, changesState: boolean, isProtect
   if (!changesState) return
   const origin = request.headers.get('origin')
   if (origin !== null && !(isLocal ? isLoopbackOrigin(origin) : isOriginOf(origin, host)))
-    throw refused(`pages of ${origin} may not change anything here`)
+    throw refused(`cross-origin writes from ${origin} are not allowed`)
   if (request.headers.get('sec-fetch-site') === 'cross-site')
-    throw refused('pages of other sites may not change anything here')
+    throw refused('cross-site writes are not allowed')
 }
 
 function isLoopbackOrigin(origin: string): boolean {

@@ -13,9 +13,8 @@ export function clusterRoutes(http: HttpContext): Route[] {
       access: 'overview',
       id: 'getDoctor',
       tag: 'cluster',
-      summary: 'What endangers the cluster, and what to do about it, most serious first',
-      description:
-        'Every member is asked now. What is in order is listed too, with the figure that shows it.',
+      summary: 'Lists risks to the cluster with recommended actions, most serious first',
+      description: 'Queries every member. Checks that passed are listed too, with their measurements.',
       answer: { json: z.object({ findings: z.array(answers.finding) }) },
       handle: async () => ({ findings: await http.health.examine() }),
     }),

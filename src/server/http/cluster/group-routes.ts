@@ -17,7 +17,7 @@ export function groupRoutes(http: HttpContext): Route[] {
       access: 'overview',
       id: 'listGroups',
       tag: 'groups',
-      summary: 'The groups: who leads them, where their copies are, how large they are',
+      summary: 'Lists the replication groups with their leaders, replicas and sizes',
       answer: { json: z.array(answers.group) },
       handle: () => groupOverview(http),
     }),
@@ -34,7 +34,9 @@ export function groupRoutes(http: HttpContext): Route[] {
           protocol: z
             .enum([...consensusProtocols, ...syncProtocols])
             .optional()
-            .describe('pbft is refused: groups move, and its members are fixed'),
+            .describe(
+              'replication protocol; pbft is not supported, because it cannot move replicas between members',
+            ),
           minInSync: z.number().int().min(1).optional(),
         }),
         bytesMax: 1_024,
@@ -47,7 +49,7 @@ export function groupRoutes(http: HttpContext): Route[] {
       access: 'operator',
       id: 'removeGroup',
       tag: 'groups',
-      summary: 'Removes a group and all that is in it',
+      summary: 'Removes a group and all its data',
       params: z.object({ name: z.string().min(1).max(63) }),
       answer: { json: z.object({ id: z.number().int(), name: z.string() }) },
       handle: ({ params }) => http.node.operate('group.remove', { name: params.name }),

@@ -13,7 +13,7 @@ export function localRoutes(http: HttpContext): Route[] {
       at: 'GET /api/v1/local',
       id: 'getLocal',
       tag: 'local',
-      summary: 'Whether this node belongs to a local cluster under a supervisor',
+      summary: 'Reports whether this node belongs to a local cluster, as started by `althing up`',
       answer: { json: z.object({ supervised: z.boolean() }) },
       handle: async () => ({ supervised: http.control !== undefined }),
     }),
@@ -22,7 +22,7 @@ export function localRoutes(http: HttpContext): Route[] {
       access: 'operator',
       id: 'listProcesses',
       tag: 'local',
-      summary: 'The processes of the local cluster',
+      summary: 'Lists the processes of the local cluster',
       answer: { json: z.array(answers.processStatus) },
       handle: () => supervisor(http).processes(),
     }),
@@ -47,7 +47,7 @@ function partition(http: HttpContext): Route {
     id: 'partition',
     tag: 'local',
     summary: 'Cuts a node off from all other members, both ways, or connects it again',
-    description: 'Clients reach it all the same: it is the network between the members that is cut.',
+    description: 'Only traffic between members is blocked. Clients can still reach the node.',
     body: {
       json: z.strictObject({ node: z.number().int().min(1), isolated: z.boolean() }),
       bytesMax: 1_024,
@@ -56,8 +56,10 @@ function partition(http: HttpContext): Route {
       json: z.object({
         blocked: z
           .record(z.string(), z.array(z.number().int()))
-          .describe('by member: whom it is cut off from'),
-        silent: z.array(z.number().int()).describe('members that did not answer; they keep what they had'),
+          .describe('for each member, the peers that it is cut off from'),
+        silent: z
+          .array(z.number().int())
+          .describe('members that did not respond, and keep their previous partition settings'),
       }),
     },
     handle: async ({ body }) => {
@@ -96,14 +98,18 @@ async function setIsolated(
     members.map((member) =>
       apply(member).catch((error: unknown) => {
         silent.push(member.id)
-        http.world.logger.log('warn', 'a member could not be told of a partition', {
+        http.world.logger.log('warn', 'could not apply an injected network partition on a member', {
           member: member.id,
           error: asAlthingError(error).message,
         })
       }),
     ),
   )
-  http.world.logger.log('warn', 'fault drill: partition', { node, isolated: isIsolated, silent })
+  http.world.logger.log('warn', 'fault injection: changed a network partition', {
+    node,
+    isolated: isIsolated,
+    silent,
+  })
   return { blocked, silent }
 }
 
@@ -111,6 +117,6 @@ function supervisor(http: HttpContext): ControlClient {
   if (http.control !== undefined) return http.control
   throw refusal(
     'not-found',
-    'no supervisor runs this node: faults can be made only on a local cluster (althing up, althing demo)',
+    'no supervisor runs this node: faults can be injected only into a local cluster (althing up, althing demo)',
   )
 }

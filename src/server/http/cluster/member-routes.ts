@@ -10,7 +10,7 @@ const waitMs = 5_000
 const bodyBytesMax = 1_024
 
 const id = z.number().int().min(1)
-const address = z.string().min(1).max(255).optional().describe('where it will listen, `host:port`')
+const address = z.string().min(1).max(255).optional().describe('address of the new member, as `host:port`')
 
 /** Who belongs to the cluster, and changes of it. They are made by the leader, on whichever node they are asked for. */
 export function memberRoutes(http: HttpContext): Route[] {
@@ -20,7 +20,7 @@ export function memberRoutes(http: HttpContext): Route[] {
       access: 'overview',
       id: 'listMembers',
       tag: 'members',
-      summary: 'The members as the leader sees them, with those that are invited or leave',
+      summary: 'Lists the members as seen by the leader, including invited and leaving ones',
       answer: { json: answers.memberList },
       handle: () => http.node.operate('member.list', null),
     }),
@@ -31,11 +31,10 @@ export function memberRoutes(http: HttpContext): Route[] {
       access: 'operator',
       id: 'removeMember',
       tag: 'members',
-      summary:
-        'Removes a member, or takes an invitation back: it stops, and may not come back under its number',
+      summary: 'Removes a member or cancels an invitation; the node stops, and its id cannot be reused',
       params: z.object({ id }),
       query: z.object({
-        force: z.stringbool().optional().describe('even where no safe quorum would be left'),
+        force: z.stringbool().optional().describe('remove the member even if this puts the quorum at risk'),
       }),
       answer: { json: z.object({ id: z.number().int(), isRemoved: z.boolean() }) },
       handle: ({ params, query }) =>
@@ -46,7 +45,7 @@ export function memberRoutes(http: HttpContext): Route[] {
       access: 'operator',
       id: 'promoteMember',
       tag: 'members',
-      summary: 'Gives a learner a vote, as soon as it has caught up',
+      summary: 'Promotes a learner to a voting member once it has caught up',
       params: z.object({ id }),
       answer: { json: z.object({ id: z.number().int(), isVoter: z.boolean() }) },
       handle: ({ params }) => http.node.operate('member.promote', { id: params.id, waitMs }),
@@ -61,11 +60,11 @@ function inviteRoute(http: HttpContext): Route {
     access: 'operator',
     id: 'addMember',
     tag: 'members',
-    summary: 'Invites a new member: the answer has the token with which it joins',
+    summary: 'Invites a new member, and returns its join token',
     body: {
       json: z.strictObject({
         address,
-        learner: z.boolean().optional().describe('it stays without a vote until it is promoted'),
+        learner: z.boolean().optional().describe('add the member as a non-voting learner'),
       }),
       bytesMax: bodyBytesMax,
     },
@@ -80,7 +79,7 @@ function replaceRoute(http: HttpContext): Route {
     access: 'operator',
     id: 'replaceMember',
     tag: 'members',
-    summary: 'Invites a member in place of one that is dead, which leaves once the new one has caught up',
+    summary: 'Invites a replacement for a dead member, which is removed once the new one has caught up',
     params: z.object({ id }),
     body: {
       json: z.strictObject({ address, force: z.boolean().optional() }),
@@ -115,13 +114,17 @@ function nodeRoutes(http: HttpContext): Route[] {
       },
     })
   return [
-    route('drain', 'drainMember', 'Hands over all that a node leads and keeps new clients away', (member) =>
-      http.members.call(member, (client) => client.operate('node.drain', { withinMs: waitMs }, 2 * waitMs)),
+    route(
+      'drain',
+      'drainMember',
+      'Drains a node: transfers its leaderships, and rejects new clients',
+      (member) =>
+        http.members.call(member, (client) => client.operate('node.drain', { withinMs: waitMs }, 2 * waitMs)),
     ),
-    route('undrain', 'undrainMember', 'Takes a drain back', (member) =>
+    route('undrain', 'undrainMember', 'Cancels the drain of a node', (member) =>
       http.members.call(member, (client) => client.operate('node.undrain')),
     ),
-    route('lead', 'transferLeadership', 'Asks the leader to hand over to this member', async (member) => {
+    route('lead', 'transferLeadership', 'Transfers leadership to this member', async (member) => {
       const { leader } = http.node.status()
       const from = http.members.members.find((each) => each.id === leader)
       if (from === undefined) throw new AlthingError('unavailable', 'no leader is known', { outcome: 'none' })

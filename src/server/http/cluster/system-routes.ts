@@ -10,7 +10,7 @@ export function systemRoutes(http: HttpContext): Route[] {
       id: 'getHealth',
       isQuiet: true,
       tag: 'system',
-      summary: 'Whether the process serves: restart it when not',
+      summary: 'Liveness probe: restart the process if it fails',
       answer: { json: z.object({ ok: z.boolean(), problem: z.string().optional() }) },
       alsoAnswers: { 503: 'The node has failed and must be restarted' },
       handle: async ({ context }) => {
@@ -25,7 +25,7 @@ export function systemRoutes(http: HttpContext): Route[] {
       id: 'getReady',
       isQuiet: true,
       tag: 'system',
-      summary: 'Whether the node knows a leader and has caught up: send it nothing when not',
+      summary: 'Readiness probe: succeeds if the node knows a leader and has caught up',
       answer: {
         json: z.object({
           ready: z.boolean(),
@@ -33,7 +33,9 @@ export function systemRoutes(http: HttpContext): Route[] {
           recovery: z.string().optional(),
         }),
       },
-      alsoAnswers: { 503: 'Not ready; `problem` says why, and `recovery` is present while a start advances' },
+      alsoAnswers: {
+        503: 'Not ready; `problem` says why, and `recovery` shows the progress of startup recovery',
+      },
       handle: async ({ context }) => {
         const { isReady, problem, vitals } = http.node.status()
         if (isReady) return { ready: true }
@@ -45,7 +47,7 @@ export function systemRoutes(http: HttpContext): Route[] {
       id: 'getMetrics',
       isQuiet: true,
       tag: 'system',
-      summary: 'Metrics in the text format of Prometheus, or of OpenMetrics where `Accept` asks for that',
+      summary: 'Returns metrics in the Prometheus text format, or as OpenMetrics if `Accept` requests it',
       answer: { media: 'text/plain' },
       handle: async ({ context }) => {
         const { text, contentType } = await http.metrics(context.req.header('accept'))

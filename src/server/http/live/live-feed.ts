@@ -73,7 +73,7 @@ export class LiveFeed {
       this.#next = createDeferred<void>()
       told.resolve()
     } catch (error) {
-      this.#world.logger.log('error', 'a snapshot for the console failed', { error: String(error) })
+      this.#world.logger.log('error', 'could not collect live data for the console', { error: String(error) })
     }
     const spentMs = this.#world.clock.monotonicMs() - startedMs
     if (this.#isClosed) return

@@ -12,8 +12,9 @@ export function liveRoutes(http: HttpContext): Route[] {
       id: 'liveHistory',
       isQuiet: true,
       tag: 'live',
-      summary: 'The figures of the last five minutes, oldest first, as this node has seen the cluster',
-      description: 'Every five seconds, and every second while somebody follows `/api/v1/live`.',
+      summary: 'Returns the cluster metrics that this node sampled in the last five minutes, oldest first',
+      description:
+        'Samples are taken every five seconds, or every second while a client streams `/api/v1/live`.',
       answer: { json: z.array(answers.figures) },
       handle: async () => http.history.kept,
     }),
@@ -23,9 +24,9 @@ export function liveRoutes(http: HttpContext): Route[] {
       id: 'live',
       isQuiet: true,
       tag: 'live',
-      summary: 'All that the console shows, about once a second, as server-sent events `snapshot`',
+      summary: "Streams the console's data about once a second, as server-sent `snapshot` events",
       description:
-        'A part that cannot be read at the moment is null, and `problems` names it; services are then the last that the node knew, and `staleServices` says how old.',
+        'A section that cannot be read is null, and is listed in `problems`. Services fall back to the last known list, whose age is in `staleServices`.',
       answer: { media: 'text/event-stream' },
       handle: async ({ context }) => eventStream(http, context, (ended) => snapshots(http, ended)),
     }),

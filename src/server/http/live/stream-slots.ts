@@ -16,7 +16,10 @@ export class StreamSlots {
   /** Throws `overloaded`. The function returned frees the slot; it may be called more than once. */
   take(): () => void {
     if (this.#open >= this.#max)
-      throw new AlthingError('overloaded', `${this.#max} event streams are open on this node`)
+      throw new AlthingError(
+        'overloaded',
+        `the limit of ${this.#max} open event streams on this node is reached; retry later`,
+      )
     this.#open += 1
     let isTaken = true
     return () => {

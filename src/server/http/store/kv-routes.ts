@@ -22,15 +22,19 @@ const cursorField = z
   .string()
   .regex(/^[\w-]+$/)
   .transform((text): ByteString => Buffer.from(text, 'base64url').toString('latin1'))
-const keyParam = z.object({ key: z.string().min(1).describe('URL-encoded; slashes may stand as they are') })
+const keyParam = z.object({
+  key: z.string().min(1).describe('the key, URL-encoded; slashes need no escaping'),
+})
 const readFields = {
   ...levelFields,
-  revision: wholeField.min(1).optional().describe('as of this revision of the store'),
+  revision: wholeField.min(1).optional().describe('read the store as it was at this revision'),
   ...storeFields,
 }
 const ifRevisionField = wholeField
   .optional()
-  .describe('only if the mod revision of the key is this; 0: only if there is no such key (else `conflict`)')
+  .describe(
+    'fail with `conflict` unless the key has this mod revision; 0 requires that the key does not exist',
+  )
 
 export function kvRoutes(http: HttpContext): Route[] {
   return [listItems(http), getItem(http), putItem(http), deleteItem(http)]
@@ -41,17 +45,19 @@ function listItems(http: HttpContext): Route {
     at: 'GET /api/v1/kv',
     id: 'listItems',
     tag: 'store',
-    summary: 'Items by prefix, in the order of their keys',
+    summary: 'Lists key-value pairs by prefix, in key order',
     description:
-      'A page that ends with `more: true` is continued by its `cursor`. With `contains` the node looks at one key after another: a page ends with `more: true` after 100,000 of them too, however few were found.',
+      'If a page has `more: true`, pass its `cursor` to get the next one. With `contains`, a page also ends after 100,000 keys have been scanned, even if few matched.',
     query: z.object({
       prefix: z.string().default(''),
       contains: z
         .string()
         .min(1)
         .optional()
-        .describe('only keys with this text anywhere in them, without their values; not with `revision`'),
-      from: z.string().optional().describe('first key wanted (included)'),
+        .describe(
+          'return only keys that contain this text, without values; cannot be combined with `revision`',
+        ),
+      from: z.string().optional().describe('key to start from (inclusive)'),
       cursor: cursorField.optional().describe('the `cursor` of the page before this one'),
       limit: wholeField.min(1).max(limitMax).default(100),
       keysOnly: flagField.optional(),
@@ -63,8 +69,10 @@ function listItems(http: HttpContext): Route {
         count: z
           .number()
           .int()
-          .describe('keys from the first of this page on, whatever the limit and `contains`'),
-        examined: z.number().int().describe('keys looked at for this page'),
+          .describe(
+            'number of keys from the start of this page to the end of the range, ignoring the limit and `contains`',
+          ),
+        examined: z.number().int().describe('number of keys scanned for this page'),
         more: z.boolean(),
         cursor: z.string().optional().describe('where the next page begins; absent on the last one'),
         revision: z.number().int(),
@@ -81,7 +89,7 @@ function listItems(http: HttpContext): Route {
         if (revision !== undefined)
           throw new AlthingError(
             'invalid-argument',
-            '`contains` finds keys as they are now: leave out `revision`',
+            '`contains` searches only the current keys: leave out `revision`',
           )
         return listReply(await searchKeys(read, { ...wanted, contains: byteStringFromText(contains) }), false)
       }
@@ -101,9 +109,8 @@ function getItem(http: HttpContext): Route {
     at: 'GET /api/v1/kv/{key}',
     id: 'getItem',
     tag: 'store',
-    summary: 'One item',
-    description:
-      'With `raw=true` the answer is the bytes of the value alone. The `ETag` is the mod revision.',
+    summary: 'Returns the value and metadata of a key',
+    description: 'With `raw=true`, the response body is the raw value. The `ETag` is the mod revision.',
     params: keyParam,
     query: z.object({ ...readFields, raw: flagField.optional() }),
     answer: { json: answers.item, headers: ['ETag', sessionHeader] },
@@ -129,10 +136,12 @@ function putItem(http: HttpContext): Route {
     tag: 'store',
     summary: 'Writes the body as the value of a key',
     description:
-      '`If-Match: "REVISION"` and `If-None-Match: *` say the same as `ifRevision`; then a mismatch is status 412.',
+      '`If-Match: "REVISION"` and `If-None-Match: *` work like `ifRevision`, but a mismatch returns status 412.',
     params: keyParam,
     query: z.object({
-      lease: wholeField.optional().describe('the key is deleted with this lease'),
+      lease: wholeField
+        .optional()
+        .describe('lease to attach the key to; the key is deleted when the lease ends'),
       ifRevision: ifRevisionField,
       ...storeFields,
     }),

@@ -24,7 +24,7 @@ export function leaseRoutes(http: HttpContext): Route[] {
       at: 'POST /api/v1/leases/{id}/keep-alive',
       id: 'keepLeaseAlive',
       tag: 'leases',
-      summary: "Starts a lease's time anew",
+      summary: 'Renews a lease for its full TTL',
       params: leaseParam,
       answer: { json: grant },
       handle: ({ params, signal }) => http.store.keepLeaseAlive(params.id, callOptions(signal)),
@@ -33,7 +33,7 @@ export function leaseRoutes(http: HttpContext): Route[] {
       at: 'DELETE /api/v1/leases/{id}',
       id: 'revokeLease',
       tag: 'leases',
-      summary: 'Ends a lease and deletes its keys',
+      summary: 'Revokes a lease and deletes its keys',
       params: leaseParam,
       answer: { json: z.object({ revision: z.number().int() }) },
       handle: ({ params, signal }) => http.store.revokeLease(params.id, callOptions(signal)),
@@ -42,7 +42,7 @@ export function leaseRoutes(http: HttpContext): Route[] {
       at: 'GET /api/v1/leases',
       id: 'listLeases',
       tag: 'leases',
-      summary: 'All leases with their keys',
+      summary: 'Lists all leases with their keys',
       answer: { json: z.array(answers.lease) },
       handle: async ({ signal }) => {
         const leases = await http.store.leases(callOptions(signal))

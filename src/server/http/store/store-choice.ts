@@ -19,7 +19,9 @@ export const storeFields = {
   shards: z
     .string()
     .optional()
-    .describe(`a sharded store, which must exist; the header ${sessionHeader} carries a session in and out`),
+    .describe(
+      `name of an existing sharded store; pass the ${sessionHeader} response header to later requests to continue a session`,
+    ),
   timeout: timeoutField,
 }
 
@@ -28,8 +30,12 @@ export const levelFields = {
   consistency: z
     .enum(consistencies)
     .optional()
-    .describe("'eventual' and 'serializable' read one copy, which may be behind, and work without a quorum"),
-  maxStaleness: durationField.optional().describe("with 'eventual': the answer is at most this old"),
+    .describe(
+      "read consistency; 'eventual' and 'serializable' read one replica, work without a quorum, and may be stale",
+    ),
+  maxStaleness: durationField
+    .optional()
+    .describe("with 'eventual' consistency: maximum age of the data returned"),
 }
 
 export interface StoreRequest {

@@ -12,9 +12,9 @@ import {
 import { checkedDocument } from '../../../core/block/checked-document.ts'
 import { keyValueView, type KeyValueView } from './key-value-view.ts'
 
-const key = z.string().describe('text; its UTF-8 bytes are the key')
+const key = z.string().describe('the key, as UTF-8 text')
 const text = z.string().optional().describe('the value as text')
-const base64 = z.base64().optional().describe('the value as bytes, instead of `value`')
+const base64 = z.base64().optional().describe('the value in base64, instead of `value`')
 const whole = z.number().int().min(0)
 const compareOp = z.enum(['=', '!=', '<', '>'])
 
@@ -30,8 +30,8 @@ const compare = z.discriminatedUnion('target', [
 
 const rangeFields = {
   key: key.optional(),
-  end: z.string().optional().describe('the range from `key` up to here (excluded)'),
-  prefix: z.string().optional().describe('all keys that start with it, instead of `key`'),
+  end: z.string().optional().describe('exclusive end of the range that starts at `key`'),
+  prefix: z.string().optional().describe('selects all keys with this prefix, instead of `key`'),
 }
 
 const operation = z.discriminatedUnion('op', [
@@ -63,7 +63,7 @@ export const txnDocument = z
       .array(compare)
       .max(txnOperationsMax)
       .optional()
-      .describe('all must hold for `then` to be done'),
+      .describe('conditions that must all hold for the `then` operations to run'),
     then: z.array(operation).max(txnOperationsMax).optional(),
     else: z.array(operation).max(txnOperationsMax).optional(),
   })
@@ -110,9 +110,9 @@ function rangeFrom(
   field: string,
 ): KeyRange {
   if ((each.key === undefined) === (each.prefix === undefined))
-    throw invalidArgument(field, each, "of 'key' and 'prefix' exactly one")
+    throw invalidArgument(field, each, "an object with exactly one of 'key' and 'prefix'")
   if (each.prefix !== undefined) {
-    if (each.end !== undefined) throw invalidArgument(field, each, "'end' only with 'key'")
+    if (each.end !== undefined) throw invalidArgument(field, each, "an object that has 'end' only with 'key'")
     const start = byteStringFromText(each.prefix)
     return { key: start, end: prefixEnd(start) ?? null }
   }
@@ -125,7 +125,7 @@ function valueFrom(
   field: string,
 ): Uint8Array {
   if ((each.value === undefined) === (each.valueBase64 === undefined))
-    throw invalidArgument(field, each, "of 'value' and 'valueBase64' exactly one")
+    throw invalidArgument(field, each, "an object with exactly one of 'value' and 'valueBase64'")
   return each.value === undefined ? Buffer.from(each.valueBase64 ?? '', 'base64') : bytesFromText(each.value)
 }
 

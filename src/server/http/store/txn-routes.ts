@@ -30,12 +30,12 @@ export function txnRoutes(http: HttpContext): Route[] {
       at: 'POST /api/v1/txn',
       id: 'transact',
       tag: 'store',
-      summary: 'Compares, then does one of two lists of operations, as one',
+      summary: 'Runs an atomic transaction: checks conditions, then applies one of two lists of operations',
       query: z.object(storeFields),
       body: { json: txnDocument, bytesMax: bodyBytesMax },
       answer: {
         json: z.object({
-          succeeded: z.boolean().describe('which branch was taken'),
+          succeeded: z.boolean().describe('true if the `then` branch ran, false if `else` did'),
           revision: z.number().int(),
           replies: z.array(reply),
         }),

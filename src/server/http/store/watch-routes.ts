@@ -18,10 +18,10 @@ export function watchRoutes(http: HttpContext): Route[] {
       at: 'GET /api/v1/watch',
       id: 'watch',
       tag: 'store',
-      summary: 'Changes of a key or a prefix, as server-sent events',
+      summary: 'Streams the changes of a key or prefix as server-sent events',
       description: [
         'Events `created`, `events`, `progress` and `resync` carry a batch as JSON; `error` is the last one. The id of an event is the revision up',
-        'to which all is told, so `Last-Event-ID` resumes after it without gap or double.',
+        'to which all changes were sent, so `Last-Event-ID` resumes without gaps or duplicates.',
       ].join(' '),
       query: z.object({
         key: z.string().min(1).optional(),
@@ -29,8 +29,8 @@ export function watchRoutes(http: HttpContext): Route[] {
         fromRevision: wholeField
           .min(1)
           .optional()
-          .describe('the first revision wanted; default: from now on'),
-        previous: flagField.optional().describe('events carry the item as it was before'),
+          .describe('revision to start from; default: the next change'),
+        previous: flagField.optional().describe('include the previous key-value pair in each event'),
       }),
       answer: { media: 'text/event-stream' },
       handle: async ({ query, context }) => {
