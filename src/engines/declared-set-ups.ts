@@ -6,11 +6,13 @@ import { natsCapabilities, protocolBytes } from './nats/nats-capabilities.ts'
 import { capabilitiesOf as postgresCapabilities } from './postgres/server-settings.ts'
 import { capabilitiesOf as redisCapabilities } from './redis/server-settings.ts'
 
-/** A way in which an engine can be run, and what it guarantees then. */
+/** One configuration of an engine, and the guarantees that it provides. */
 export interface DeclaredSetUp {
+  /** The engine's name, such as `etcd`. */
   readonly engine: string
-  /** How it is run, in the words of its page; empty where there is one way only. */
+  /** A description of the configuration. Empty if the engine has only one. */
   readonly setUp: string
+  /** The guarantees that a store provides in this configuration. */
   readonly capabilities: StoreCapabilities
 }
 
@@ -52,7 +54,10 @@ function nats(settings: { readonly syncAlways: boolean; readonly replicas: numbe
   return natsCapabilities(1024 * 1024 - protocolBytes, settings)
 }
 
-/** Every engine in the set-ups between which its guarantees differ: what an opened store says of itself in `capabilities`. The pages are made from it. */
+/**
+ * The guarantees of every engine in each of its configurations, as an open store reports them in
+ * `capabilities`.
+ */
 export const declaredSetUps: readonly DeclaredSetUp[] = [
   { engine: 'local', setUp: '`memory:`', capabilities: localCapabilities('memory') },
   { engine: 'local', setUp: '`file:`', capabilities: localCapabilities('disk') },

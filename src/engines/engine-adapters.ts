@@ -18,10 +18,13 @@ import type { RedisConnection } from './redis/redis-connection.ts'
 import type { PartitionOptions } from '../cluster/storage/storage.ts'
 import type { ReserveShare } from '../core/contracts/store-reserve.ts'
 
-/** Blocks implement an engine's optional contracts through these. Each loads its code when it is called. */
+/**
+ * Factories with which blocks add topics, jobs, blobs and shards to an engine. Each loads its code on first
+ * use.
+ */
 export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
   localLog?(options: LocalTopicsOptions): Promise<LocalLogs>
-  /** Called once for a store. Resolves with what opens its jobs. */
+  /** Called once per store. Resolves with a function that opens its job store. */
   localJobs?(store: LocalStore, world: World): Promise<() => JobStore>
   localBlobs?(options: LocalStoreOptions): Promise<LocalBlobs>
   redisLog?(options: RedisTopicsOptions): Promise<Log>
@@ -31,7 +34,7 @@ export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
   shardedStore?(world: World, options: ShardedStoreOptions, adapters: EngineAdapters): Promise<Store>
 }
 
-/** A class, like the next: only this package makes one, so its members are no part of the public types. */
+/** The topic storage of a local store. Only Althing creates instances. */
 export declare abstract class LocalLogs {
   abstract start(): Promise<void>
   abstract openLog(): Log
@@ -55,13 +58,13 @@ export interface LocalTopicsOptions
 export interface RedisTopicsOptions {
   readonly world: World
   readonly factory: ClientFactory
-  /** Closed with the log. */
+  /** The connection to Redis, which is closed with the log. */
   readonly connection: RedisConnection
   readonly timeoutMs: number
   readonly durability: LogCapabilities['durability']
 }
 
-/** The queues share these with their store. */
+/** The Redis connection and settings that queues share with their store. */
 export interface RedisAccess {
   readonly world: World
   readonly factory: ClientFactory
@@ -73,7 +76,7 @@ export interface RedisAccess {
   makeRoom(): void
 }
 
-/** What the topics share with their store. */
+/** The NATS connection and settings that topics share with their store. */
 export interface NatsAccess {
   readonly world: World
   readonly connection: NatsConnection
@@ -82,15 +85,19 @@ export interface NatsAccess {
   /** The store's name. */
   readonly store: string
   readonly replicas: number
-  /** Fires when the present connection is lost. */
+  /** Returns a signal that aborts when the current connection is lost. */
   lost(): AbortSignal
   /** Makes one request, which ends when the connection does. Rejects with an `AlthingError`. */
   attempt<T>(request: () => Promise<T>): Promise<T>
 }
 
+/** Options for opening a sharded store on a cluster. */
 export interface ShardedStoreOptions extends Omit<ClusterStoreOptions, 'group'> {
-  /** Its name, and its settings for the case that it does not exist yet. */
+  /** The sharded store's name, and the settings to create it with if it does not exist. */
   readonly shards: NewShards
-  /** Where there is none of that name, it is not made: `not-found`. Default false. */
+  /**
+   * Fails with `not-found` instead of creating a sharded store (`?shards=`) that does not exist. Default:
+   * false.
+   */
   readonly mustExist?: boolean
 }

@@ -26,7 +26,10 @@ export function keysOf(text: string): readonly SharedKey[] {
   return secretsIn(text).flatMap(keysOfSecret)
 }
 
-/** What clients are given in place of the cluster secret: with it a program can call the cluster, but not join it. */
+/**
+ * Derives the client secret from a cluster secret. It lets a client connect to the cluster, but not join it
+ * as a node.
+ */
 export function clientSecretOf(clusterSecret: string): string {
   const client = keysOf(clusterSecret).find(({ role }) => role === 'client') as SharedKey
   return clientSecretPrefix + client.key.toString('base64url')

@@ -9,11 +9,15 @@ import type { Logger, LogLevel } from '../core/contracts/world.ts'
 
 const ranks: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
 
-/** JSON lines on stderr, with nothing in them that a terminal obeys. Synchronous: the lines before a crash are the ones that matter. */
+/**
+ * Writes JSON lines to stderr, with terminal control characters escaped. Writes are synchronous, so that a
+ * crash loses no lines.
+ */
 export class NodeLogger implements Logger {
   readonly #level: LogLevel
   #pino: pino.Logger | undefined
 
+  /** Creates a logger that drops messages below `level`. Default: `'info'`. */
   constructor(level: LogLevel = 'info') {
     this.#level = level
   }

@@ -11,18 +11,32 @@ import { NodeTimers } from './timers.ts'
 import type { TlsOptions } from './tls-options.ts'
 import { createTransportSecurity } from './transport-security.ts'
 
+/** Options for {@link createNodeWorld}. */
 export interface NodeWorldOptions {
-  /** Folder under which every path of the disk lies; made when the first file is. */
+  /** The root folder for all files. It is created with the first file. */
   readonly dataFolder: string
-  /** Default: JSON lines on stderr, written at once. Threads always have the default. */
+  /** The logger. Default: JSON lines on stderr, which worker threads always use. */
   readonly logger?: Logger
-  /** How connections are secured; absent: they are not, as befits one machine. Threads get the same. */
+  /** TLS settings for connections, including those of worker threads. Default: unencrypted connections. */
   readonly tls?: TlsOptions
-  /** False: the process ends when only timers are left that no call waits for (default true). */
+  /**
+   * Whether background timers keep the process alive. If false, it can exit once no call is waiting. Default:
+   * true.
+   */
   readonly keepAlive?: boolean
 }
 
-/** The real world: this machine's clock, sockets, files and threads. Holds nothing open by itself. Throws `invalid-argument` when `tls` cannot be used. */
+/**
+ * Creates a world backed by this machine's clock, sockets, files and threads. It does not need to be closed.
+ * @throws `invalid-argument` if the `tls` settings are unusable.
+ *
+ * @example
+ * ```ts
+ * import { createNodeWorld, NodeLogger } from 'althing/world'
+ *
+ * export const quietWorld = createNodeWorld({ dataFolder: './data', logger: new NodeLogger('warn') })
+ * ```
+ */
 export function createNodeWorld(options: NodeWorldOptions): World {
   const clock = new NodeClock()
   const logger = options.logger ?? new NodeLogger()

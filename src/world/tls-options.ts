@@ -1,33 +1,36 @@
 import { invalidArgument } from '../core/contracts/errors.ts'
 
-/** How the connections of a world are secured. Structured-cloneable: threads get the same. */
+/** TLS settings, with either certificates or a shared secret. */
 export type TlsOptions = CertificateTls | SecretTls
 
 /**
- * TLS with certificates. A node needs all three files; a client needs `caFile`, and a certificate of its own where the nodes ask for one. Files are read
- * again when they have changed: connections made from then on use what they hold.
+ * TLS with certificates. A node needs all three files. A client needs `caFile`, plus its own certificate if
+ * the nodes require one. Changed files are reloaded for new connections.
  */
 export interface CertificateTls {
-  /** PEM of the authorities that certificates of the other side must come from. */
+  /** The path of a PEM file with the trusted CA certificates. */
   readonly caFile: string
-  /** PEM of the own certificate, with what lies between it and the authority. */
+  /** The path of a PEM file with this process's certificate, followed by any intermediates. */
   readonly certFile?: string
+  /** The path of a PEM file with the private key for `certFile`. */
   readonly keyFile?: string
   /**
-   * Whether a client must show a certificate of the authority. `'optional'`: one that shows none is told apart by its token or password alone, and has no
-   * access while access control is off. Default `'required'`. Nodes always must.
+   * Whether clients must present a certificate. With `'optional'`, a client without one needs a token or
+   * password, and has no access while access control is off. Nodes always need one. Default: `'required'`.
    */
   readonly clientCertificates?: 'required' | 'optional'
-  /** Names (common name or DNS name) that a node's certificate may bear. Default: the common name of the own certificate. */
+  /**
+   * The common names or DNS names accepted in a node's certificate. Default: the common name in `certFile`.
+   */
   readonly nodeNames?: readonly string[]
-  /** Name expected in the certificates of nodes, in place of the host dialled. */
+  /** The name to expect in server certificates. Default: the host being connected to. */
   readonly serverName?: string
 }
 
 /**
- * TLS with a secret that both sides know (TLS 1.3 with a pre-shared key and fresh Diffie-Hellman keys), in place of certificates. A text has one secret a line: the
- * first is used to dial, each is accepted. Of a cluster secret (16 bytes or more) the keys of nodes and of clients are derived; a client secret
- * (see `clientSecretOf`) opens a client's connections only.
+ * TLS 1.3 with a pre-shared secret and forward secrecy, instead of certificates. To rotate secrets, list one
+ * per line: all are accepted, and the first is used to connect. A cluster secret (at least 16 bytes) works
+ * for nodes and clients. A client secret (see `clientSecretOf`) works only for clients.
  */
 export type SecretTls =
   | { readonly secret: string; readonly secretFile?: undefined }

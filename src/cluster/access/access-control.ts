@@ -9,16 +9,19 @@ import { RateLimits } from './rate-limits.ts'
 import { anonymous, node, type Principal, type PrincipalRef } from './principal.ts'
 import { equalSecrets, parseToken, tokenMatches } from './token.ts'
 
-/** What a caller shows of itself. */
+/** The credentials that a caller authenticates with: a token, or a user name and password. */
 export interface Credentials {
+  /** An API token, as printed by `althing access token create`. */
   readonly token?: string
+  /** The user name. Requires `password`. */
   readonly user?: string
+  /** The user's password. */
   readonly password?: string
-  /** A node's own: see `AccessSettings.nodeKey`. */
+  /** The shared key that nodes use to authenticate to each other. Clients do not set it. */
   readonly nodeKey?: string
 }
 
-/** Where a caller comes from, and what its transport has proved of it. */
+/** A caller's network address, and the identity that TLS has verified. */
 export interface CallerOrigin {
   readonly remoteAddress: string
   readonly identity?: ConnectionIdentity
@@ -41,13 +44,12 @@ export interface AccessControlOptions {
 const expiryLookMs = 60_000
 
 /**
- * Who may do what on this node, by the users, roles and tokens that the default store holds under its system keys. It follows them in the same turn of the loop
- * in which they are applied, so a question asked after a change was applied here is answered by it.
- *
- * While access control is off everybody may do everything that clients can do; nodes and system keys are protected all the same.
+ * Authenticates and authorizes callers on one node, using the users, roles and tokens in the default store.
+ * Changes take effect as soon as this node applies them. While access control is off, all client operations
+ * are allowed, but system keys and node-only operations stay protected.
  */
 export class AccessControl {
-  /** How much each caller may ask of this node. */
+  /** The per-caller rate limits of this node. */
   readonly limits: RateLimits
   readonly #options: AccessControlOptions
   readonly #state = new AccessState()
@@ -76,23 +78,23 @@ export class AccessControl {
     return this.#options.audit
   }
 
-  /** What this node shows to another. */
+  /** The key with which this node authenticates to other nodes. */
   get nodeKey(): string | undefined {
     return this.#state.settings?.nodeKey
   }
 
-  /** Calls `listener` after each change of what anybody may do. Returns what takes it back. */
+  /** Calls `listener` whenever permissions change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  /** A change that has just been applied. */
+  /** Updates the permissions from store events that have just been applied. */
   applied(events: readonly WatchEvent[]): void {
     if (this.#state.apply(events)) this.#changed()
   }
 
-  /** The whole copy was replaced by a newer one. */
+  /** Reloads the permissions after a snapshot has replaced the replica's state. */
   replaced(keys: AppliedKeys = this.#options.applied): void {
     this.#state.load(keys)
     this.#changed()
@@ -103,7 +105,10 @@ export class AccessControl {
     this.#listeners.clear()
   }
 
-  /** What the caller may do now. Throws `unauthenticated` when it has shown nothing, or nothing that is still valid. */
+  /**
+   * Returns the caller's current permissions. Throws `unauthenticated` if its credentials are missing or no
+   * longer valid.
+   */
   principal(ref: PrincipalRef): Principal {
     const principal = this.#state.resolve(ref, this.#options.world.clock.wallMs())
     if (principal !== undefined) return principal
@@ -115,12 +120,15 @@ export class AccessControl {
     )
   }
 
-  /** For the audit log and the rate limits, also where the caller is valid no more. Empty: it has no name. */
+  /** Returns the caller's name for audit entries and rate limits, or an empty string if it has none. */
   nameOf(ref: PrincipalRef): string {
     return this.#state.resolve(ref, this.#options.world.clock.wallMs())?.name ?? ref[1] ?? ''
   }
 
-  /** Whether the caller on this connection is another node of the cluster. Who names a user or a token is not, even with a node's certificate: it gets their rights. */
+  /**
+   * Whether the caller is another node. A caller that sends a user name or token is treated as that user,
+   * even with a node's certificate.
+   */
   isNode(credentials: Credentials, { identity }: CallerOrigin): boolean {
     if (credentials.token !== undefined || credentials.user !== undefined) return false
     if (identity !== undefined) return identity.isNode
@@ -131,8 +139,9 @@ export class AccessControl {
   }
 
   /**
-   * Who the caller is by what it shows. Rejects with `unauthenticated` when that is not valid, `overloaded` when it has to wait, or `unavailable` when this node cannot
-   * find out whether it knows the newest users and tokens.
+   * Verifies credentials, and returns the caller's identity. Rejects with `unauthenticated` if they are
+   * invalid, `overloaded` if sign-ins are throttled, or `unavailable` if this node cannot confirm that its
+   * users and tokens are current.
    */
   async authenticate(credentials: Credentials, origin: CallerOrigin): Promise<PrincipalRef> {
     try {
@@ -144,7 +153,10 @@ export class AccessControl {
     }
   }
 
-  /** Who the caller is, where that can be said at once; undefined: {@link authenticate} it. Throws `unauthenticated`. */
+  /**
+   * Authenticates a caller synchronously, or returns `undefined` if {@link authenticate} is needed. Throws
+   * `unauthenticated`.
+   */
   recognise(credentials: Credentials, origin: CallerOrigin): PrincipalRef | undefined {
     if (this.isNode(credentials, origin)) return node
     const { token, user, password } = credentials
@@ -233,7 +245,10 @@ export class AccessControl {
     return matches && user !== undefined ? ['user', name, user.epoch] : undefined
   }
 
-  /** Resolves once this copy holds every change of users and rights that was acknowledged before. Rejects with `unavailable` when that cannot be known. */
+  /**
+   * Waits until this replica has applied all acknowledged changes to users and permissions. Rejects with
+   * `unavailable` if it cannot confirm this.
+   */
   caughtUp(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#options.barrier((error) => {

@@ -21,12 +21,12 @@ import {
   usersPrefix,
 } from './records.ts'
 
-/** The applied state of the store, as far as it is read here. */
+/** Read access to the keys that this replica has applied. */
 export interface AppliedKeys {
   range(request: KeyRange & { readonly revision?: number }): RangeReply
 }
 
-/** The access records of one copy of the store: exactly what has been applied there, and who may do what by it. */
+/** The users, roles and tokens that one replica has applied. */
 export class AccessState {
   #settings: AccessSettings | undefined
   readonly #users = new Map<string, UserRecord>()
@@ -55,7 +55,7 @@ export class AccessState {
     return { users: this.#users.size, roles: this.#roles.size, tokens: this.#tokens.size }
   }
 
-  /** The next moment (wall clock) at which a token ends; undefined: none does. */
+  /** Returns the next token expiry after `afterMs`, in Unix milliseconds, or `undefined` if there is none. */
   nextExpiryMs(afterMs: number): number | undefined {
     let next: number | undefined
     for (const { expiresAtMs } of this.#tokens.values()) {
@@ -65,7 +65,7 @@ export class AccessState {
     return next
   }
 
-  /** Reads everything anew. */
+  /** Reloads all users, roles and tokens. */
   load(applied: AppliedKeys): void {
     this.#settings = undefined
     for (const records of [this.#users, this.#roles, this.#tokens, this.#principals]) records.clear()
@@ -79,7 +79,7 @@ export class AccessState {
     }
   }
 
-  /** One applied change. False: it was none of access control's. */
+  /** Applies store events. Returns false if none of them concerned access control. */
   apply(events: readonly WatchEvent[]): boolean {
     let isOurs = false
     for (const event of events) {
@@ -93,7 +93,7 @@ export class AccessState {
     return isOurs
   }
 
-  /** What the caller may do now; undefined: it has nothing to show that is valid (any more). */
+  /** Returns the caller's current permissions, or `undefined` if it has no valid credentials. */
   resolve(ref: PrincipalRef, nowMs: number): Principal | undefined {
     if (ref[0] === 'node') return nodePrincipal
     if (!this.isEnabled) return openPrincipal

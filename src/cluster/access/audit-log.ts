@@ -2,24 +2,24 @@ import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { DiskFile, World } from '../../core/contracts/world.ts'
 
-/** One line: who did what, from where, and what came of it. Never a secret: see {@link withoutSecrets}. */
+/** An audit log entry: who did what, from where, and with which result. It never contains secrets. */
 export interface AuditEntry {
-  /** The user; empty where nobody has signed in. */
+  /** The user name, or an empty string for an anonymous caller. */
   readonly who: string
   /** `host:port` of the caller. */
   readonly from: string
-  /** The operator's call, or what was refused. */
+  /** The name of the admin operation, or of the request that was denied. */
   readonly what: string
-  /** `begun` stands on the disk before the action; `done` and `failed` follow it. */
+  /** The result. `begun` is written to disk before the action runs, and `done` or `failed` afterwards. */
   readonly outcome: 'begun' | 'done' | 'failed' | 'denied'
-  /** Joins the two lines of an action. */
+  /** An id that links the entries for the start and the end of one action. */
   readonly action?: string
   readonly details?: unknown
 }
 
-/** A line as it stands in the file. */
+/** An audit entry as stored in the log file. */
 export interface AuditLine extends AuditEntry {
-  /** Wall clock of the node that wrote it. */
+  /** When the entry was written, in Unix milliseconds by the node's clock. */
   readonly atMs: number
   readonly node: number
 }
@@ -44,8 +44,8 @@ const denialsPerSecond = 10
 const tailBytesMax = 1024 * 1024
 
 /**
- * The audit log of one node: JSON lines in a file that is only appended to, and put aside when it is full. A line of an operator's action is on the disk before the
- * action begins; when it cannot be written the action is refused.
+ * A node's audit log: an append-only file of JSON lines, rotated when full. An admin operation is logged
+ * before it runs, and is rejected if the entry cannot be written.
  */
 export class AuditLog {
   readonly #world: AuditLogOptions['world']
@@ -71,17 +71,17 @@ export class AuditLog {
     this.#filesMax = options.filesMax ?? 8
   }
 
-  /** Why the last line could not be written; undefined when it was. */
+  /** The error of the last write, or `undefined` if it succeeded. */
   get failure(): AlthingError | undefined {
     return this.#failure
   }
 
-  /** A number that joins the lines of one action. Begins anew with each process. */
+  /** Returns a new id to link the entries of one action. Ids restart with each process. */
   nextAction(): string {
     return String(++this.#actions)
   }
 
-  /** Resolves when the line is on the disk. Rejects with `unavailable` (outcome none) when it cannot be written; the next call tries anew. */
+  /** Writes an entry, and resolves once it is on disk. Rejects with `unavailable` if the write fails. */
   record(entry: AuditEntry): Promise<void> {
     if (this.#waiting >= waitingMax)
       return Promise.reject(unwritable(`${waitingMax} entries are already waiting to be written`))
@@ -99,12 +99,15 @@ export class AuditLog {
     })
   }
 
-  /** A line whose writing nobody waits for. A failure is reported all the same. */
+  /** Writes an entry in the background. A failure is still reported. */
   note(entry: AuditEntry): void {
     this.record(entry).catch(() => {})
   }
 
-  /** A refused access. Past {@link denialsPerSecond} they are counted, and the next line says how many there were. */
+  /**
+   * Logs a denied request. Denials beyond {@link denialsPerSecond} are only counted, and the next entry has
+   * the count.
+   */
   denied(entry: Omit<AuditEntry, 'outcome'>): void {
     const nowMs = this.#world.clock.monotonicMs()
     if (nowMs - this.#denialsFromMs >= 1_000) {
@@ -128,7 +131,10 @@ export class AuditLog {
     })
   }
 
-  /** The newest lines, oldest first, of the file written and the one put aside last. Rejects with `disk-failed`. */
+  /**
+   * Returns the latest entries, oldest first, from the current and the last rotated file. Rejects with
+   * `disk-failed`.
+   */
   async tail(linesMax: number): Promise<readonly AuditLine[]> {
     await this.#tail
     const kept = new Set(await this.#world.disk.list(folderOf(this.#path)))
@@ -140,7 +146,7 @@ export class AuditLog {
     return found.slice(-linesMax)
   }
 
-  /** Waits for the lines under way. */
+  /** Waits for pending entries to be written, and closes the log. */
   async close(): Promise<void> {
     await this.#tail
     await this.#file?.close()

@@ -2,8 +2,11 @@ import type { ByteString } from '../../core/base/bytes.ts'
 import type { KeyRange } from '../../core/contracts/store.ts'
 
 /**
- * What a role can allow. `read`, `write`: the keys of a range, and watching them. `lease`: granting, renewing, listing and (with `write` on their keys)
- * ending leases. `admin`: everything that concerns the cluster and not one key: members, groups, access control, compaction.
+ * A permission that a role can grant.
+ * - `read`: read and watch a key range.
+ * - `write`: change a key range.
+ * - `lease`: grant, renew and list leases. Revoking one also needs `write` on its keys.
+ * - `admin`: manage members, groups, access control and compaction.
  */
 export type Right = 'read' | 'write' | 'lease' | 'admin'
 
@@ -30,7 +33,7 @@ interface Interval {
   readonly end: ByteString | null
 }
 
-/** The rights of one caller in one group: for each right the ranges granted, joined where they touch, so that a question is one search. */
+/** A caller's permissions in one group, with the key ranges that each applies to. */
 export class RightSet {
   readonly #intervals: Readonly<Record<Right, readonly Interval[]>>
 
@@ -42,12 +45,12 @@ export class RightSet {
     this.#intervals = { read: of('read'), write: of('write'), lease: of('lease'), admin: of('admin') }
   }
 
-  /** Whether the right is granted anywhere. */
+  /** Whether the permission is granted on any key. */
   has(right: Right): boolean {
     return this.#intervals[right].length > 0
   }
 
-  /** Whether the right is granted on every key of the range. An empty range has no key to refuse. */
+  /** Whether the permission is granted on every key of the range. True for an empty range. */
   covers(right: Right, range: KeyRange): boolean {
     const { from, end } = intervalOf(range)
     if (end !== null && end <= from) return true

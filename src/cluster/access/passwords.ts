@@ -3,7 +3,7 @@ import type { Random } from '../../core/contracts/world.ts'
 import type { PasswordHash } from './records.ts'
 import { equalSecrets } from './token.ts'
 
-/** The costly part, off the event loop: the world gives it. */
+/** Hashes passwords without blocking the event loop. */
 export interface KeyDerivation {
   /** scrypt (RFC 7914); resolves with 32 bytes. */
   scrypt(

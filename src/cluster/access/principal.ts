@@ -2,8 +2,8 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import { type Grant, RightSet, rootGrant } from './grants.ts'
 
 /**
- * Who a caller is, in a form that goes from node to node. It names what the caller has shown and not what that allows: each node looks that up in
- * its own copy of the access state, so that what has been revoked counts for nothing anywhere.
+ * A caller's identity, as passed between nodes. It carries no permissions: each node looks them up itself, so
+ * that revocation takes effect everywhere.
  */
 export type PrincipalRef =
   | readonly ['anonymous']
@@ -28,11 +28,11 @@ export function principalRefFrom(wire: unknown): PrincipalRef {
   throw new AlthingError('corrupt', 'a forwarded request has a malformed caller identity')
 }
 
-/** A caller with what it may do. Holds for the moment: ask again for each request. */
+/** A caller and its current permissions. Look it up again for each request. */
 export interface Principal {
-  /** For the audit log. */
+  /** The caller's name in the audit log. */
   readonly name: string
-  /** A node is not a client: it sees the cluster's own keys too. */
+  /** Whether the caller is a cluster node, which can also access system keys. */
   readonly isNode: boolean
   rightsIn(group: string | undefined): RightSet
 }

@@ -2,9 +2,11 @@ import { TokenBucket } from '../../core/base/token-bucket.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 
-/** How much one caller may ask of one node. Absent: as much as it likes. A second's worth may come at once. */
+/** Rate limits for each caller on one node. Bursts of up to one second's allowance are accepted. */
 export interface RateLimitOptions {
+  /** Maximum requests per second from one caller. Default: unlimited. */
   readonly requestsPerSecond?: number
+  /** Maximum request bytes per second from one caller. Default: unlimited. */
   readonly bytesPerSecond?: number
 }
 
@@ -43,14 +45,15 @@ export class RateLimits {
     )
   }
 
-  /** Requests refused since the start. */
+  /** The number of requests rejected by rate limits since the node started. */
   get refusedTotal(): number {
     return this.#refusedTotal
   }
 
   /**
-   * Takes one request of so many bytes. Throws `overloaded` (outcome none) with `details.retryAfterMs`. A request larger than a second's bytes passes when
-   * the bucket is full, and the bucket owes the rest.
+   * Charges one request of this size to the caller. Throws `overloaded` with `details.retryAfterMs` if it is
+   * over the limit. A request larger than one second's allowance passes if the bucket is full, and leaves it
+   * in debt.
    */
   take(caller: string, bytes: number): void {
     if (this.isUnlimited) return

@@ -3,21 +3,24 @@ import { rights } from './grants.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { accessPrefix } from '../../core/model/system-keys.ts'
 
-/** What the system keys of access control hold, as JSON. Each record says which version of its form it has. */
+/** The cluster's access control settings, stored as versioned JSON under a system key. */
 
 export interface AccessSettings {
   readonly version: 1
   readonly isEnabled: boolean
-  /** Shown by nodes to each other where the transport does not prove what they are. Base64url, 256 bits. */
+  /**
+   * The key with which nodes authenticate to each other if TLS does not identify them: 256 bits, in
+   * base64url.
+   */
   readonly nodeKey: string
 }
 
 export interface UserRecord {
   readonly version: 1
   readonly roles: readonly string[]
-  /** Drawn anew whenever the password changes or the user is made: what was signed in before is valid no more. */
+  /** A random value that changes with the password, which invalidates earlier sign-ins. */
   readonly epoch: string
-  /** Absent: signs in with tokens only. */
+  /** The password hash. Absent if the user has no password. */
   readonly password?: PasswordHash
   /** A certificate with this common name signs in as this user. */
   readonly allowsCertificate?: boolean
@@ -30,7 +33,7 @@ export interface PasswordHash {
   readonly cost: number
   readonly blockSize: number
   readonly parallelization: number
-  /** Base64url. */
+  /** The salt, in base64url. */
   readonly salt: string
   readonly hash: string
 }
@@ -47,7 +50,7 @@ export interface TokenRecord {
   readonly hash: string
   readonly label: string
   readonly createdAtMs: number
-  /** Absent: until it is revoked. */
+  /** When the token expires, in Unix milliseconds. If absent, it is valid until revoked. */
   readonly expiresAtMs?: number
 }
 

@@ -12,10 +12,10 @@ import { fieldsOf, optionalFlag } from '../operating/call-fields.ts'
 import { recordBackup } from './last-backup.ts'
 import { salvageStore } from './salvage.ts'
 
-/** A group whose store this node has a copy of. */
+/** A group whose store has a replica on this node. */
 export interface HostedGroup {
   readonly group: number
-  /** `default` for the cluster's own. */
+  /** The group's name. The default store is named `default`. */
   readonly name: string
   readonly host: StoreHost
 }
@@ -29,7 +29,7 @@ export interface BackupCallsOptions {
   copyOf(group: number): GroupCopy | undefined
   access(): NodeAccess | undefined
   readonly sources: readonly BackupSource[]
-  /** Resolves when the node serves no more. */
+  /** Resolves when the node has stopped. */
   readonly closed: Promise<unknown>
 }
 
@@ -44,7 +44,7 @@ interface OpenBackup {
   readonly held: readonly HeldData[]
   /** Where the next chunk begins. */
   offset: number
-  /** Given again when its answer was lost on the way. */
+  /** The last chunk, kept so that a client can retry after a lost reply. */
   last: { readonly offset: number; readonly chunk: Promise<Chunk> } | undefined
   idle: Timer
 }
@@ -121,7 +121,7 @@ export class OpenBackups {
     }
   }
 
-  /** The held data is read next, from offset 0. */
+  /** Switches an open backup to reading the selected held data, from offset 0. */
   turnTo(argument: Plain, isWanted: (held: HeldData) => boolean): Plain {
     const { id } = fieldsOf(argument, ['id'])
     const backup = this.#backup(id)

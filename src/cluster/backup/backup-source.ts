@@ -4,21 +4,24 @@ import type { Plain } from '../operating/operator-calls.ts'
 import type { OpenBackups } from './backup-calls.ts'
 import { descriptorsIn } from './backup-state.ts'
 
-/** What the keys of a store say of a block's data outside it. */
+/** Describes the data that a block keeps outside the key-value store, for backups. */
 export interface BackupListing {
   /** The place of its sections in a backup file, lowest first. */
   readonly order: number
-  /** Models of the groups that the block saves. A backup names groups of undeclared models as lacking. */
+  /**
+   * The data models of the groups that this block backs up. Groups of undeclared models are reported as
+   * missing.
+   */
   readonly models?: readonly string[]
   /** Data that `state` refers to, and the cluster does not hold. `own` is the state of group 1. */
   elsewhere?(state: StoreState, own: StoreState): string[]
 }
 
-/** A block's part in a backup, on the node that is read. */
+/** Supplies a block's data on the node that a backup is read from. */
 export interface BackupSource extends BackupListing {
-  /** Its fields in the answer to `backup.begin`. */
+  /** Returns the block's fields for the reply to `backup.begin`. */
   list(state: StoreState): Record<string, Plain>
-  /** For data that must match the saved state of group 1. */
+  /** Returns data to retain during the backup, so that it matches the saved state of the default store. */
   toHold?(own: StoreState): HeldData | undefined
   readonly calls: Readonly<Record<string, (argument: Plain, backups: OpenBackups) => Promise<Plain>>>
 }
@@ -33,7 +36,7 @@ export interface HeldData {
   release(): void
 }
 
-/** `frames`: it holds records of a partition, and no snapshot. */
+/** A chunk of backup data. With `frames`, it holds a partition's records instead of part of a snapshot. */
 export type Chunk = { readonly data: Uint8Array; readonly frames?: boolean; readonly done?: boolean }
 
 export interface ListedGroup {

@@ -12,7 +12,7 @@ export const lastBackupKey = `${settingsPrefix}last-backup`
 export const incompleteBackupKey = `${settingsPrefix}incomplete-backup`
 
 export interface LastBackup {
-  /** Milliseconds since 1970, by the clock of the leader of that time. */
+  /** When the backup was taken, in Unix milliseconds by the leader's clock. */
   readonly atMs: number
   readonly revision: number
   readonly bytes: number

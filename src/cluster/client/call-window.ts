@@ -43,7 +43,10 @@ export class CallWindow {
     return this.#queue.tryEnter()
   }
 
-  /** Resolves once the call has entered. Throws if it is shed at once. `subject`: the command, or the key of a read. */
+  /**
+   * Waits for a free slot. Throws if the call is shed at once. `subject` is the mutation, or the key of a
+   * read.
+   */
   wait(subject: StoreMutation | string, deadlineMs: number, options: CallOptions): Promise<void> {
     const queue = this.#queue
     const nowMs = this.#world.clock.monotonicMs()
@@ -75,13 +78,16 @@ export class CallWindow {
     queue.leave()
   }
 
-  /** See `replyStatus.busy`. */
+  /** Lowers the limit on calls in flight after a node has reported that it is busy. */
   narrow(excess: number): void {
     this.#narrowUntilMs = this.#world.clock.monotonicMs() + busyMs
     if (excess > 0) this.#queue.concurrency = Math.max(minWindow, this.#queue.running - excess)
   }
 
-  /** Ends a job, releases a lock or frees room. Deletes of the user's keys do not count: they must not overtake puts. */
+  /**
+   * Whether a mutation gets priority because it finishes a job, releases a lock or frees space. Deletes of
+   * user keys do not, since they must not overtake puts.
+   */
   finishesWork(mutation: StoreMutation): boolean {
     if (mutation.type !== 'txn') return mutation.type !== 'grantLease'
     const first = mutation.then[0]

@@ -20,12 +20,15 @@ export interface ClientParts {
   openDefaultStore(): ClusterStore
 }
 
-/** Blocks implement the optional contracts of a cluster's store through these. */
+/** Factories with which blocks add topics, jobs, blobs and shards to a cluster client. */
 export interface ClientAdapters<Link = unknown> {
-  /** By the keys that the blocks declare. */
+  /**
+   * Decides which writes may use the store's reserved capacity. Derived from the keys that the blocks
+   * declare.
+   */
   readonly reserveShare?: ReserveShare
   clusterLog?(client: ClientParts): Promise<Log>
-  /** `pool` has the store's own connections, to its group. */
+  /** Opens the job store. `pool` holds the store's connections to its group. */
   clusterJobs?(client: ClientParts, store: Store, pool: EndpointPool): Promise<JobStore>
   clusterBlobs?(client: ClientParts): Promise<Blobs>
   clusterShards?(client: ClientParts): Promise<ShardAdmin>

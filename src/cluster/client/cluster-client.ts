@@ -64,26 +64,30 @@ import { decodeRenewals, type Method, malformed, methods } from './protocol.ts'
 import { type ClientAdapters, type ClientParts, noAdapter } from './client-adapters.ts'
 import { withoutBlocks } from '../../core/contracts/store-reserve.ts'
 
+/** Options for connecting to an Althing cluster. */
 export interface ClusterStoreOptions {
   /** `host:port` of one or more nodes. */
   readonly endpoints: readonly string[]
-  /** The cluster's id, to be sure not to talk to another. Default: any. */
+  /** The expected cluster id. Nodes of any other cluster are rejected. Default: any cluster is accepted. */
   readonly clusterId?: string
-  /** The group whose store it is. Default: the cluster's own. */
+  /** The name of the group whose store to open. Default: the cluster's default store. */
   readonly group?: string
-  /** The region that this client runs in. Nodes are told, so that leaders can follow the writers. */
+  /** The region that this client runs in, which lets the cluster move leaders close to their writers. */
   readonly region?: string
-  /** What nodes are shown of who calls, where they ask for it. */
+  /** The credentials to authenticate with, if access control is enabled. */
   readonly credentials?: Credentials
-  /** For a node that makes calls in the name of a caller; in place of `credentials`. Its leases have no thread. */
+  /**
+   * Replaces `credentials` when a node makes calls on behalf of a caller. Leases are then renewed on the main
+   * thread.
+   */
   readonly node?: NodeSpeaker
-  /** How long a call waits, when it does not say itself (default 5000). */
+  /** The timeout for calls that do not set their own, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number
 }
 
 /**
- * {@link Store} on a cluster reached over the network. Every call is tried at whatever node can serve it until its time is over; commands carry a
- * session, so that each is applied once.
+ * A {@link Store} on an Althing cluster. Calls are retried on any node that can serve them until they time
+ * out. Retried writes are deduplicated, so each is applied at most once.
  */
 export class ClusterStore<Link = unknown> extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities = clusterCapabilities
@@ -131,7 +135,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return this.#pool.addresses
   }
 
-  /** Makes sure that a node can be reached. Rejects with `unavailable` when none can within the time. */
+  /** Connects to a node. Rejects with `unavailable` if none is reachable within the timeout. */
   async connect(options: CallOptions = {}): Promise<void> {
     await this.#read(
       methods.status,
@@ -217,7 +221,10 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     )
   }
 
-  /** One lease, or `undefined` when there is none. The leader is asked if it is known, since only it can say `remainingMs`. */
+  /**
+   * Returns a lease's status, or `undefined` if it does not exist. `remainingMs` is present only if the
+   * leader answered.
+   */
   async lease(lease: LeaseId, options: CallOptions = {}): Promise<LeaseStatus | undefined> {
     const { leases } = await this.#read(methods.leases, options, leasePageFrom, () => {
       validateLease(lease)
@@ -238,7 +245,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return watch.stream
   }
 
-  /** Topics belong to the cluster: the stores of all its groups have the same ones. */
+  /** Opens the log that stores topics. All groups of a cluster share the same topics. */
   openLog(): Promise<Log> {
     return this.#adapters.clusterLog?.(this.#parts()) ?? noAdapter('topics')
   }
@@ -247,7 +254,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return this.#adapters.clusterJobs?.(this.#parts(), this, this.#pool) ?? noAdapter('queues')
   }
 
-  /** Blobs belong to the cluster: what is known of them lies in its default store, whichever this one is. */
+  /** Opens the blob store. All groups share the same blobs, whose metadata is in the default store. */
   openBlobs(): Promise<Blobs> {
     return this.#adapters.clusterBlobs?.(this.#parts()) ?? noAdapter('blobs')
   }

@@ -13,11 +13,11 @@ import { dialStaggered } from './staggered-dial.ts'
 
 export type Greeting = Omit<Hello, 'kind' | 'clusterId' | 'from'>
 
-/** A node that makes calls of its own, or in the name of a caller that it has told apart itself. */
+/** The identity of a node that makes calls for itself, or for a caller that it has authenticated. */
 export interface NodeSpeaker {
   readonly principal: PrincipalRef
   credentials(): Credentials
-  /** Of the node itself, where it is reached without the network: no other copy is nearer. */
+  /** The node's own address, if it is reached in-process. Its replica then counts as the nearest. */
   readonly address?: string
 }
 
@@ -57,11 +57,11 @@ const telling: readonly ErrorCode[] = [
 ]
 
 /**
- * A client's connections to the nodes of a cluster: at most one each, opened when first needed. Follows the membership: who joins is dialled when needed,
- * the connection to who leaves is closed.
+ * A client's connections to a cluster: at most one per node, opened on demand. The pool follows membership
+ * changes.
  */
 export class EndpointPool {
-  /** See `replyStatus.busy`. */
+  /** Called when a node reports that it is busy, so that the client can send fewer requests. */
   onBusy: ((excess: number, address: string) => void) | undefined
   readonly #options: EndpointPoolOptions
   readonly #world: World
@@ -85,7 +85,7 @@ export class EndpointPool {
     return this.#known.leader
   }
 
-  /** In the order in which they would be tried now. */
+  /** The addresses of the known nodes, in the order in which they would be tried. */
   get addresses(): readonly string[] {
     return this.#known.inOrder(this.#nowMs)
   }
@@ -113,8 +113,8 @@ export class EndpointPool {
   }
 
   /**
-   * The open connection for a call, if there is one: the leader's where it is known, else that of a node not known to be in trouble, else that
-   * of the one whose trouble is oldest. A better node is dialled meanwhile, for the next calls.
+   * Returns the best open connection, if any: the leader's, a healthy node's, or that of the node that failed
+   * longest ago. Connects to a better node in the background.
    */
   ready(): RpcConnection | undefined {
     const nowMs = this.#nowMs
@@ -137,7 +137,10 @@ export class EndpointPool {
     return oldest
   }
 
-  /** The leader's open connection, for what stays where it is set: other nodes hear of a change some milliseconds later. */
+  /**
+   * Returns the open connection to the leader, if any. Long-lived requests prefer it, since the leader sees
+   * changes first.
+   */
   leaderReady(): RpcConnection | undefined {
     const { leaderAddress } = this.#known
     return leaderAddress === undefined ? undefined : this.#open.get(leaderAddress)?.connection
@@ -156,7 +159,7 @@ export class EndpointPool {
     }
   }
 
-  /** Opens the leader's connection, or gives another when that takes long. Rejects as {@link connect}. */
+  /** Connects to the leader, or to another node if that takes too long. Rejects like {@link connect}. */
   async connectToLeader(): Promise<RpcConnection> {
     const first = this.ready() ?? (await this.connect())
     // From the first node the leader is known: now it is dialled.
@@ -167,8 +170,8 @@ export class EndpointPool {
   }
 
   /**
-   * The open connection for a call that any node can serve from its own copy, even one cut off from the others: that which will probably answer
-   * first. All nodes are dialled in the background, so that there is a choice.
+   * Returns the open connection with the lowest expected latency, for reads that any replica can serve.
+   * Connects to all nodes in the background.
    */
   nearest(): RpcConnection | undefined {
     const nowMs = this.#nowMs
@@ -210,7 +213,10 @@ export class EndpointPool {
     return this.#known.addressOf(node)
   }
 
-  /** What its greeting took; infinite while it is not connected. It is dialled then, unless that has failed lately. */
+  /**
+   * Returns the handshake latency to a node. If it is not connected, returns `Infinity` and connects, unless
+   * that failed recently.
+   */
   distanceMs(address: string): number {
     const open = this.#open.get(address)
     if (open === undefined && !this.isClosed && !this.#known.isTroubled(address, this.#nowMs))
@@ -218,12 +224,15 @@ export class EndpointPool {
     return open?.greetingMs ?? Number.POSITIVE_INFINITY
   }
 
-  /** A call to the nearest node was answered after `latencyMs`. */
+  /** Records the latency of a call, for choosing the nearest node. */
   answered(connection: RpcConnection, latencyMs: number): void {
     this.#open.get(connection.address)?.load.answered(latencyMs, this.#nowMs)
   }
 
-  /** Opens a connection to the first node that answers. Rejects with the most telling failure when none does. Shared by all who wait for one. */
+  /**
+   * Connects to the first node that responds, or rejects with the most informative error. Concurrent callers
+   * share one attempt.
+   */
   connect(): Promise<RpcConnection> {
     this.#connecting ??= this.#connectAny().finally(() => {
       this.#connecting = undefined
@@ -231,13 +240,13 @@ export class EndpointPool {
     return this.#connecting
   }
 
-  /** The node cannot serve now (it knows no leader): others are asked first for a while. The connection stays, for what the node can still do. */
+  /** Prefers other nodes for a while, because this one knows no leader. The connection stays open. */
   avoid(connection: RpcConnection): void {
     this.#known.troubled(connection.address, this.#nowMs)
     this.answered(connection, troubleMs)
   }
 
-  /** The connection gave no answer, or the node said that it serves no more: use another. */
+  /** Stops using a connection, because its node is unresponsive or has stopped serving. */
   distrust(connection: RpcConnection): void {
     this.#known.troubled(connection.address, this.#nowMs)
     connection.close()

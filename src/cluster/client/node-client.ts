@@ -6,24 +6,39 @@ import { type Hello, type Method, methods } from './protocol.ts'
 import type { Plain } from '../operating/operator-calls.ts'
 import { RpcConnection } from './rpc-connection.ts'
 
+/** Options for {@link NodeClient.open}. */
 export interface NodeClientOptions {
-  /** Default: any. */
+  /** The expected cluster id. Nodes of any other cluster are rejected. Default: any cluster is accepted. */
   readonly clusterId?: string
-  /** For the greeting and for each call (default 2000). */
+  /** The timeout for the handshake and for each call, in milliseconds. Default: 2000. */
   readonly timeoutMs?: number
-  /** What the node is shown of who calls. */
+  /** The credentials to authenticate with, if access control is enabled. */
   readonly credentials?: Credentials
-  /** A node that calls another shows what only nodes have (default: a client). */
+  /** Whether to authenticate as a client or as a cluster node. Default: `'client'`. */
   readonly as?: 'client' | 'node'
 }
 
-/** A connection to one node, for what concerns that node alone. Unlike a store client it never turns to another. */
+/**
+ * A connection to a single node, for its status and admin operations. It never fails over to another node.
+ */
 export class NodeClient {
   readonly #connection: RpcConnection
   readonly #world: World
   readonly #timeoutMs: number
 
-  /** Rejects with `unavailable`, `timeout`, `unauthenticated` or `incompatible-peer`. */
+  /**
+   * Connects to the node at `host:port`.
+   * @throws `unavailable`, `timeout`, `unauthenticated` or `incompatible-peer`.
+   *
+   * @example
+   * ```ts
+   * import { NodeClient } from 'althing/engines'
+   *
+   * const node = await NodeClient.open(world, '127.0.0.1:7401')
+   * console.log((await node.status()).leader)
+   * node.close()
+   * ```
+   */
   static async open(world: World, address: string, options: NodeClientOptions = {}): Promise<NodeClient> {
     const { clusterId = '', timeoutMs = 2_000, credentials, as = 'client' } = options
     const hello: Hello = { kind: 'client', clusterId, from: 0, credentials }
@@ -41,25 +56,30 @@ export class NodeClient {
     this.#timeoutMs = timeoutMs
   }
 
+  /** Returns the node's current status. */
   async status(): Promise<NodeStatus> {
     return JSON.parse(String(await this.#call(methods.status, null))) as NodeStatus
   }
 
-  /** Asks the node, if it leads, to hand over to member `to`. It shows in the status when that is done. */
+  /**
+   * Asks the node, if it is the leader, to transfer leadership to member `to`. Poll {@link status} to see
+   * when the transfer is complete.
+   */
   async transferLeadership(to: number): Promise<void> {
     await this.#call(methods.transferLeadership, to)
   }
 
-  /** Cuts the node off from other members (none: heals). For drills on a local cluster. */
+  /** Injects a network partition between this node and `peers`, for testing. An empty list heals it. */
   async blockPeers(peers: readonly number[]): Promise<void> {
     await this.#call(methods.block, peers)
   }
 
-  /** An operator call by name; see {@link OperatorCalls}. `timeoutMs` defaults to the client's. */
+  /** Runs an admin operation by name, such as `member.add`. `timeoutMs` defaults to the client's timeout. */
   async operate(name: string, argument: Plain = null, timeoutMs?: number): Promise<Plain> {
     return (await this.#call(methods.operate, [name, argument], timeoutMs)) as Plain
   }
 
+  /** Closes the connection. */
   close(): void {
     this.#connection.close()
   }

@@ -52,7 +52,7 @@ export const methods = {
 /** What a group of any model can be asked: see `GroupCopy`. */
 export const groupVerbs = { command: 1, read: 2, follow: 3 } as const
 
-/** One of {@link methods}, or a higher number that a block serves: see `NodeDuty`. */
+/** A method number of the client protocol: one of {@link methods}, or a higher one that a block serves. */
 export type Method = number
 
 export const replyStatus = {
@@ -90,45 +90,48 @@ export interface Request {
 
 export type Reply = readonly [id: number, status: number, body: unknown]
 
-/** A peer says its region and zone, and a client may say its region. */
+/** The handshake message that a client or peer sends when it connects. */
 export interface Hello extends NodeLocation {
   readonly kind: 'client' | 'peer'
-  /** Empty from a client that does not know it yet. */
+  /** The expected cluster id. Empty if a client does not know it yet. */
   readonly clusterId: string
-  /** The member that dials; 0 from a client. */
+  /** The id of the connecting member, or 0 for a client. */
   readonly from: number
-  /** Newest version of the messages between nodes that the caller speaks; absent: 1. */
+  /** The newest peer protocol version that the caller supports. Default: 1. */
   readonly peerVersion?: number
-  /** From a peer: drawn when its data folder was made. A member that comes back with another one has lost what it had promised. */
+  /** The random id of a peer's data folder. A changed id shows that the member has lost its data. */
   readonly storageId?: string
-  /** From a peer: where it listens, for one that is new and knows nobody yet. */
+  /** A peer's listening address, so that a newly joined node can connect back to it. */
   readonly address?: string
-  /** From a peer: the protocol of its group 1; absent: raft. */
+  /** The consensus protocol of a peer's default store. Default: raft. */
   readonly protocol?: string
-  /** From a peer: the state that its logs began with. Absent from earlier releases, and from an invited node that knows of no backup. */
+  /**
+   * Identifies the initial state of a peer's logs, such as a restored backup. Absent from older releases, and
+   * from invited nodes that know of no backup.
+   */
   readonly origin?: string | undefined
   /** From a restored peer: the `storageId` that its cluster has committed for each founder, or '' for none yet. */
   readonly founders?: readonly string[] | undefined
-  /** From a peer, where members may lie. It proves nothing, but shows a wrong list of keys at once. */
+  /** A pbft peer's public key. It is used to detect misconfigured keys, not to authenticate. */
   readonly publicKey?: string | undefined
-  /** From a client: the name of the group whose store it wants; absent: the cluster's own. */
+  /** The group that a client wants to use. Default: the default store. */
   readonly group?: string
-  /** What a client shows of itself. */
+  /** The credentials to authenticate with, if access control is enabled. */
   readonly credentials?: Credentials
-  /** For whom a node speaks on this connection, always: a `PrincipalRef`. */
+  /** The `PrincipalRef` of the caller on whose behalf a node sends all requests on this connection. */
   readonly as?: unknown
 }
 
-/** What a node tells a client first. */
+/** A node's reply to a client's handshake. */
 export interface Welcome {
   readonly clusterId: string
   readonly nodeId: number
   readonly members: readonly Member[]
-  /** 0: none known. */
+  /** The member id of the leader, or 0 if it is unknown. */
   readonly leader: number
-  /** Index of the log entry that says who the members are, so that older word can be told from newer; absent: not told. */
+  /** The log index of this member list, which lets clients ignore outdated lists. */
   readonly membersVersion?: number
-  /** Of the node. */
+  /** The node's region. */
   readonly region?: string
 }
 

@@ -19,7 +19,7 @@ import {
 /** Gets the replies of one request. `done` is called once, last. */
 export interface ReplyHandler {
   more?(body: unknown): void
-  /** With `error`, or with the body of the last reply. */
+  /** Called once, with the error or with the body of the final reply. */
   done(error: AlthingError | undefined, body: unknown): void
 }
 
@@ -27,13 +27,13 @@ export interface RpcConnectionOptions {
   readonly world: World
   readonly address: string
   readonly hello: Hello
-  /** As whom to show up where connections are secured (default: as a client). */
+  /** Whether to authenticate as a client or as a cluster node. Default: `'client'`. */
   readonly as?: 'client' | 'node'
-  /** The node says who leads now; 0: nobody known. */
+  /** Called when the node reports a new leader. 0 means that none is known. */
   onLeader?(leader: number): void
-  /** The node says who the members are now; `version` grows with each change. */
+  /** Called when the node reports a new member list. `version` increases with each change. */
   onMembers?(members: readonly Member[], version: number): void
-  /** See `replyStatus.busy`. */
+  /** Called when a node reports that it is busy, so that the client can send fewer requests. */
   onBusy?: ((excess: number) => void) | undefined
   onClosed?(connection: RpcConnection, error: Error | undefined): void
 }
@@ -47,7 +47,7 @@ const pingMs = 1_000
 /** ... and taken for lost after so many questions without an answer: a stopped process keeps its connections open. */
 const unansweredPingsMax = 3
 
-/** The calling end of the protocol, on one connection to one node. */
+/** The client side of an RPC connection to one node. */
 export class RpcConnection {
   readonly address: string
   readonly welcome: Welcome
@@ -63,7 +63,10 @@ export class RpcConnection {
   #isClosed = false
   #busyAtMs = -Infinity
 
-  /** Rejects with `unavailable`, `timeout`, `aborted` or `incompatible-peer`. */
+  /**
+   * Connects and performs the handshake. Rejects with `unavailable`, `timeout`, `aborted` or
+   * `incompatible-peer`.
+   */
   static async open(
     options: RpcConnectionOptions,
     signal: AbortSignal,
@@ -128,7 +131,7 @@ export class RpcConnection {
     return this.#isClosed
   }
 
-  /** The node has just said that it works through this connection's requests. */
+  /** Whether the node has recently reported a backlog of this connection's requests. */
   get isBusy(): boolean {
     return this.#options.world.clock.monotonicMs() - this.#busyAtMs < busyMs
   }
@@ -159,12 +162,12 @@ export class RpcConnection {
     return id
   }
 
-  /** Nobody waits for the replies of `id` any more. */
+  /** Discards further replies to request `id`. */
   forget(id: number): void {
     this.#handlers.take(id)
   }
 
-  /** Ends a watch at the node too. */
+  /** Cancels request `id`, and tells the node to end its watch. */
   cancel(id: number): void {
     if (this.#handlers.take(id) === undefined || this.#isClosed) return
     this.#connection.send(encodeRequest(this.#handlers.skip(), methods.cancel, 0, 0, id))

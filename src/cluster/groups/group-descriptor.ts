@@ -18,35 +18,41 @@ export interface GroupDescriptor {
   readonly id: GroupId
   /** Unique among the groups that exist. */
   readonly name: string
-  /** What it holds: the name of a model that every member knows; absent: a store. */
+  /** The name of the group's data model. Default: a key-value store. */
   readonly model?: string
-  /** How its copies are kept equal; absent: by raft. */
+  /** The replication protocol. Default: raft. */
   readonly protocol?: GroupProtocol
-  /** Primary-backup and chain: with fewer copies in sync nothing is committed. Absent: {@link minInSyncDefault}. */
+  /**
+   * For primary-backup and chain replication, the in-sync replicas needed to commit. Default:
+   * {@link minInSyncDefault}.
+   */
   readonly minInSync?: number
-  /** Primary-backup and chain: as its copies last had it decided. Absent: the founders, in epoch 1. */
+  /** For primary-backup and chain replication, the current in-sync set. Default: the founders, in epoch 1. */
   readonly sync?: SyncSet
-  /** Quorum and multi-primary: holders that the cluster is removing. A move waits for every other holder, since each may have writes that no other has. */
+  /**
+   * For quorum and multi-primary groups, the replicas on members that are being removed. A move waits for all
+   * other replicas, since each may have unique writes.
+   */
   readonly evicted?: readonly NodeId[] | undefined
-  /** How many copies are wanted, where there are as many members. */
+  /** The target number of replicas. A group never has more replicas than the cluster has members. */
   readonly replicas: number
-  /** Where the copies belong now; the first is the one that should lead. */
+  /** The members that should hold the replicas. The first is the preferred leader. */
   readonly members: readonly NodeId[]
-  /** The voters that the group began with: what a founder's empty log stands for. */
+  /** The group's initial voters. */
   readonly founders: readonly NodeId[]
   /**
-   * The voters as the group's leader last reported them, and who has been dropped from `members` since, for by then it may vote as well: these keep their
-   * copy until the others have taken over. Empty before the first report.
+   * The voters that the group's leader last reported, plus members since dropped from `members`. They keep
+   * their replicas until the move is complete. Empty before the first report.
    */
   readonly placed: readonly NodeId[]
   /**
-   * Had a copy, or was to have one, and has not said yet that it has none any more. Until then it gets no other: what the copy that goes still acknowledges would
-   * be taken for the word of the one that comes.
+   * Members that have not yet confirmed removing their replica. They get no new one until they do, so that
+   * acknowledgements of the old and new replicas cannot be confused.
    */
   readonly former: readonly NodeId[]
-  /** It keeps a copy in this region, and is led from there while such a copy answers. */
+  /** The preferred region of the leader. The group keeps a replica there. */
   readonly leaderRegion?: string
-  /** An operator chose the members and the leader. They stay until one of them leaves the cluster, or the operator lets go. */
+  /** Whether an operator chose the placement. It stays until it is unpinned, or one of its members leaves. */
   readonly isPinned?: boolean
 }
 

@@ -27,8 +27,8 @@ export const ownGroup: GroupId = 1
 const retryMs = 1_000
 
 /**
- * The copies of groups that this node runs, whatever they hold. What should be here follows from the descriptors; creating and removing are done one after the other, and each
- * can be done again: a node that died half-way through goes on where it was.
+ * Creates, runs and removes this node's replicas to match the group descriptors. Each step is idempotent, so
+ * a node resumes after a crash.
  */
 export class GroupHost {
   readonly #options: GroupHostOptions
@@ -53,14 +53,14 @@ export class GroupHost {
     this.#copies.set(id, copy)
   }
 
-  /** Runs what lies on the disk: whether it still belongs here shows when group 1 has caught up. */
+  /** Starts all replicas found on disk. Obsolete ones are removed once the default store has caught up. */
   async openAll(): Promise<void> {
     for (const [id, opened] of this.#options.storage.groups) {
       if (!this.#copies.has(id)) this.#copies.set(id, await this.#options.open(id, opened))
     }
   }
 
-  /** Creates and removes copies until they are those that `groups` wants here. Call it only with groups that are surely not out of date. */
+  /** Creates and removes local replicas to match `groups`, which must be up to date. */
   reconcile(groups: ReadonlyMap<GroupId, GroupDescriptor>): void {
     this.#wanted = groups
     if (this.#isWorking || this.#isClosed) return
@@ -71,7 +71,7 @@ export class GroupHost {
     )
   }
 
-  /** Says which copies this node has given up, again and again until the descriptors show that it was heard: only then may it get others of these groups. */
+  /** Reports the replicas that this node has removed, until the descriptors confirm their removal. */
   tick(
     groups: ReadonlyMap<GroupId, GroupDescriptor>,
     tell: (group: GroupDescriptor) => Promise<unknown>,

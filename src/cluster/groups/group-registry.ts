@@ -53,10 +53,10 @@ export interface GroupRegistryOptions {
 interface NewGroups {
   readonly names: readonly string[]
   readonly replicas?: number
-  /** Absent: stores. */
+  /** The name of the groups' data model. Default: a key-value store. */
   readonly model?: string | undefined
   readonly leaderRegion?: string | undefined
-  /** Absent: raft. */
+  /** The replication protocol. Default: raft. */
   readonly protocol?: GroupProtocol | undefined
   readonly minInSync?: number | undefined
 }
@@ -70,10 +70,7 @@ const waitMsDefault = 10_000
 /** Descriptors in one transaction. */
 const writtenMax = 64
 
-/**
- * What the leader of group 1 sees to: it writes the descriptors. Operators create and remove groups, copies report where they are, and by itself it keeps the copies on members
- * that stay, evenly.
- */
+/** Maintains the group descriptors on the cluster's leader, and balances replicas across members. */
 export class GroupRegistry {
   readonly #options: GroupRegistryOptions
   #isPlacing = false
@@ -84,7 +81,7 @@ export class GroupRegistry {
     this.#options = options
   }
 
-  /** Voters that stay, and whether they answer now. */
+  /** Returns the voters that are not leaving, and whether each is reachable. */
   places(): Place[] {
     const { membership } = this.#options
     const { configuration, records, answering } = membership
@@ -93,7 +90,7 @@ export class GroupRegistry {
       .map((id) => ({ id, isAvailable: answering.has(id), ...membership.placeOf(id) }))
   }
 
-  /** Moves copies, and the right to lead, where that is due. */
+  /** Rebalances replicas and preferred leaders if needed. */
   tick(): void {
     const { group, groups, system, world } = this.#options
     if (this.#isPlacing || !group.isLeaderReady || groups.all.size === 0) return
@@ -117,12 +114,15 @@ export class GroupRegistry {
       .finally(() => (this.#isPlacing = false))
   }
 
-  /** The id that the next group gets, unless another change comes between. */
+  /** The id of the next group, unless a concurrent change takes it. */
   get nextId(): GroupId {
     return this.#options.system.get<number>(groupKeys.counter)?.value ?? ownGroup + 1
   }
 
-  /** Makes groups, and with them the changes that `more` gives for their ids. `undefined`: another change came between, and nothing was made. */
+  /**
+   * Creates groups, atomically with the changes that `more` returns. Resolves with `undefined`, and creates
+   * nothing, after a concurrent change.
+   */
   async add(
     { names, replicas = replicasDefault, leaderRegion, model, protocol, minInSync }: NewGroups,
     more: (ids: readonly GroupId[]) => readonly SystemChange[] = () => [],
@@ -162,8 +162,8 @@ export class GroupRegistry {
   }
 
   /**
-   * Sends the group's copies to `members`, the first of which is to lead, and pins them there. Resolves when that is decided. Rejects with `not-found`, `invalid-argument`
-   * or `conflict`.
+   * Moves a group's replicas to `members` and pins them there, with the first as leader. Resolves once the
+   * placement is saved. Rejects with `not-found`, `invalid-argument` or `conflict`.
    */
   async move(id: GroupId, members: readonly NodeId[]): Promise<void> {
     await this.#rewrite([id], (group) => {
@@ -172,7 +172,10 @@ export class GroupRegistry {
     })
   }
 
-  /** The groups are led from `region` from now on; `undefined`: from anywhere. Writes nothing where that is so already. Pinned groups keep their leader. */
+  /**
+   * Sets the preferred leader region of these groups, or clears it with `undefined`. Pinned groups keep their
+   * leader.
+   */
   async leadFrom(ids: readonly GroupId[], region: string | undefined): Promise<void> {
     if (region !== undefined) checkRegion('leaderRegion', region)
     const { groups } = this.#options
@@ -181,7 +184,7 @@ export class GroupRegistry {
       await this.#rewrite(due.slice(i, i + writtenMax), (group) => ({ ...group, leaderRegion: region }))
   }
 
-  /** For operators, and for the nodes themselves. */
+  /** The admin operations that manage groups, by name. */
   get calls(): Readonly<Record<string, OperatorCall>> {
     return {
       'group.list': async () => this.#list(),

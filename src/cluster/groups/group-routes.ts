@@ -11,17 +11,20 @@ import { ownGroupName } from './group-descriptor.ts'
 import type { KnownGroups } from './known-groups.ts'
 import { ownGroup } from './group-host.ts'
 
-/** A group as a client's connection to this node meets it. */
+/** Routes the requests of a client connection to one group. */
 export interface GroupRoute {
-  /** `undefined`: there is no such group. */
+  /** Returns the group's id, or `undefined` if it does not exist. */
   id(): GroupId | undefined
-  /** This node's copy. Throws `not-found` (there is no such group) or `unavailable` (other nodes have it: `details.members`). */
+  /**
+   * Returns this node's replica. Throws `not-found` if the group does not exist, or `unavailable` with
+   * `details.members` if only other nodes host it.
+   */
   copy(): GroupCopy
-  /** Where the group is served. */
+  /** Returns the members that host the group. */
   members(): readonly Member[]
   /** Grows with each change of the members. */
   membersVersion(): number
-  /** As far as this node knows; where it has no copy, the one that should lead. 0: unknown. */
+  /** Returns the known leader, the preferred leader if this node has no replica, or 0 if neither is known. */
   leader(): NodeId
   readonly link: LeaderLink
 }

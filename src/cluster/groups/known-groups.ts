@@ -3,7 +3,7 @@ import type { GroupId } from '../replication/group-id.ts'
 import type { SystemEntry, SystemStore } from '../node/system-store.ts'
 import { type GroupDescriptor, groupKeys } from './group-descriptor.ts'
 
-/** The groups that exist, as this node's copy of group 1 says. */
+/** The cluster's groups, according to this node's replica of the default store. */
 export class KnownGroups {
   readonly #system: SystemStore
   #byId: ReadonlyMap<GroupId, GroupDescriptor> | undefined
@@ -33,7 +33,7 @@ export class KnownGroups {
     return this.#entries.get(name)?.value
   }
 
-  /** Of the last change of its descriptor; 0 when there is none. */
+  /** Returns the revision at which the group's descriptor last changed, or 0 if there is no such group. */
   revisionOf(name: string): number {
     return this.#entries.get(name)?.modRevision ?? 0
   }

@@ -1,10 +1,10 @@
 import type { NodeLocation } from '../../core/contracts/location.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 
-/** A member that may hold copies. */
+/** A member that can hold replicas. */
 export interface Place extends NodeLocation {
   readonly id: NodeId
-  /** It answers now, so it may be given something new. */
+  /** Whether the member is reachable, and so can be assigned new replicas. */
   readonly isAvailable: boolean
 }
 

@@ -7,8 +7,8 @@ import { byId } from './member-record.ts'
 const strangersMax = 16
 
 /**
- * Who belongs to the cluster and where they listen, as the configuration of group 1 on this node says. Where it says no address (a cluster made before
- * configurations had any), that of the start holds.
+ * The cluster's members and their addresses. Addresses missing from the replicated configuration are taken
+ * from the startup options.
  */
 export class AddressBook {
   readonly #atStart: ReadonlyMap<NodeId, string>
@@ -23,12 +23,12 @@ export class AddressBook {
     this.#changed = changed
   }
 
-  /** Of the configuration; before a new node has one, those that it was told of. */
+  /** The configured members, or the seed members until a new node has received a configuration. */
   get members(): readonly Member[] {
     return this.#members
   }
 
-  /** The members, and those that have called and may be members of a configuration not yet here. */
+  /** The members, plus nodes that have connected and may belong to a newer configuration. */
   get reachable(): readonly Member[] {
     const present = this.#members.filter((member) => !this.#isSucceeded(member))
     return [...present, ...[...this.#strangers].map(([id, address]) => ({ id, address }))]
@@ -65,7 +65,7 @@ export class AddressBook {
     this.#changed()
   }
 
-  /** A node of this cluster has called from `address`; the oldest of too many is forgotten. */
+  /** Remembers the address of a node that has connected, evicting the oldest if there are too many. */
   called(id: NodeId, address: string): void {
     if (this.isMember(id) || this.#strangers.get(id) === address) return
     this.#strangers.delete(id)

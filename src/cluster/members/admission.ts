@@ -11,7 +11,7 @@ import type { KnownMembers } from './known-members.ts'
 import { type MemberRecord, memberKeys } from './member-record.ts'
 import type { Origin } from './origin.ts'
 
-/** What a member was seen with since this node started. */
+/** The details from a member's handshake with this node. */
 export interface Sighting extends NodeLocation {
   readonly storageId?: string
   readonly peerVersion: number
@@ -30,8 +30,8 @@ export interface AdmissionOptions {
 }
 
 /**
- * Whether a node that calls as a member may take part. A member that was removed may not; nor one whose data folder is not the one it came with: it
- * has forgotten votes and entries that the others count on (a wiped disk must come back as a new member).
+ * Decides whether a connecting node may act as a member. It rejects removed members, and members whose data
+ * folder has changed, since they have lost their votes and log entries.
  */
 export class Admission {
   readonly #options: AdmissionOptions
@@ -49,12 +49,12 @@ export class Admission {
     return this.#sightings
   }
 
-  /** A member is set up otherwise than this node: a likely reason if the node finds no quorum. */
+  /** Describes a configuration mismatch with another member, which may explain a missing quorum. */
   get misfit(): string | undefined {
     return [...this.#misfits].find(([id]) => this.#options.book.isMember(id))?.[1]
   }
 
-  /** Throws `not-member`, which is final for the caller, or `incompatible-peer`. */
+  /** Checks a peer's handshake. Throws `not-member`, which is permanent, or `incompatible-peer`. */
   admit(hello: Hello): void {
     const { from, storageId, address, peerVersion = 1, region, zone } = hello
     if (peerVersion < peerVersionMin) {
@@ -81,8 +81,7 @@ export class Admission {
   }
 
   /**
-   * A look at those who were let in before the records said that they may not be: call it a few times in an election timeout. One that was cut off while it was
-   * removed would otherwise never hear of it, and one with another folder would be counted on.
+   * Rechecks admitted peers against the current member records. Call it several times per election timeout.
    */
   tick(): void {
     if (!this.#isChanged) return

@@ -9,8 +9,8 @@ const fileName = 'known-members.json'
 const formatVersion = 1
 
 /**
- * Which data folder each member came with, as the cluster's records have said: kept beside the log, because after a start the records count only once a leader
- * has committed. Until then a member whose disk was emptied could otherwise vote on what it has forgotten.
+ * A local file of each member's data folder id. It stops a member with a wiped disk from voting after a
+ * restart, before the replicated records are available.
  */
 export class KnownMembers {
   readonly #world: World
@@ -25,7 +25,7 @@ export class KnownMembers {
     this.#storageIds = new Map(storageIds)
   }
 
-  /** Throws `corrupt` for a list that cannot be made out: who starts without one takes an emptied disk for the member that it was. */
+  /** Reads the list from disk. Throws `corrupt` if it is malformed. */
   static async read(world: World, directory: string): Promise<KnownMembers> {
     const { disk } = world
     if (!(await disk.list(directory)).includes(fileName)) return new KnownMembers(world, directory, new Map())
@@ -37,7 +37,7 @@ export class KnownMembers {
     return this.#storageIds.get(id)
   }
 
-  /** Takes what the records say; it is on the disk a little later. */
+  /** Records the members' data folder ids, and saves them in the background. */
   note(members: Iterable<readonly [NodeId, string]>): void {
     for (const [id, storageId] of members) {
       if (this.#storageIds.get(id) === storageId) continue

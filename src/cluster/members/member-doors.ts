@@ -13,7 +13,7 @@ export interface MemberDoorsOptions {
   readonly system: SystemStore
   readonly operators: OperatorCalls
   hasLeader(): boolean
-  /** Of this node; `undefined` while they are being opened. */
+  /** Returns this node's etcd and ZooKeeper endpoints, or `undefined` while they are starting. */
   own(): readonly DoorAddress[] | undefined
 }
 

@@ -3,27 +3,28 @@ import type { NodeId } from '../../protocols/raft/types.ts'
 import type { Member } from '../transport/peer-transport.ts'
 
 /**
- * What the cluster remembers of a member besides its place in the configuration, for ever: an id is never given twice. Kept as JSON under
- * `\0members/ID` of group 1. A founding member has none until it is first heard of.
- *
- *     invited --member.join--> joined --member.remove, member.replace--> leaving --> removed
+ * The permanent record of a member, stored as JSON under `\0members/ID` in the default store. Its state moves
+ * from `invited` through `joined` and `leaving` to `removed`. Ids are never reused. A founding member gets a
+ * record when it is first seen.
  */
 export interface MemberRecord extends NodeLocation {
   readonly id: NodeId
   readonly state: 'invited' | 'joined' | 'leaving' | 'removed'
-  /** Absent: that of the configuration holds (a founding member), or the invited one brings it along. */
+  /**
+   * The member's address. Absent for founding members, and for invited ones that supply it when they join.
+   */
   readonly address?: string
-  /** Of the data folder that it came with first. One with another is refused: it has lost what it had promised. */
+  /** The id of the data folder that the member joined with. The member is rejected if it presents another. */
   readonly storageId?: string
-  /** Newest version of the messages between nodes that it was seen to speak. */
+  /** The newest peer protocol version that the member is known to support. */
   readonly peerVersion?: number
-  /** A learner that is to vote as soon as it has caught up. */
+  /** Whether this learner is promoted to a voter once it has caught up. */
   readonly promotes?: boolean
-  /** This one's place is taken by that member, in the same change that makes it a voter. */
+  /** The member that replaces this one when it becomes a voter. */
   readonly replacedBy?: NodeId
-  /** SHA-256 in hex of the secret in its invitation, until that was used. */
+  /** The hex SHA-256 hash of the invitation's secret, kept until the invitation is used. */
   readonly secretHash?: string
-  /** End of the invitation, by the wall clock. */
+  /** When the invitation expires, in Unix milliseconds. */
   readonly expiresWallMs?: number
 }
 
@@ -34,7 +35,7 @@ export const memberKeys = {
   counter: '\0member-counter',
 } as const
 
-/** The key sorts by number; what is stored is JSON, written and read by nodes only. */
+/** All member records, by member id. */
 export type MemberRecords = ReadonlyMap<NodeId, MemberRecord>
 
 /** Sorted by id. */

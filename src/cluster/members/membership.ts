@@ -20,9 +20,9 @@ export interface MembershipOptions {
   readonly world: World
   readonly self: NodeId
   readonly clusterId: string
-  /** Of this node's data folder. */
+  /** The id of this node's data folder. */
   readonly storageId: string
-  /** Of this node. */
+  /** This node's region and zone. */
   readonly location: NodeLocation
   readonly protocol: ClusterProtocol
   readonly host: StoreHost
@@ -31,9 +31,9 @@ export interface MembershipOptions {
   readonly admission: Admission
   readonly transport: PeerTransport
   readonly electionTimeoutMs: number
-  /** The member has copies of other groups. */
+  /** Whether the member holds replicas of groups other than the default store. */
   holdsGroups(id: NodeId): boolean
-  /** Some group has no majority of answering voters without it. */
+  /** Whether any group would lose its quorum without this member. */
   isNeeded(id: NodeId, answering: ReadonlySet<NodeId>): boolean
 }
 
@@ -41,8 +41,8 @@ export interface MembershipOptions {
 const handOversMax = 3
 
 /**
- * What the leader of group 1 sees to: that the members become what their records say, one step at a time. All that is wanted stands in the records, so a
- * new leader goes on where the old one stopped.
+ * Runs on the cluster's leader, and changes the membership step by step to match the member records. A new
+ * leader resumes where the old one stopped.
  */
 export class Membership {
   readonly #options: MembershipOptions
@@ -68,7 +68,7 @@ export class Membership {
     return this.#options.system.get<MemberRecord>(memberKeys.record(id))
   }
 
-  /** As the member said when it last greeted this node; until it has, as its record says. */
+  /** Returns a member's region and zone, from its last handshake or else from its record. */
   placeOf(id: NodeId): NodeLocation {
     const { self, location, admission } = this.#options
     return id === self ? location : locationOf(admission.sightings.get(id) ?? this.entry(id)?.value ?? {})
@@ -84,13 +84,15 @@ export class Membership {
     return answering(host.group.status(), world.clock.monotonicMs(), electionTimeoutMs)
   }
 
-  /** On the leader, of a learner that is to vote: for how long it has been one. */
+  /**
+   * How long a learner awaiting promotion has been catching up, in milliseconds. Known only on the leader.
+   */
   learnerForMs(id: NodeId): number | undefined {
     if (this.entry(id)?.value.promotes !== true) return undefined
     return this.#catchUp.learnerForMs(id, this.#options.world.clock.monotonicMs())
   }
 
-  /** A look at what is to be done; call it a few times in an election timeout. */
+  /** Advances pending membership changes. Call it several times per election timeout. */
   tick(): void {
     const { host, world } = this.#options
     if (!host.group.isLeaderReady) {
@@ -105,12 +107,12 @@ export class Membership {
     this.wake()
   }
 
-  /** Something may have come true that someone waits for. */
+  /** Re-evaluates the conditions passed to {@link until}. */
   wake(): void {
     for (const look of [...this.#waiting]) look()
   }
 
-  /** Resolves with whether it became true within the time. */
+  /** Waits for a condition. Resolves with false if the timeout passes first. */
   until(isTrue: () => boolean, timeoutMs: number): Promise<boolean> {
     if (isTrue()) return Promise.resolve(true)
     return new Promise((resolve) => {
@@ -127,7 +129,10 @@ export class Membership {
     })
   }
 
-  /** Throws `incompatible-peer` while some member speaks an older version of the messages between nodes, and `unavailable` while one was never seen. */
+  /**
+   * Checks that all members support this peer protocol version. Throws `incompatible-peer` if one is older,
+   * or `unavailable` if one was never seen.
+   */
   assertAllSpeak(version: number): void {
     const { self, transport } = this.#options
     const versionOf = (id: NodeId): number | undefined =>

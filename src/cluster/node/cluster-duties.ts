@@ -44,13 +44,16 @@ export interface ClusterDutiesOptions
   extends Omit<MembershipOptions, 'system' | 'admission' | 'holdsGroups' | 'isNeeded'> {
   /** The node's folder. */
   readonly directory: string
-  /** The free space that its log needs. */
+  /** The free disk space that the write-ahead log needs, in bytes. */
   readonly spaceLowBytes: number
   readonly address: string
   readonly storage: NodeStorage
-  /** See {@link LedGroups}. */
+  /**
+   * How long a group's preferred leader must be healthy before it gets the leadership, in milliseconds.
+   * Default: 5000.
+   */
   readonly leaderStableMs?: number | undefined
-  /** Group 1 on this node. */
+  /** This node's replica of the default store (group 1). */
   readonly host: StoreHost
   readonly groupHost: GroupHost
   readonly known: KnownMembers
@@ -58,11 +61,11 @@ export interface ClusterDutiesOptions
   readonly links: OperatorLinks
   readonly access?: NodeAccessOptions
   readonly ownDoors: MemberDoorsOptions['own']
-  /** Descriptors of groups may have changed. */
+  /** Called when the group descriptors may have changed. */
   groupsChanged(): void
-  /** How this node sees the member. */
+  /** Returns a member's health, as seen by this node. */
   sightOf(member: NodeId): MemberSight | undefined
-  /** Whether this node can hold the model. */
+  /** Whether this node can host groups of this data model. */
   knowsModel(name: string): boolean
 }
 

@@ -24,70 +24,115 @@ import type { LinkDelays } from '../serving/link-delays.ts'
 import { checkedLingerMs } from '../replication/linger.ts'
 import type { GroupObserver } from '../replication/group-shell-options.ts'
 
+/** Options for running one node of a cluster. */
 export interface ClusterNodeOptions extends NodeLocation {
+  /** The clock, network and disk to run on, such as those from `createNodeWorld`. */
   readonly world: World
+  /** This node's member id, a positive integer. */
   readonly id: NodeId
   /**
-   * The founding members, this one included; the same list on every founder. They count when the folder is new, as the group's first configuration: later the log
-   * says who belongs to the cluster, and only addresses that it does not know are taken from here. With `join`: the members to ask for admission, and this
-   * node. May be empty where the folder holds a member's data.
+   * The founding members, including this node. Use the same list on every founder. Once the data folder
+   * exists, the stored membership takes precedence, and the list may be empty. With `join`, list this node
+   * and the members to contact.
    */
   readonly members: readonly Member[]
-  /** The node is new and was invited (`member.add` gives the token that holds this secret): it founds nothing, and asks `members` to let it in. */
+  /**
+   * Joins an existing cluster through `members`, with the secret from a join token (`althing member add`).
+   */
   readonly join?: { readonly secret: string }
-  /** The same on every member; nodes and clients of another cluster are refused. */
+  /**
+   * The cluster's id, which must be the same on every member. Nodes and clients of other clusters are
+   * rejected.
+   */
   readonly clusterId: string
-  /** Replicates group 1, the default store. The same on all members. A folder keeps the one that it was made with. Default: the folder's, and raft for a new one. */
+  /**
+   * The consensus protocol of the default store. It must be the same on all members, and cannot change for an
+   * existing data folder. Default: the folder's protocol, or raft for a new folder.
+   */
   readonly protocol?: ConsensusProtocol | undefined
-  /** Needed where the protocol tolerates liars, and refused elsewhere. */
+  /** The member keys. Required for pbft, and rejected for other protocols. */
   readonly keys?: MemberKeys | undefined
-  /** Address to listen on; default: this member's own. */
+  /** The `host:port` to listen on. Default: this node's address in `members`. */
   readonly listen?: string
-  /** Folder within the world's disk (default `node-ID`). */
+  /** The data folder, relative to the world's disk. Default: `node-ID`. */
   readonly directory?: string
-  /** For drills: callers from other regions are served as if they were so far away. The same on all nodes. */
+  /** Simulated network latency between regions, for testing. Use the same value on all nodes. */
   readonly delays?: LinkDelays
-  /** Shown in the status. */
+  /** The software version to report in the node's status. */
   readonly version?: string
+  /** The HTTP address to report in the node's status. */
   readonly httpAddress?: string
-  /** How the process does, for the status. */
+  /** Returns the process health metrics to report in the node's status. */
   readonly vitals?: () => NodeVitals
-  /** The front doors of this node; `undefined` while they are being opened. Default: none. */
+  /**
+   * Returns this node's etcd and ZooKeeper endpoints, or `undefined` while they are starting. Default: none.
+   */
   readonly doors?: () => readonly DoorStatus[] | undefined
-  /** Of every group of the node. */
+  /** Consensus settings, such as the election timeout, for every group on this node. */
   readonly raft?: Partial<Omit<RaftOptions, 'id'>>
-  /** Sizes of the files on disk; see `DiskStorageOptions`. */
+  /** Settings for the write-ahead log and snapshot files. */
   readonly files?: Omit<DiskStorageOptions, 'identity'>
+  /**
+   * Takes a snapshot after this many log entries. Default: 100,000, or up to four times that for a large
+   * state.
+   */
   readonly snapshotEntries?: number
-  /** See `StoreHostOptions`. */
+  /**
+   * About how many past revisions to keep for historical reads and resuming watches. 0 removes this limit.
+   * Default: 25,000.
+   */
   readonly keepRevisions?: number
+  /**
+   * Takes a snapshot after this many bytes of log entries. Default: 64 MiB, or up to four times that for a
+   * large state.
+   */
   readonly snapshotBytes?: number
+  /**
+   * Takes a snapshot once the oldest entry since the last one is this many milliseconds old. Default: 24
+   * hours.
+   */
   readonly snapshotAgeMs?: number
+  /** The number of log entries kept before a snapshot, for lagging followers. Default: 10,000. */
   readonly keepEntries?: number
-  /** A busy store that this node leads starts one round of consensus in this time. It saves CPU and syncs, and adds latency. Default 0, at most 50. */
+  /**
+   * Batches a busy store's writes into one consensus round per this many milliseconds, at most 50. This saves
+   * CPU and disk syncs, but adds latency. Default: 0.
+   */
   readonly lingerMs?: number
-  /** Bounds of each store of which this node has a copy. The same on all nodes: the leader's hold. */
+  /** Limits for each store on this node. Use the same values on all nodes, since the leader's apply. */
   readonly store?: StoreNodeOptions
+  /** Storage settings for topic partitions. */
   readonly log?: PartitionOptions
-  /** What groups can hold besides stores and partitions, by the name in their descriptor. The same on all nodes. */
+  /** Custom data models that groups can replicate, by name. Use the same models on all nodes. */
   readonly models?: Readonly<Record<string, OpenCopy>>
-  /** Of group 1. */
+  /** Receives the replication events of the default store. */
   readonly observer?: GroupObserver
-  /** Of each other group, asked for when its copy is opened. */
+  /** Returns the observer for a group other than the default store. Called when its replica opens. */
   readonly groupObserver?: (group: GroupId) => GroupObserver
-  /** How callers are told apart and bounded; what is allowed to whom is in the store. */
+  /** Settings for password hashing, audit logging and rate limits. Users and roles are kept in the store. */
   readonly access?: NodeAccessOptions
-  /** For so long the member that should lead a group must have been well before the group is handed to it (default 5000). */
+  /**
+   * How long a group's preferred leader must be healthy before it gets the leadership, in milliseconds.
+   * Default: 5000.
+   */
   readonly leaderStableMs?: number
-  /** How often this node compares the copies of the groups that it leads (default 0: only when asked). See `ReplicaChecker`. */
+  /**
+   * How often this node compares the replicas of the groups that it leads, in milliseconds. Default: 0 (only
+   * on request).
+   */
   readonly replicaCheckMs?: number
 }
 
+/** Limits for each store on this node. Use the same values on all nodes, since the leader's apply. */
 export interface StoreNodeOptions extends Partial<WatchHubBounds> {
-  /** See `HistoryBounds`. */
+  /** About how long to keep past revisions, in milliseconds. 0 removes this limit. Default: 1 hour. */
   readonly keepMs?: number
+  /** The store's quota, and its limits on leases and request sizes. */
   readonly bounds?: Partial<StoreBounds>
-  /** See `StoreHostOptions`. Nodes may differ in it. */
+  /**
+   * The approximate memory for a store's keys, in bytes. A larger store keeps its keys on disk. Default: 96
+   * MiB, or no limit in the simulator.
+   */
   readonly cacheBytes?: number
 }
 

@@ -38,14 +38,20 @@ import type { BlobGauges } from '../operating/operations-status.ts'
 
 const diskLow = "the leader's disk is almost full: delete keys, compact, or free disk space"
 
-/** One member of a cluster. `openClusterNode` makes and starts it. */
+/** A running member of a cluster. Create one with `openClusterNode`. */
 export class ClusterNode {
+  /** This node's member id, a positive integer. */
   readonly id: NodeId
+  /** This node's region and zone. */
   readonly location: NodeLocation
+  /** This node's connections to the other members. */
   readonly transport: PeerTransport
-  /** What operators may ask of this node, besides its status. */
+  /** The admin operations that this node serves. */
   readonly operators = new OperatorCalls()
-  /** Resolves when the node has failed for good, was removed from the cluster, or was closed (`undefined`). Never rejects. */
+  /**
+   * Resolves when the node stops: with the error if it failed or was removed, or with `undefined` if it was
+   * closed. Never rejects.
+   */
   readonly closed: Promise<AlthingError | undefined>
   #resolveClosed: (error: AlthingError | undefined) => void = () => {}
   readonly #options: ClusterNodeOptions & { readonly directory: string }
@@ -71,6 +77,7 @@ export class ClusterNode {
   #address = ''
   #closing: Promise<void> | undefined
 
+  /** Use `openClusterNode`, which also opens the data folder and starts the node. */
   constructor(
     options: ClusterNodeOptions & { readonly directory: string },
     folder: NodeFolder,
@@ -120,72 +127,80 @@ export class ClusterNode {
     this.#watch = this.#makeWatch()
   }
 
-  /** Of group 1. */
+  /** The consensus protocol of the default store. */
   get protocol(): ConsensusProtocol {
     return this.#protocol.name
   }
 
-  /** Group 1's copy: the default store. */
+  /** This node's replica of the default store (group 1). */
   get host(): StoreHost {
     const copy = this.copies.get(ownGroup)
     if (copy === undefined) throw new AlthingError('closed', 'the node has not started')
     return storeOf(copy)
   }
 
-  /** This node's copies, by group; they come and go while it runs. */
+  /** The replicas currently on this node, by group id. */
   get copies(): ReadonlyMap<GroupId, GroupCopy> {
     return this.#groupHost.copies
   }
 
-  /** Of these the ones that hold stores. */
+  /** The replicas on this node that hold key-value stores, by group id. */
   get groups(): ReadonlyMap<GroupId, StoreHost> {
     const stores = new Map<GroupId, StoreHost>()
     for (const [id, copy] of this.copies) if (copy instanceof StoreHost) stores.set(id, copy)
     return stores
   }
 
+  /** This node's write-ahead log and snapshots. */
   get storage(): NodeStorage {
     return this.#storage
   }
 
+  /** The node's blob storage metrics since it started. */
   get blobGauges(): BlobGauges | undefined {
     return this.#duties?.plugged.find((duty) => 'gauges' in duty)?.gauges
   }
 
-  /** Who may do what at this node. */
+  /** Authenticates and authorizes this node's callers. */
   get access(): AccessControl {
     if (this.#duties === undefined) throw new AlthingError('closed', 'the node has not started')
     return this.#duties.access.control
   }
 
+  /** The `host:port` that this node listens on. */
   get address(): string {
     return this.#address
   }
 
-  /** Where the other members reach it. */
+  /** The `host:port` at which other members reach this node. */
   get advertised(): string {
     return this.members.find(({ id }) => id === this.id)?.address ?? this.#advertised
   }
 
-  /** Who belongs to the cluster, as this node's copy of group 1 says. */
+  /** The cluster's members, as known to this node. */
   get members(): readonly Member[] {
     return this.#book.members
   }
 
+  /** Whether the node is draining. See {@link drain}. */
   get isDraining(): boolean {
     return this.#server?.isDraining === true
   }
 
+  /** Whether the node has begun to shut down. */
   get isClosing(): boolean {
     return this.#closing !== undefined
   }
 
-  /** As the member told the cluster last, also while it is down. */
+  /** Returns the etcd and ZooKeeper endpoints that a member last advertised, even if it is down. */
   doorsOf(member: NodeId): readonly DoorAddress[] {
     return this.#duties?.doors.of(member) ?? []
   }
 
-  /** Throws `incompatible-peer` while a member is older than this version of the messages between nodes, or was never seen. */
+  /**
+   * Checks that all members support this peer protocol version. Throws `incompatible-peer` if one is older,
+   * or `unavailable` if one was never seen.
+   */
   assertAllSpeak(version: number): void {
     try {
       this.#duties?.membership.assertAllSpeak(version)
@@ -194,16 +209,20 @@ export class ClusterNode {
     }
   }
 
-  /** Throws `unavailable` while this node's state may not be the cluster's. */
+  /**
+   * Throws `unavailable` until this node has confirmed that its data belongs to the cluster, as after a
+   * restore.
+   */
   assertServing(): void {
     this.#duties?.origin.assertAgreed(this.#duties.admission)
   }
 
-  /** Serves a caller within this process like one that came over the network. */
+  /** Serves an in-process connection as if it had arrived over the network. */
   accept(connection: Connection): void {
     this.#server?.accept(connection)
   }
 
+  /** Starts the node. `openClusterNode` calls this for you. */
   async start(own: OpenedGroup): Promise<void> {
     try {
       await this.#start(own)
@@ -264,6 +283,7 @@ export class ClusterNode {
     this.#own.joinWhenNew(this.#storageId, this.#advertised)
   }
 
+  /** Returns the node's current status. */
   status(): NodeStatus {
     const { host } = this
     const raft = host.group.status()
@@ -303,31 +323,32 @@ export class ClusterNode {
     }
   }
 
-  /** The operator calls of a member, made in this node's own name. */
+  /** Returns a client for a member's admin operations, authenticated as this node. */
   callsOf(member: NodeId): CalledNode {
     return this.#links.to(member)
   }
 
+  /** Returns the status of each replica on this node. */
   groupStatuses(): readonly GroupStatus[] {
     return describeGroups(this.copies, (id) => this.#nameOf(id))
   }
 
   /**
-   * Hands over all that this node leads and takes no new clients: those it has are served on, so that it can be stopped without anybody noticing. Resolves with
-   * how many groups it still leads, which others could lead too, after `withinMs` at most.
+   * Prepares for shutdown: transfers all leaderships and rejects new clients, while still serving connected
+   * ones. Resolves within `withinMs` with the number of groups whose leadership is still to be transferred.
    */
   async drain(withinMs: number): Promise<number> {
     this.#server?.drain(true)
     return this.#eligibility.drain(withinMs)
   }
 
-  /** Takes the drain back. */
+  /** Cancels a drain, so that the node accepts clients and can lead again. */
   undrain(): void {
     this.#server?.drain(false)
     this.#eligibility.set('draining', false)
   }
 
-  /** Stops serving and frees the disk. What is under way fails with `closed`. Idempotent. */
+  /** Stops the node and releases its data folder. Calls in flight fail with `closed`. Idempotent. */
   close(): Promise<void> {
     return this.#close(undefined)
   }

@@ -13,18 +13,18 @@ import { proposerIdMax } from '../../protocols/paxos/ballot.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { GroupBeginning } from '../storage/group-beginning.ts'
 
-/** What a member needs where members may lie. */
+/** The keys with which pbft members authenticate their messages. */
 export interface MemberKeys {
-  /** This member's own: 32 random bytes. */
+  /** This member's secret key: 32 random bytes. */
   readonly secret: Uint8Array
-  /** Of all members, this one included: see `publicKeyOf`. */
+  /** The public keys of all members, including this one, by member id. */
   readonly publicKeys: Readonly<Record<NodeId, string>>
 }
 
-/** The protocol of group 1, as one node runs it. */
+/** The default store's consensus protocol, with this node's keys for it. */
 export interface ClusterProtocol {
   readonly name: ConsensusProtocol
-  /** Both are present where members may lie. */
+  /** The keys that authenticate messages. Present only for pbft, like `publicKeys`. */
   readonly keyring?: Keyring
   readonly publicKeys?: MemberKeys['publicKeys']
 }

@@ -10,26 +10,26 @@ import { fieldsOf, optionalWhole } from '../operating/call-fields.ts'
 import type { OperatorCall, Plain } from '../operating/operator-calls.ts'
 import type { SystemStore } from './system-store.ts'
 
-/** What a node's access control needs from outside, besides the world. */
+/** Settings for password hashing, audit logging and rate limits. Users and roles are kept in the store. */
 export interface NodeAccessOptions {
-  /** Absent: users sign in with tokens only. */
+  /** The password hasher. Without it, users cannot sign in with passwords. */
   readonly derivation?: KeyDerivation
-  /** Path of the audit log in the world's disk; absent: there is none. */
+  /** The path of the audit log on the world's disk. Default: no audit log. */
   readonly auditLog?: string
-  /** For each caller, at this node (default: none). */
+  /** Rate limits for each caller on this node. Default: none. */
   readonly rateLimits?: RateLimitOptions
 }
 
 const auditLinesDefault = 100
 const auditLinesMax = 1_000
 
-/** Access control as one node has it: who may do what, by this node's copy of the default store, and the calls that change it. */
+/** A node's access control state, and the admin operations that change it. */
 export class NodeAccess {
   readonly control: AccessControl
   readonly limits: RateLimits
-  /** For operators; only the leader of the default store can carry them out. */
+  /** The admin operations on users, roles and tokens. They run only on the default store's leader. */
   readonly calls: Readonly<Record<string, OperatorCall>>
-  /** For operators, of this node: `audit.read { limit }`, the newest lines of its audit log. */
+  /** The admin operations that each node serves itself: `audit.read` returns its latest audit entries. */
   readonly ownCalls: Readonly<Record<string, OperatorCall>> = {
     'audit.read': async (argument) => {
       const limit = optionalWhole(fieldsOf(argument, ['limit']), 'limit') ?? auditLinesDefault
@@ -76,7 +76,7 @@ export class NodeAccess {
     )
   }
 
-  /** See {@link SurvivorAccess.assertCurrent}. */
+  /** Throws `unavailable` while this node is still recovering its users and tokens. */
   assertCurrent(): void {
     this.#survivor.assertCurrent()
   }

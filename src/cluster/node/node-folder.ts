@@ -20,7 +20,7 @@ export interface NodeFolderOptions {
   readonly files?: Omit<DiskStorageOptions, 'identity'>
 }
 
-/** What a node finds in its folder. */
+/** The contents of an opened data folder. */
 export interface NodeFolder {
   readonly storage: NodeStorage
   readonly storageId: string

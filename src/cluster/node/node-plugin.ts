@@ -19,7 +19,7 @@ import type { StoreHost } from '../store/store-host.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { BackupSource } from '../backup/backup-source.ts'
 
-/** Makes a block's part of one node, before any of its groups is open. */
+/** Creates a block's plug-in for a node, before any group is opened. */
 export type CreateNodePlugin = (node: PluginNode) => NodePlugin
 
 export interface PluginNode {
@@ -40,7 +40,7 @@ export interface NodePlugin {
 
 /** The parts of a running node that a plug-in may use. */
 export interface ClusterParts extends ClusterDutiesOptions {
-  /** This node's replica of group 1. */
+  /** This node's replica of the default store (group 1). */
   readonly group: ReplicatedGroup
   readonly copies: ReadonlyMap<GroupId, GroupCopy>
   readonly system: SystemStore
@@ -59,7 +59,7 @@ export interface NodeDuty {
   readonly method: Method
   /** Its requests wait in the node's admission queue. Without it, the block needs flow control of its own. */
   readonly isQueued?: boolean
-  /** Throws, or answers through the session. */
+  /** Handles a request, by replying through the session or by throwing. */
   serve(request: OwnedRequest, session: ServedSession): void
   /** Operator calls that are forwarded to the leader of group 1. */
   readonly leaderCalls: Readonly<Record<string, OperatorCall>>

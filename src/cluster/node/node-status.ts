@@ -5,60 +5,80 @@ import type { ConsensusProtocol, ProtocolCapabilities } from '../../protocols/co
 import type { MemberState } from '../../protocols/membership/types.ts'
 import type { NodeId, Role } from '../../protocols/raft/types.ts'
 
-/** Where a node's copy of group 1 and its log are. */
+/** The state of a node's replica of the default store. */
 export interface OwnGroupStatus {
+  /** The replica's consensus role, such as leader or follower. */
   readonly role: Role
+  /** The current election term. */
   readonly term: number
-  /** 0: unknown. */
+  /** The member id of the leader, or 0 if it is unknown. */
   readonly leader: NodeId
+  /** The index of the last log entry known to be committed. */
   readonly commitIndex: number
+  /** The index of the last log entry applied to the state. */
   readonly appliedIndex: number
+  /** The index of the last log entry. */
   readonly lastIndex: number
+  /** The index of the oldest retained log entry. */
   readonly firstIndex: number
+  /** The index of the last log entry synced to disk. */
   readonly persistedIndex: number
+  /** The store's revision on this replica. */
   readonly revision: number
+  /** The oldest revision that can still be read. */
   readonly compactRevision: number
+  /** The number of keys in the store. */
   readonly keys: number
+  /** The number of active leases. */
   readonly leases: number
+  /** The number of watches that this replica serves. */
   readonly watchers: number
 }
 
-/** What a node says of itself: plain data, for the command line, the console and readiness. */
+/** The status that a node reports, as plain data. */
 export interface NodeStatus extends OwnGroupStatus, NodeLocation {
+  /** This node's member id, a positive integer. */
   readonly id: NodeId
+  /** The id of the node's cluster. */
   readonly clusterId: string
+  /** The node's address, as `host:port`. */
   readonly address: string
   /** HTTP address of the same node, when it serves HTTP. */
   readonly httpAddress?: string
+  /** The Althing version that the node runs. */
   readonly version: string
+  /** The number of open client connections. */
   readonly clients: number
+  /** The time since the node started, in milliseconds. */
   readonly uptimeMs: number
-  /** Milliseconds since 1970 by the node's clock, when it answered: shows clocks that disagree. */
+  /** The node's clock when it replied, in Unix milliseconds. Use it to detect clock skew. */
   readonly wallMs: number
-  /** Absent where nobody measures it (a node in the simulator). */
+  /** Health metrics of the process. Absent if they are not measured, as in the simulator. */
   readonly vitals?: NodeVitals
-  /** It knows a leader and has applied what was committed when it asked. */
+  /** Whether the node knows a leader and has caught up with it. */
   readonly isReady: boolean
-  /** Why it is not ready, or has failed. */
+  /** Why the node is not ready, or has failed. */
   readonly problem?: string
+  /** The cluster's members, as known to this node. */
   readonly members: readonly MemberStatus[]
-  /** Groups of which this node has a copy, and how many of them it leads; group 1 among them. */
+  /** The number of replicas on this node, and how many are leaders, including the default store. */
   readonly groups: { readonly copies: number; readonly leading: number }
-  /** Members that a fault drill has cut this node off from. */
+  /** The members that an injected network partition has cut this node off from. */
   readonly blocked: readonly NodeId[]
-  /** Absent where it has none. */
+  /** The etcd and ZooKeeper endpoints that the node advertises, if any. */
   readonly doors?: readonly DoorStatus[]
-  /** Absent from a node of the version before. */
+  /** Storage, load and backup status. Absent from nodes of older releases. */
   readonly operations?: OperationsStatus
-  /** Absent from a node of the version before, which runs raft. */
+  /** The consensus protocol in use. Absent from nodes of older releases, which run raft. */
   readonly consensus?: ConsensusStatus
 }
 
-/** The protocols of other systems that a node can speak. */
+/** The third-party APIs that a node can serve. */
 export const doorNames = ['etcd', 'zookeeper'] as const
 
 export type DoorName = (typeof doorNames)[number]
 
+/** The address of an etcd or ZooKeeper endpoint. */
 export interface DoorAddress {
   readonly name: DoorName
   /** `host:port` for clients. */
@@ -67,94 +87,124 @@ export interface DoorAddress {
 }
 
 export interface DoorStatus extends DoorAddress {
-  /** Open connections. */
+  /** The number of open client connections. */
   readonly clients: number
 }
 
-/** How the members agree on group 1. */
+/** The default store's consensus protocol and fault tolerance. */
 export interface ConsensusStatus {
+  /** The consensus protocol of the default store. */
   readonly protocol: ConsensusProtocol
-  /** How many of all the voters may fail, or lie where the protocol tolerates that, while the cluster serves. */
+  /** The number of faulty voters that the cluster tolerates. With pbft, they may be Byzantine. */
   readonly faultsTolerated: number
   readonly capabilities: ProtocolCapabilities
 }
 
-/** How the process does. */
+/** Health metrics of a node's process. */
 export interface NodeVitals {
-  /** Over the last 10 to 20 seconds. */
+  /** The event loop delay over the last 10 to 20 seconds. */
   readonly loopDelay: LoopDelay
-  /** Of this node's disk over the last one to two minutes (1,024 syncs of each at most); absent when there was none. */
+  /** The median disk sync time over the last one to two minutes. Absent if there were no syncs. */
   readonly diskSyncP50Ms?: number
+  /** The 99th percentile of disk sync time over the last one to two minutes. */
   readonly diskSyncP99Ms?: number
-  /** The same p99 for small writes, without the time in which the process could not run. Absent on older nodes. */
+  /**
+   * The 99th percentile of sync time for small writes, excluding time when the process was not scheduled.
+   * Absent on older nodes.
+   */
   readonly diskWaitP99Ms?: number
-  /** The lowest p99 of the disk's last three minutes, and of the event loop's last three periods of 10 s. */
+  /**
+   * Sustained latency: the disk's lowest p99 in the last three minutes, and the event loop's in the last
+   * three 10-second periods.
+   */
   readonly sustainedP99Ms?: { readonly disk: number; readonly loop: number }
   /** The JavaScript heap. */
   readonly heap?: { readonly usedBytes: number; readonly limitBytes: number }
-  /** How far the start has come. Present only while it advances. */
+  /** The progress of startup recovery. Present only while it advances. */
   readonly recovery?: string
-  /** Certificates that this node shows or trusts, and when they end (milliseconds since 1970). */
+  /** The certificates that this node presents or trusts, with their expiry times in Unix milliseconds. */
   readonly certificates?: readonly { readonly file: string; readonly endsWallMs: number }[]
-  /** Files of such certificates that cannot be read or parsed now; absent: none, or a node of the version before. */
+  /** The certificate files that currently cannot be read or parsed, if any. */
   readonly unreadableCertificates?: readonly { readonly file: string; readonly problem: string }[]
 }
 
+/** The status of a member, as seen by the reporting node. */
 export interface MemberStatus extends NodeLocation {
+  /** The member's id. */
   readonly id: NodeId
+  /** The node's address, as `host:port`. */
   readonly address: string
-  /** It votes; false: a learner, which only receives. */
+  /** Whether the member votes. False for a learner. */
   readonly isVoter: boolean
+  /** Whether the reporting node is connected to this member. */
   readonly isConnected: boolean
-  /** Newest version of the messages between nodes that it speaks, by its greeting; absent while it has not greeted this node. */
+  /** The newest peer protocol version that the member supports. Absent until it has connected. */
   readonly protocol?: number
-  /** On the leader, of a learner that is to vote once it has caught up: for how long it has been one. */
+  /**
+   * How long a learner awaiting promotion has been catching up, in milliseconds. Known only on the leader.
+   */
   readonly learnerForMs?: number
-  /** On the leader: how far the member's log is. */
+  /** The highest log index replicated to the member. Reported only by the leader. */
   readonly matchIndex?: number
+  /** Whether the leader is probing the member's log, replicating entries, or sending a snapshot. */
   readonly state?: 'probe' | 'replicate' | 'snapshot'
-  /** On the leader: since it last heard from the member. */
+  /** Milliseconds since the member last replied. Reported only by the leader. */
   readonly sinceReplyMs?: number
-  /** On the leader: the member no longer has what it had acknowledged as durable. */
+  /** Whether the member has lost log entries that it had acknowledged. Reported only by the leader. */
   readonly hasLostData?: boolean
-  /** How the nodes' watch over one another has it here; absent: nothing was seen of it yet, or it is of the version before. */
+  /**
+   * The member's health, according to the failure detector. Absent if it was not seen yet, or runs an older
+   * release.
+   */
   readonly seen?: MemberSight
-  /** As the member told the cluster last; absent where it has none. */
+  /** The etcd and ZooKeeper endpoints that the node advertises, if any. */
   readonly doors?: readonly DoorAddress[]
 }
 
-/** How one node sees another (or shows itself). It tells who answers, and decides nothing: see `docs/guides/membership.md`. */
+/**
+ * A member's health, according to one node's failure detector. It is informational, and does not affect
+ * consensus.
+ */
 export interface MemberSight {
   readonly state: MemberState
-  /** For how long it has been so, as seen from here. */
+  /** How long the member has been in this state, in milliseconds. */
   readonly forMs: number
-  /** Grows when the member refutes what is said of it, or says something new of itself. */
+  /** A counter that increases when the member refutes a suspicion or announces a change. */
   readonly incarnation: number
-  /** Of one that is degraded: `event-loop`, `response-time`, `local-health`, `disk-full`. */
+  /** Why the member is degraded: `event-loop`, `response-time`, `local-health` or `disk-full`. */
   readonly degraded?: string
-  /** Of one that is suspect or failed: who had no answer from it. */
+  /** The members whose probes a suspect or failed member did not answer. */
   readonly suspectedBy?: readonly NodeId[]
-  /** Of the last ping from here that it answered. */
+  /** The round-trip time of the last successful ping to the member. */
   readonly roundTripMs?: number
-  /** Its local health score, as it said last: 0 is best, 8 is worst. */
+  /** The local health score that the member last reported: 0 is best, 8 is worst. */
   readonly healthScore?: number
 }
 
-/** One copy of a group, as the node that has it says. */
+/** The status of one replica of a group. */
 export interface GroupStatus {
+  /** The group's id. */
   readonly id: number
+  /** The group's name. The default store is named `default`. */
   readonly name: string
+  /** The replica's consensus role, such as leader or follower. */
   readonly role: Role
+  /** The current election term. */
   readonly term: number
-  /** 0: unknown. */
+  /** The member id of the leader, or 0 if it is unknown. */
   readonly leader: NodeId
+  /** The index of the last log entry known to be committed. */
   readonly commitIndex: number
+  /** The index of the last log entry applied to the state. */
   readonly appliedIndex: number
-  /** This and the sizes are 0 where the group holds no store. */
+  /** The number of keys. Like the sizes, it is 0 if the group is not a key-value store. */
   readonly keys: number
-  /** Of its store, as its quota counts them. */
+  /** The store's size in bytes, as counted against its quota. */
   readonly bytes: number
+  /** The store's quota, in bytes. */
   readonly quotaBytes: number
+  /** The ids of the group's voting members. */
   readonly voters: readonly NodeId[]
+  /** The ids of the group's non-voting members. */
   readonly learners: readonly NodeId[]
 }

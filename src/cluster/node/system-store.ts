@@ -7,23 +7,29 @@ import type { StoreCommand } from '../../core/model/types.ts'
 import type { StoreHost } from '../store/store-host.ts'
 import { unwrapReply } from '../store/unwrap-reply.ts'
 
-/** A JSON value of the cluster's own keys. */
+/** A system key and its decoded JSON value. */
 export interface SystemEntry<T> {
   readonly key: string
   readonly value: T
-  /** 0: there is none. */
+  /** The revision of the key's last change, or 0 if it does not exist. */
   readonly modRevision: number
 }
 
-/** One key of a change: its new value, or `undefined` to delete it, provided that it has not changed since it was read. */
+/** A conditional write to a system key. A value of `undefined` deletes the key. */
 export interface SystemChange {
   readonly key: string
   readonly value: unknown
-  /** 0: only when there is none. Absent: whatever there is. */
+  /**
+   * The mod revision that the key must have, or 0 if it must not exist. If absent, the write is
+   * unconditional.
+   */
   readonly modRevision?: number
 }
 
-/** What the cluster keeps of itself in group 1, under keys that begin with a zero byte: read from this node's copy, changed through the leader. */
+/**
+ * The cluster's metadata, stored in the default store under keys that begin with a zero byte. Reads use the
+ * local replica, and writes need the leader.
+ */
 export class SystemStore {
   readonly #host: StoreHost
 
@@ -31,7 +37,7 @@ export class SystemStore {
     this.#host = host
   }
 
-  /** As this copy has it: behind the leader's by what is not yet applied here. */
+  /** Reads a key from the local replica, which may lag behind the leader. */
   get<T>(key: string): SystemEntry<T> | undefined {
     const kv = this.#host.model.range({ key }).kvs[0]
     return kv === undefined ? undefined : entryOf<T>(kv)
@@ -49,14 +55,14 @@ export class SystemStore {
     changed()
   }
 
-  /** Calls `changed` in the turn of the loop in which any of these keys changes, or the whole copy is replaced. */
+  /** Calls `changed` synchronously when a system key changes, or a snapshot replaces the state. */
   onChange(changed: () => void): void {
     this.#host.onSystemChange(changed)
   }
 
   /**
-   * Changes the keys together, or none of them: `false` when one has been changed by another meanwhile. On a node that does not lead it rejects with
-   * `unavailable`.
+   * Applies all changes atomically. Resolves with false after a concurrent change. Rejects with `unavailable`
+   * if this node is not the leader.
    */
   change(changes: readonly SystemChange[]): Promise<boolean> {
     const compare = changes.flatMap(({ key, modRevision }): Compare[] =>
@@ -71,7 +77,7 @@ export class SystemStore {
     return this.transact(compare, then)
   }
 
-  /** The same for any operations. */
+  /** Like {@link change}, but with arbitrary conditions and operations. */
   transact(compare: readonly Compare[], then: readonly Operation[]): Promise<boolean> {
     const stamp = { session: 0, sequence: 0, acknowledged: 0 }
     const command: StoreCommand = { ...stamp, type: 'txn', compare, then, else: [] }

@@ -3,10 +3,13 @@ import { AlthingError, invalidArgument, refusal } from '../../core/contracts/err
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Plain } from './operator-calls.ts'
 
-/** The argument of an operator call, by name. */
+/** The named arguments of an admin operation. */
 export type Fields = Readonly<Record<string, unknown>>
 
-/** Throws `invalid-argument` for what is no object, or has a field not in `names`: a misspelt one would silently do nothing. */
+/**
+ * Returns the argument's fields. Throws `invalid-argument` if it is not an object, or has a field that is not
+ * in `names`.
+ */
 export function fieldsOf(argument: Plain, names: readonly string[]): Fields {
   if (argument === null) return {}
   if (typeof argument !== 'object' || Array.isArray(argument) || argument instanceof Uint8Array)

@@ -1,13 +1,13 @@
 import type { Clock } from '../../core/contracts/world.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 
-/** How steady the leadership of a group is, as one member sees it. Plain data. */
+/** The stability of a group's leadership, as seen by one member. */
 export interface LeadershipStatus {
-  /** Changes of the leader since this member's start; its first leader is one. */
+  /** The number of leader changes since this member started, including the first election. */
   readonly changesTotal: number
-  /** Of those, in the last hour; 100 stands for that many and more. */
+  /** The number of leader changes in the last hour, capped at 100. */
   readonly changesLastHour: number
-  /** For how long the member has been without a leader, or with this one; absent before the first leader. */
+  /** Milliseconds since the leader last changed or was lost. Absent before the first election. */
   readonly forMs?: number
 }
 

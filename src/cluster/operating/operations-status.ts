@@ -5,73 +5,98 @@ import type { ReplicaCheckStatus } from '../replicas/replica-checker.ts'
 import type { TroubledGroup } from './troubled-groups.ts'
 import type { BlocksStatus } from '../../core/contracts/block-admin.ts'
 
-/** What the one who runs a node watches besides the log: room, load, backups, copies that differ. Plain data. */
+/** A node's operational status: storage, load, backups and replica consistency. */
 export interface OperationsStatus {
-  /** Of the cluster's own store. */
+  /** The size and quota of the default store. */
   readonly store: {
+    /** The store's size in bytes, as counted against its quota. */
     readonly bytes: number
+    /** The bytes of history that compaction can free. */
     readonly historyBytes: number
+    /** The store's quota, in bytes. */
     readonly quotaBytes: number
-    /** Of each shard. Absent from a node of an earlier release, where it is the same. */
+    /** The quota of each shard, in bytes. Absent from older releases, where it equals `quotaBytes`. */
     readonly shardQuotaBytes?: number
+    /**
+     * How full the store is. It is `nearly-full` from 80% of its quota. When `full`, it rejects writes that
+     * need space.
+     */
     readonly state: 'ok' | 'nearly-full' | 'full'
   }
-  /** Other groups here whose stores are nearly full or full; 20 at most. */
+  /** Up to 20 groups on this node, besides the default store, that are full or nearly full. */
   readonly crowded: readonly CrowdedStore[]
-  /** Names of other groups here of which this node knows no leader; 20 at most. */
+  /** Up to 20 groups on this node, besides the default store, that have no known leader. */
   readonly leaderless: readonly string[]
-  /** Groups of the cluster that need somebody to see to them, as the node that leads it knows; empty elsewhere, absent from a node of the version before. */
+  /**
+   * The groups that need an operator's attention. Empty except on the cluster's leader, and absent from older
+   * releases.
+   */
   readonly troubled?: readonly TroubledGroup[]
-  /** Of files and blobs. Only the leader says it, and only once there has been a blob. */
+  /**
+   * The health of the cluster's file and blob data. Reported only by the leader, once a blob has been stored.
+   */
   readonly blocks?: BlockHealth
-  /** Of all groups, since the start. */
+  /** The reads and writes in all groups since the node started. */
   readonly activity: { readonly reads: number; readonly writes: number }
-  /** Of the cluster's own group, as this node sees it. */
+  /** The leader changes of the default store, as seen by this node. */
   readonly leadership: LeadershipStatus
   readonly disk: {
-    /** Absent where the system does not say. */
+    /** The free disk space, in bytes. Absent if the operating system does not report it. */
     readonly freeBytes?: number
     readonly isLow: boolean
   }
-  /** Of all groups here: clients that do not read what they watch, now and since the start. */
+  /**
+   * Counts of the watches on this node that were paused or resynced because their clients read too slowly.
+   */
   readonly watchers: {
+    /** The number of watchers that are paused because their consumers read too slowly. */
     readonly setAside: number
+    /** The number of times that a watcher was paused. */
     readonly setAsideTotal: number
+    /**
+     * The number of times that a watcher was sent its whole range, because the events it missed were
+     * compacted.
+     */
     readonly resyncsTotal: number
   }
-  /** This node may lead. Not while it drains, or while its disk is full or slow. */
+  /** Whether this node can become leader. False while it drains, or its disk is full or slow. */
   readonly isEligible: boolean
-  /** What keeps it from leading besides a slow disk. */
+  /** The reasons, other than a slow disk, why this node cannot become leader. */
   readonly hindrances: readonly Hindrance[]
-  /** Requests refused to callers who ask for more than their share, since the start. */
+  /** The number of requests rejected by rate limits since the node started. */
   readonly rateLimitedTotal: number
   readonly access: {
     readonly isEnabled: boolean
     /** Why the audit log cannot be written. */
     readonly auditProblem?: string
   }
-  /** Of the cluster's own store; absent: none was ever taken. */
+  /** The last backup of the default store. Absent if none was taken. */
   readonly lastBackup?: LastBackup
   /** A newer backup that lacks a part which it was meant to hold. */
   readonly incompleteBackup?: IncompleteBackup
-  /** The comparisons of copies that this node has made. */
+  /** The results of this node's replica consistency checks. */
   readonly replicaChecks: readonly ReplicaCheckStatus[]
 }
 
 export interface CrowdedStore {
+  /** The group's name. The default store is named `default`. */
   readonly name: string
+  /** The store's size in bytes, as counted against its quota. */
   readonly bytes: number
+  /** The store's quota, in bytes. */
   readonly quotaBytes: number
   readonly state: 'nearly-full' | 'full'
 }
 
 export type BlockHealth = Pick<BlocksStatus, 'blocks' | 'degraded' | 'unreadable'>
 
-/** Of one node, since it started. */
+/** The node's blob storage metrics since it started. */
 export interface BlobGauges {
   writtenBytes: number
   readBytes: number
   damaged: number
-  /** Of the cluster: on the leader of group 1, once there has been a blob. */
+  /**
+   * The health of the cluster's file and blob data. Reported only by the leader, once a blob has been stored.
+   */
   status: BlocksStatus | undefined
 }

@@ -1,7 +1,7 @@
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { malformed } from '../client/protocol.ts'
 
-/** What an operator call may be made with and answer: plain data, as MessagePack carries it. Bytes are `Uint8Array`s. */
+/** The argument or result of an admin operation: plain data that MessagePack can encode. */
 export type Plain =
   | null
   | boolean
@@ -11,7 +11,10 @@ export type Plain =
   | readonly Plain[]
   | { readonly [name: string]: Plain | undefined }
 
-/** One call for operators. It checks its argument itself (`invalid-argument`), and its errors carry an outcome where it changes something. */
+/**
+ * The handler of an admin operation. It validates its own argument, and throws `invalid-argument` if that is
+ * wrong.
+ */
 export type OperatorCall = (argument: Plain, caller: Caller) => Promise<Plain>
 
 /** Calls that, made twice, do and answer the same as made once: whoever lost the answer may ask again, and somebody else. */
@@ -40,27 +43,26 @@ export function isByInvitation(name: string): boolean {
   return name === 'member.join'
 }
 
-/** Who makes a call. */
+/** The caller of an admin operation. */
 export interface Caller {
   /** The name shown in the audit log: a user's, or the address where access control is off. */
   readonly name: string
   readonly remoteAddress: string
-  /** Another node hands the call on: it must not be handed on again. */
+  /** Whether another node forwarded the call, in which case it must not be forwarded again. */
   readonly isForwarded?: boolean
 }
 
 /** The node, for what it does by itself. */
 export const itself: Caller = { name: 'cluster', remoteAddress: '' }
 
-/**
- * The calls for operators that a node answers, by name (`member.add`, `backup.begin`): each part of the node registers its own. All of them need the admin
- * right; a name not registered is refused.
- */
+/** The registry of a node's admin operations, such as `member.add`. All require the `admin` permission. */
 export class OperatorCalls {
   readonly #calls = new Map<string, OperatorCall>()
   readonly #unaudited = new Set<string>()
 
-  /** `isAudited` false: the calls are frequent and change no data, so only their refusals reach the audit log. */
+  /**
+   * Registers operations by name. With `isAudited: false`, only denied calls are written to the audit log.
+   */
   register(calls: Readonly<Record<string, OperatorCall>>, { isAudited = true } = {}): void {
     for (const [name, call] of Object.entries(calls)) {
       this.#calls.set(name, call)

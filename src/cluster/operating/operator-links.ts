@@ -7,7 +7,7 @@ import { LeaderLink } from '../serving/leader-link.ts'
 import { itself, type OperatorCalls, type Plain } from './operator-calls.ts'
 import { methods } from '../client/protocol.ts'
 
-/** Something that answers operator calls: a `NodeClient`, another node as this one reaches it, or this node itself. */
+/** A local or remote node that serves admin operations. */
 export interface CalledNode {
   operate(name: string, argument?: Plain): Promise<Plain>
 }
@@ -27,7 +27,7 @@ export interface OperatorLinksOptions {
 
 const callTimeoutMs = 30_000
 
-/** A node's way to the operator calls of every member: one connection each, made when first needed. */
+/** A node's connections for admin operations on other members, opened on demand. */
 export class OperatorLinks {
   readonly #options: OperatorLinksOptions
   readonly #links = new Map<NodeId, LeaderLink>()

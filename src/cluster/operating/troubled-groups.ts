@@ -12,21 +12,28 @@ import {
   votersNeeded,
 } from '../groups/group-descriptor.ts'
 
-/** A group whose copies are not as they should be, as the leader of the cluster sees it. Plain data. */
+/** A group that needs attention, according to the cluster's leader. */
 export interface TroubledGroup {
+  /** The group's name. The default store is named `default`. */
   readonly name: string
-  /** The worst that is so: too few of its voters answer for it to commit; it has fewer copies than it could have; its copies have been moving for more than a minute. */
+  /**
+   * The group's most serious problem: it has no quorum, is under-replicated, or has been moving replicas for
+   * over a minute.
+   */
   readonly trouble: 'no-majority' | 'few-copies' | 'moving'
   readonly forMs: number
-  /** Where its copies belong. */
+  /** The members that should hold the group's replicas. */
   readonly members: readonly NodeId[]
-  /** Who votes in it, as its own leader reported last. */
+  /** The group's voters, as last reported by its leader. */
   readonly voters: readonly NodeId[]
-  /** Of all these the ones that do not answer; where it has few copies, of the members who could take one as well. */
+  /**
+   * The group's unreachable members. If it is under-replicated, this includes unreachable members that could
+   * take a replica.
+   */
   readonly silent: readonly NodeId[]
-  /** Copies that it could have: as many as were asked for, where the cluster has so many members. */
+  /** The target number of replicas. A group never has more replicas than the cluster has members. */
   readonly wanted: number
-  /** Of a primary-backup group or a chain: the copies that may lead. */
+  /** The in-sync replicas of a primary-backup or chain group. Only these can become leader. */
   readonly inSync?: readonly NodeId[]
 }
 

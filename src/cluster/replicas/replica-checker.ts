@@ -6,16 +6,17 @@ import { checkGroup } from './check-group.ts'
 import { faultyReplicas, isSound, type ReplicaComparison } from './compare-replicas.ts'
 import type { CheckedGroup } from './replica-calls.ts'
 
-/** How the last comparison of a group's copies went, as the node that made it knows. */
+/** The result of the last consistency check of a group's replicas. */
 export interface ReplicaCheckStatus {
   readonly group: number
+  /** The group's name. The default store is named `default`. */
   readonly name: string
-  /** Milliseconds since 1970. */
+  /** When the check ran, in Unix milliseconds. */
   readonly atMs: number
   readonly isSound: boolean
-  /** Nodes whose copies were found to differ or to be damaged. */
+  /** The nodes whose replicas differ or are damaged. */
   readonly faulty: readonly number[]
-  /** Why the copies could not be compared; the rest is then of no meaning. */
+  /** Why the replicas could not be compared. If set, ignore `isSound` and `faulty`. */
   readonly problem?: string
 }
 

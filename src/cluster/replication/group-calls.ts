@@ -8,7 +8,7 @@ import { type ProposalCallback, Proposals } from './proposals.ts'
 import { type ReadCallback, Readers } from './readers.ts'
 import type { GroupShellOptions } from './group-shell-options.ts'
 
-/** Called once, with one of the two. */
+/** A callback that is called once, with either an error or a result. */
 export type AnswerCallback = (error: AlthingError | undefined, answer: unknown) => void
 
 interface Shell {

@@ -1,6 +1,6 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 
-/** A group's number within its cluster, 1..2^32-1: given once, never reused. Group 1 is the cluster's own. */
+/** A group's id, from 1 to 2^32-1. Ids are never reused. Group 1 is the default store. */
 export type GroupId = number
 
 const groupIdMax = 2 ** 32 - 1

@@ -19,60 +19,83 @@ import type {
   SnapshotMeta,
 } from '../../protocols/raft/types.ts'
 
+/** Callbacks for the replication events of one replica. */
 export interface GroupObserver {
-  /** The copy starts from this, as its disk holds it. Comes before all else. */
+  /** Called first, with the state recovered from disk. */
   opened?(restored: Omit<RestoredState, 'initialConfiguration'>): void
-  /** Role, term or leader changed. */
+  /** Called when the role, term or leader changes. */
   stateChanged?(status: RaftStatus): void
-  /** This node leads and has applied every entry of earlier terms: its state is the newest (thesis section 6.4). */
+  /** Called when this node is the leader and has applied every entry of earlier terms. */
   leaderReady?(): void
-  /** Entries up to `index` are applied. */
+  /** Called after the entries up to `index` have been applied. */
   applied?(index: number): void
-  /** The model was replaced by a snapshot from the leader. */
+  /** Called after a snapshot from the leader has replaced the state. */
   restored?(snapshot: SnapshotMeta): void
-  /** The configuration in use is another one. It is not committed yet, and may be taken back. `index` is of its entry. */
+  /**
+   * Called when the membership at log entry `index` takes effect. It is not committed yet, and may be rolled
+   * back.
+   */
   configurationChanged?(configuration: Configuration, index: number): void
-  /** The configuration of the entry at `index` is committed: it will not be taken back. Not called for one that came with a snapshot. */
+  /**
+   * Called when the membership at log entry `index` is committed. Not called for one that came with a
+   * snapshot.
+   */
   configurationCommitted?(configuration: Configuration, index: number): void
-  /** This node leads; `peer` has lost what it had acknowledged up to `matchIndex`, and never catches up: it must be replaced. Told once a reign. */
+  /**
+   * Called on the leader, once per term, if `peer` has lost entries that it had acknowledged up to
+   * `matchIndex`. The peer must be replaced.
+   */
   lostData?(peer: NodeId, matchIndex: number): void
-  /** The node cannot go on (disk failed, corrupt state). Nothing is served afterwards. */
+  /** Called when the node stops serving after a fatal error, such as a disk failure. */
   failed?(error: AlthingError): void
-  /** This copy is closed and will be removed, while the group lives on. */
+  /** Called when this replica has closed for removal, while the group continues on other nodes. */
   givenUp?(): void
-  /** After every step of the machine: for traces and for the invariants of the simulator. */
+  /** Called after every step of the protocol's state machine, for tracing and invariant checks. */
   stepped?(event: MachineEvent, effects: readonly MachineEffect[], raft: GroupShell): void
 }
 
 export interface GroupShellOptions {
   readonly world: World
   readonly raft: MachineOptions
-  /** Default: raft. */
+  /** Creates the protocol's state machine. Default: raft. */
   readonly machine?: MakeMachine
-  /** Carries the effect of that name to group 1. */
+  /** Asks the default store to record a new in-sync set for this group. */
   changeView?(revision: number, sync: SyncSet): void
-  /** The first one, where neither the log nor a snapshot has a later one. */
+  /** The initial membership, used if neither the log nor a snapshot has a later one. */
   readonly configuration: Configuration
   readonly storage: RaftStorage
   readonly restored: Omit<RestoredState, 'initialConfiguration'>
   readonly model: GroupModel
-  /** Absent in a group of one. */
+  /** The transport to the other replicas. Absent in a single-member group. */
   readonly transport?: GroupTransport
   readonly observer?: GroupObserver
-  /** A snapshot is taken once this many entries, or bytes of entries, are applied since the last (defaults 100 000 and 64 MiB, and up to four times as many for a large state) ... */
+  /**
+   * Takes a snapshot after this many log entries. Default: 100,000, or up to four times that for a large
+   * state.
+   */
   readonly snapshotEntries?: number
+  /**
+   * Takes a snapshot after this many bytes of log entries. Default: 64 MiB, or up to four times that for a
+   * large state.
+   */
   readonly snapshotBytes?: number
-  /** ... or so long after the first entry that the last one has not (default 24 hours): what was deleted does not stay on the disk, and a start has little to do. */
+  /**
+   * Takes a snapshot once the oldest entry since the last one is this many milliseconds old. Default: 24
+   * hours.
+   */
   readonly snapshotAgeMs?: number
-  /** Entries kept before a snapshot for followers that are a little behind (default 10 000). */
+  /** The number of log entries kept before a snapshot, for lagging followers. Default: 10,000. */
   readonly keepEntries?: number
-  /** See `ClusterNodeOptions`. */
+  /**
+   * Batches a busy store's writes into one consensus round per this many milliseconds, at most 50. This saves
+   * CPU and disk syncs, but adds latency. Default: 0.
+   */
   readonly lingerMs?: number
-  /** Proposals waiting to enter the log past which more are refused (default 50 000). */
+  /** The maximum number of proposals queued for the log. Default: 50,000. */
   readonly waitingProposalsMax?: number
-  /** Bytes waiting to enter the log, or to be written by this node's disk, past which proposals are refused (default 64 MiB). */
+  /** The maximum bytes of proposals that are queued or not yet on disk. Default: 64 MiB. */
   readonly unwrittenBytesMax?: number
-  /** Readers waiting past which more are refused (default 100 000). */
+  /** The maximum number of waiting reads. Default: 100,000. */
   readonly readersMax?: number
   /** Replays the restored log in slices, so the node answers peers and probes meanwhile, and waits for the model's `prefetch`. Not for a machine that expects its entries applied at once. */
   readonly slicesReplay?: boolean

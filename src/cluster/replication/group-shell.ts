@@ -41,8 +41,8 @@ function announceDelayMsOf({ lingerMs = 0, raft }: GroupShellOptions): number {
 }
 
 /**
- * Runs the machine of a protocol, raft or another, over a model, a disk and a transport: the only place that performs the machine's effects. See `RaftEffect` for the
- * rules of order that it keeps.
+ * Runs a replication protocol for one replica, by performing its effects on the model, disk and transport.
+ * See `RaftEffect` for the ordering rules.
  */
 export class GroupShell {
   readonly #machine: GroupMachine
@@ -135,12 +135,12 @@ export class GroupShell {
     return this.#machine.status()
   }
 
-  /** Of the entry at `index`; `undefined` when the log does not hold it. */
+  /** Returns the term of the entry at `index`, or `undefined` if it is not in the log. */
   term(index: number): number | undefined {
     return this.#machine.term(index)
   }
 
-  /** The rest of the log, committed or not. */
+  /** Returns the log entries that are not yet applied, whether committed or not. */
   unapplied(): readonly Entry[] {
     return this.#machine.entriesAfter?.(this.appliedIndex) ?? []
   }
@@ -150,12 +150,12 @@ export class GroupShell {
     return this.#isServing ? standing : { ...standing, hasQuorum: false }
   }
 
-  /** The newest in the log: the one in use. */
+  /** The membership in effect, which is the latest in the log. */
   get configuration(): Configuration {
     return this.#machine.configuration
   }
 
-  /** This node leads and its state is the newest: it may decide by what it has applied. */
+  /** Whether this node is the leader and has applied every entry of earlier terms. */
   get isLeaderReady(): boolean {
     return this.#isServing && this.#role === 'leader' && this.#readyTerm === this.#term
   }
@@ -164,7 +164,7 @@ export class GroupShell {
     return this.#role
   }
 
-  /** 0: unknown. */
+  /** The member id of the leader, or 0 if it is unknown. */
   get leader(): NodeId {
     return this.#leader
   }
@@ -177,26 +177,30 @@ export class GroupShell {
     this.#calls.propose(data, hint, done)
   }
 
-  /** Calls `done` when a read of the model made then is linearizable (thesis section 6.4). */
+  /** Calls `done` once a read of the local state would be linearizable. */
   readBarrier(done: ReadCallback): void {
     this.#calls.readBarrier(done)
   }
 
   /**
-   * Changes the members to `target`; only a leader can. `done` is called once: without an error when the last configuration of the change is committed and applied here,
-   * or with one whose `outcome` tells whether the change may yet come about: `invalid-argument`; `unavailable`, whose `details.reason` is `not-leader`, `in-progress`,
-   * `not-ready` or `transferring` where nothing was changed; `node-failed`; `closed`.
+   * Changes the membership to `target`, on the leader. Calls `done` once the change is committed and applied,
+   * or with `invalid-argument`, `unavailable`, `node-failed` or `closed`. The error's `outcome` says whether
+   * the change may still happen. If nothing changed, `details.reason` is `not-leader`, `in-progress`,
+   * `not-ready` or `transferring`.
    */
   changeConfiguration(target: Configuration, done: ChangeCallback): void {
     this.#calls.changeConfiguration(target, done)
   }
 
-  /** Gives the machine a request in its own terms. If the copy stops before it has answered, the error's outcome is `unknown`. */
+  /**
+   * Sends a protocol-specific request to the state machine. If the replica stops first, the error's outcome
+   * is `unknown`.
+   */
   ask(request: unknown, done: AnswerCallback): void {
     this.#calls.ask(request, done)
   }
 
-  /** What group 1 says of this group. One that is not newer than the last is passed over. */
+  /** Updates the group's view from the cluster's metadata. Outdated views are ignored. */
   setView(view: GroupView): void {
     if (this.#view !== undefined && view.revision <= this.#view.revision) return
     this.#view = view
@@ -208,21 +212,25 @@ export class GroupShell {
     this.#step({ type: 'transferLeadership', to })
   }
 
-  /** Whether this node may lead: see the event `setEligible`. It also may not while its disk is slow. */
+  /** Sets whether this node can become leader. A slow disk also prevents it. */
   setEligible(isEligible: boolean): void {
     this.#isWantedEligible = isEligible
     this.#decideEligibility()
   }
 
   /**
-   * Keeps all that is applied in a snapshot, and cuts the log to `keepEntries` before it (default: as in the options). Resolves when the snapshot is durable. Rejects
-   * with `unavailable` when there is nothing to keep, or a snapshot is just being installed, and with what the storage says. Not for groups whose members may lie.
+   * Takes a snapshot, and truncates the log to `keepEntries` entries before it. Resolves once the snapshot is
+   * durable. Rejects with a storage error, or with `unavailable` if nothing is applied or a snapshot is being
+   * installed. Not for pbft groups.
    */
   takeSnapshot(keepEntries: number = this.#snapshots.keepEntries): Promise<SnapshotMeta> {
     return this.#snapshots.own.take(keepEntries)
   }
 
-  /** Closes the copy for good. Returns what a later one must know of it, and a storage keeps: where its log ends, written or not. */
+  /**
+   * Closes the replica permanently. Returns its last log position, which must be stored for any later replica
+   * on this node.
+   */
   giveUp(): LogPosition {
     const { lastIndex: index, lastTerm: term } = this.#machine.status()
     this.close()
@@ -230,7 +238,7 @@ export class GroupShell {
     return { index, term }
   }
 
-  /** Stops at once; what is under way fails with `closed`. Idempotent. The storage is left to its owner. */
+  /** Stops the replica, but leaves its storage open. Calls in flight fail with `closed`. Idempotent. */
   close(): void {
     if (this.#closed) return
     this.#closed = true
@@ -436,7 +444,7 @@ export class GroupShell {
     this.#step({ type: 'tick' })
   }
 
-  /** Stops for good: nothing that this copy says can be trusted any more. */
+  /** Stops the replica permanently after a fatal error. */
   fail(cause: unknown): void {
     if (this.#failure !== undefined || this.#closed) return
     const reason = errorText(cause)

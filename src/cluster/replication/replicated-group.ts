@@ -17,14 +17,17 @@ import type { GroupObserver, GroupShellOptions } from './group-shell-options.ts'
 
 export type { Configuration, LogPosition, NodeId }
 
-/** Where a member's copy of a group is, and, on the leader, how far the others are. */
+/** A replica's progress and, on the leader, that of its followers. */
 export type ReplicationStatus = Omit<RaftStatus, 'vote' | 'lastTerm' | 'nextDeadlineMs' | 'committedInTerm'>
 
-/** One member's end of the protocol that keeps the copies of a group equal, as those above it see it. {@link GroupShell} is the one there is, and describes the members. */
+/**
+ * A replica's interface to its replication protocol. {@link GroupShell} implements it, and documents its
+ * methods.
+ */
 export interface ReplicatedGroup {
   readonly failure: AlthingError | undefined
   readonly role: ReplicationStatus['role']
-  /** 0: unknown. */
+  /** The member id of the leader, or 0 if it is unknown. */
   readonly leader: NodeId
   readonly isLeaderReady: boolean
   readonly appliedIndex: number
@@ -34,7 +37,7 @@ export interface ReplicatedGroup {
   readonly term?: GroupShell['term']
   readonly unapplied?: GroupShell['unapplied']
   readonly takeSnapshot?: GroupShell['takeSnapshot']
-  /** For a model whose `isSnapshotDue` has changed without a command. */
+  /** Takes a snapshot if one is due. Call it when the model's `isSnapshotDue` changes without a command. */
   takeSnapshotIfDue?(): void
   start(): void
   propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void
@@ -49,28 +52,31 @@ export interface ReplicatedGroup {
   close(): void
 }
 
-/** What the protocol tells the copy above it. */
+/** The events that the replication protocol sends to its replica. */
 export interface ReplicationEvents {
-  /** This member leads, and its state is the newest. */
+  /** Called when this node is the leader and has applied every entry of earlier terms. */
   leaderReady?(): void
-  /** It does not lead, or no more. May come again. */
+  /** Called when this member is not, or no longer, the leader. May be called repeatedly. */
   notLeading?(): void
-  /** Commands were applied. */
+  /** Called after commands have been applied. */
   applied?(): void
-  /** The state was replaced by a newer one of the leader. */
+  /** Called after a snapshot from the leader has replaced the state. */
   replaced?(): void
 }
 
-/** What a member's copy of a group starts from. */
+/** The stored state and resources that a replica starts from. */
 export interface CopyStart {
   /** The newest snapshot on the disk; absent: the model begins empty. */
   readonly snapshot: AsyncIterable<Uint8Array> | undefined
-  /** Up to here commands come from the log at the start. */
+  /** The index of the last log entry that is replayed at startup. */
   readonly replayedIndex: number
   readonly files: GroupFiles | undefined
-  /** Absent: raft. */
+  /** The replication protocol. Default: raft. */
   readonly protocol?: GroupProtocol | undefined
-  /** Sets the protocol up over the model; it runs when it is started. A model that shares its state with its protocol brings the `machine`. */
+  /**
+   * Attaches the replication protocol to a model, without starting it. Pass `machine` if the model shares
+   * state with its protocol.
+   */
   replicate(model: GroupModel, events: ReplicationEvents, machine?: MakeMachine): ReplicatedGroup
 }
 

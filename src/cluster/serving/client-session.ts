@@ -116,7 +116,7 @@ export class ClientSession {
     this.#connection.send(encodeReply(0, replyStatus.members, encodeMembers(members, version)))
   }
 
-  /** What callers may do has changed: what this one may do no more ends now. */
+  /** Rechecks the caller's permissions after a change, and ends what is no longer allowed. */
   accessChanged(): void {
     if (this.replies.isClosed) return
     // A client that can show something else will: it connects anew, and is told there what is not valid any more.

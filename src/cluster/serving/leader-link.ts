@@ -22,7 +22,7 @@ export interface LeaderLinkOptions {
   credentials?(): Credentials
 }
 
-/** A node's way to the one that leads, for what its own clients ask and only the leader can do. */
+/** The connection over which a node forwards client requests to the leader. */
 export class LeaderLink {
   readonly #world: World
   readonly #options: LeaderLinkOptions
@@ -37,7 +37,10 @@ export class LeaderLink {
     this.#options = options
   }
 
-  /** Hands on a request of `principal` (default: nobody in particular). `outcome` of an error tells whether the leader may have got the request. */
+  /**
+   * Forwards a request on behalf of `principal` (default: anonymous). An error's `outcome` says whether the
+   * leader may have received it.
+   */
   forward(
     leader: NodeId,
     method: Method,

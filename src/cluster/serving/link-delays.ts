@@ -5,7 +5,7 @@ import { checkRegion } from '../../core/contracts/location.ts'
 /** Beyond this, callers give up waiting for the answer to their greeting. */
 const roundTripMsMax = 800
 
-/** For drills on one machine: the round trips that nodes put between regions. */
+/** Simulated round-trip times between regions, for testing on one machine. */
 export class LinkDelays {
   readonly #roundTripsMs = new Map<string, number>()
   readonly #regions = new Set<string>()
@@ -24,12 +24,14 @@ export class LinkDelays {
     }
   }
 
-  /** Those that are named. */
+  /** The regions named in the delay settings. */
   get regions(): readonly string[] {
     return [...this.#regions]
   }
 
-  /** 0 within a region, and where either side names none. */
+  /**
+   * Returns the simulated round-trip time between two regions, or 0 if they are the same or either is unset.
+   */
   roundTripMs(a: string | undefined, b: string | undefined): number {
     if (a === undefined || b === undefined || a === b) return 0
     return this.#roundTripsMs.get(keyOf([a, b])) ?? this.#roundTripsMs.get(keyOf([])) ?? 0

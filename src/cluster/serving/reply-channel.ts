@@ -56,7 +56,7 @@ export class ReplyChannel {
     if (this.#followed.has(id)) throw invalidArgument('id', id, 'unique among the watches of the connection')
   }
 
-  /** `start` sets the watch or feed. Nothing is pushed once it is cancelled. */
+  /** Registers a watch or feed, which `start` opens. Nothing is sent after it is cancelled. */
   follow(id: number, check: () => void, start: StartFeed): void {
     if (this.isClosed || this.#followed.has(id)) return
     const following: Following = { check, feed: undefined }

@@ -19,7 +19,7 @@ export class RequestDispatcher {
     this.#replies = replies
   }
 
-  /** A client that comes now would have to go again at once; status and operators' calls are answered all the same. */
+  /** Rejects a new client's request while the node is draining. Status and admin calls are exempt. */
   assertNotDraining(): void {
     if (this.#options.isTooLate) throw refusal('unavailable', 'this node is being drained: use another')
   }
@@ -38,7 +38,10 @@ export class RequestDispatcher {
     return this.#options.route
   }
 
-  /** This node's copy of the connection's group. Throws where there is none, and where it holds no store. */
+  /**
+   * This node's replica of the connection's group. Throws if there is none, or if it is not a key-value
+   * store.
+   */
   get host(): StoreHost {
     return storeOf(this.copyOf(this.#options.route))
   }
@@ -49,8 +52,8 @@ export class RequestDispatcher {
   }
 
   /**
-   * Does the work in the turn in which the check has passed. Where it does not, this node may only not have heard yet of a right that was granted: the check counts
-   * once its users and rights are as new as the request.
+   * Runs `work` as soon as the permission check passes. A failed check is repeated once this node has caught
+   * up, in case the permission was just granted.
    */
   whenAllowed(id: number, check: () => void, work: () => void): void {
     const refusal = this.#options.access.rehearse(check)
@@ -71,8 +74,8 @@ export class RequestDispatcher {
   }
 
   /**
-   * Has the request done by the leader: here, once this node has applied all that was acknowledged before it led. Until then its users and roles may be older
-   * than those by which the leader before it answered.
+   * Runs the request on the leader. A new leader first applies all earlier entries, so that it checks current
+   * permissions.
    */
   atLeader(route: GroupRoute, request: OwnedRequest, work: () => void): void {
     if (this.#forwards(route, request)) return

@@ -53,12 +53,12 @@ function spokenFor(control: AccessControl, ref: PrincipalRef, as: unknown): Prin
   throw new AlthingError('unavailable', 'the caller has not authenticated as a node of this cluster', none)
 }
 
-/** A request with who makes it: the caller, or somebody whom a node speaks for. */
+/** A request, with the identity of the caller on whose behalf it runs. */
 export interface OwnedRequest extends Request {
   readonly ref: PrincipalRef
 }
 
-/** What the caller of one connection may do. It decides by the state applied on this node at the moment it is asked. */
+/** Authorizes the requests of one connection against this node's current permissions. */
 export class SessionAccess {
   readonly control: AccessControl
   readonly remoteAddress: string
@@ -77,7 +77,7 @@ export class SessionAccess {
     this.#isCounted = options.isCountedElsewhere !== true && options.ref[0] !== 'node'
   }
 
-  /** Whether what the caller has shown is still valid. */
+  /** Whether the caller's credentials are still valid. */
   get isValid(): boolean {
     if (this.#ref[0] === 'node') return true
     try {
@@ -88,7 +88,10 @@ export class SessionAccess {
     }
   }
 
-  /** Whose request it is. Throws `unavailable` when a caller that is no node speaks for another. */
+  /**
+   * Attaches the caller's identity to a request. Throws `unavailable` if a caller other than a node acts for
+   * someone else.
+   */
   owned(request: Request): OwnedRequest {
     const isNode = this.#ref[0] === 'node'
     if ((request.flags & speaksForFlag) !== 0) {
@@ -110,14 +113,19 @@ export class SessionAccess {
     return { ...request, ref: this.#ref }
   }
 
-  /** Throws `overloaded` when the caller asks for more than it may. Nodes are not counted: the node that a client speaks to counts it. */
+  /**
+   * Charges a request to the caller's rate limit, and throws `overloaded` if it is exceeded. Nodes are
+   * exempt.
+   */
   take(bytes: number): void {
     if (this.#limits.isUnlimited || !this.#isCounted) return
     const name = this.control.nameOf(this.#ref)
     this.#limits.take(name === '' ? hostOf(this.remoteAddress) : name, bytes)
   }
 
-  /** The command as the caller may make it: with ranges cut to what clients can see. The same object where nothing had to be cut. */
+  /**
+   * Restricts a command's ranges to the keys visible to clients. Returns the same object if nothing changes.
+   */
   clientCommand(command: StoreCommand, ref: PrincipalRef): StoreCommand {
     if (ref[0] === 'node') return command
     if (command.type === 'openSession') return command
@@ -126,7 +134,9 @@ export class SessionAccess {
     throw new AlthingError('permission-denied', problem, none)
   }
 
-  /** To be asked at the leader, in the turn of the loop in which the command is proposed. */
+  /**
+   * Checks the permissions for a command. Call it on the leader, in the same event loop turn as the proposal.
+   */
   authorizeCommand(command: StoreCommand, ref: PrincipalRef, model: StoreModel): void {
     if (ref[0] === 'node') return
     this.#audited(ref, command.type, (principal) => {
@@ -140,7 +150,10 @@ export class SessionAccess {
     return ref[0] === 'node' ? range : clientRange(range)
   }
 
-  /** Of a range as {@link clientRange} gives it. Throws `permission-denied` or `unauthenticated`. */
+  /**
+   * Checks read permission on a range from {@link clientRange}. Throws `permission-denied` or
+   * `unauthenticated`.
+   */
   authorizeRead(range: KeyRange, ref: PrincipalRef, what: string): void {
     if (ref[0] === 'node') return
     this.#audited(ref, what, (principal) => {
@@ -156,14 +169,14 @@ export class SessionAccess {
     })
   }
 
-  /** For a group that holds no store: the right on all of it. */
+  /** Checks a permission on a whole group that is not a key-value store. */
   authorizeGroup(ref: PrincipalRef, group: string, right: 'read' | 'write'): void {
     this.authorize(ref, `group.${right}`, (principal) =>
       needRange(principal.rightsIn(group), right, { key: '', end: null }),
     )
   }
 
-  /** For the audit log. */
+  /** Returns the caller's name for the audit log. */
   nameOf(ref: PrincipalRef): string {
     return this.control.nameOf(ref) || hostOf(this.remoteAddress)
   }
@@ -183,7 +196,7 @@ export class SessionAccess {
     )
   }
 
-  /** What `check` would throw, without a line in the audit log. */
+  /** Runs `check` without audit logging, and returns the error that it throws, if any. */
   rehearse(check: () => void): unknown {
     const before = this.#isRehearsal
     this.#isRehearsal = true
@@ -197,12 +210,12 @@ export class SessionAccess {
     }
   }
 
-  /** Anybody who has signed in. */
+  /** Checks that the caller may read the status, which any authenticated caller may. */
   authorizeStatus(ref: PrincipalRef): void {
     this.#audited(ref, 'status', () => {})
   }
 
-  /** What concerns the cluster. Answers with the name for the audit log. */
+  /** Checks the `admin` permission, and returns the caller's name for the audit log. */
   authorizeOperator(ref: PrincipalRef, what: string): string {
     if (isByInvitation(what)) return hostOf(this.remoteAddress)
     return this.#audited(ref, what, (principal) => {

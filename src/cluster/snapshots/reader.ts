@@ -17,16 +17,19 @@ import {
 /** One snapshot, open for reading; it stays readable until closed, even when a newer one replaces it. */
 export interface SnapshotReader {
   readonly meta: SnapshotMeta
-  /** Bytes of the file, as {@link SnapshotReader.read} gives them. */
+  /** The size of the snapshot file, in bytes. */
   readonly size: number
   /**
    * Bytes of the file, for a transfer to a peer; fewer than asked for only at the end. Each block touched is checked first: rejects with `corrupt`, naming
    * file and offset.
    */
   read(offset: number, length: number): Promise<Uint8Array>
-  /** The state: what was given to `saveSnapshot`, in other pieces. Rejects with `corrupt` like `read`, and when the file does not end where it should. */
+  /**
+   * Yields the data passed to `saveSnapshot`, possibly in different chunks. Rejects with `corrupt` if the
+   * file is damaged or truncated.
+   */
   chunks(): AsyncIterable<Uint8Array>
-  /** Idempotent. */
+  /** Closes the reader. Idempotent. */
   close(): Promise<void>
 }
 

@@ -12,16 +12,17 @@ type Vouch = (digest: Uint8Array) => boolean
 /** A snapshot on its way in from a peer. Calls may overlap; they take effect in call order. */
 export interface SnapshotReceiver {
   /**
-   * Stores bytes of the sender's file and resolves with how many it has from the start without a gap. Bytes it has already are skipped; bytes beyond a gap
-   * are not taken: the sender goes on from the number returned. Rejects with `no-space` when the disk is full: the transfer is then to be given up.
+   * Stores part of the snapshot, and resolves with the offset that the sender should continue from. Duplicate
+   * bytes, and bytes after a gap, are ignored. Rejects with `no-space` if the disk is full; abort the
+   * transfer then.
    */
   write(offset: number, data: Uint8Array): Promise<number>
   /**
-   * Checks every checksum, that the file is the snapshot announced, and that `isVouchedFor` takes its digest (otherwise `corrupt`, and the transfer is void). Then
-   * makes it the newest, durably.
+   * Verifies the snapshot's checksums, identity and digest, then stores it durably as the latest. Rejects
+   * with `corrupt` if a check fails.
    */
   finish(isVouchedFor?: Vouch): Promise<void>
-  /** Gives the transfer up and removes what came. Idempotent; does nothing after `finish`. */
+  /** Cancels the transfer, and deletes the received data. Idempotent, and does nothing after `finish`. */
   abort(): Promise<void>
 }
 

@@ -3,15 +3,15 @@ import type { GroupProtocol } from '../../protocols/machine.ts'
 import { decodeConfiguration, encodeConfiguration } from '../../protocols/raft/configuration.ts'
 import type { Configuration, RestoredState } from '../../protocols/raft/types.ts'
 
-/** What a copy is made with: its first configuration, and what the group holds. */
+/** The initial membership, data model and protocol of a new replica. */
 export interface GroupBeginning extends Configuration {
-  /** Name of the model; absent: a store. */
+  /** The name of the group's data model. Default: a key-value store. */
   readonly model?: string
-  /** Absent: raft. */
+  /** The replication protocol. Default: raft. */
   readonly protocol?: GroupProtocol
 }
 
-/** What a copy goes on from. */
+/** The state of a replica, as recovered from storage. */
 export interface RestoredCopy extends RestoredState {
   readonly initialConfiguration: GroupBeginning
 }

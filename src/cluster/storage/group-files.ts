@@ -1,11 +1,14 @@
 import type { Disk } from '../../core/contracts/world.ts'
 import type { FailureLatch } from '../wal/failure-latch.ts'
 
-/** A group's folder, for a model that keeps files beside its snapshots. They go with the copy, and those named `*.tmp` at each start. */
+/**
+ * A folder in which a group's model can keep files. They are deleted with the replica, and `*.tmp` files at
+ * each start.
+ */
 export class GroupFiles {
   readonly disk: Disk
   readonly directory: string
-  /** A failed write is the failure of the whole node. */
+  /** Records disk failures. A failed write stops the whole node. */
   readonly latch: FailureLatch
   #finish: (() => Promise<void>) | undefined
 
@@ -15,7 +18,9 @@ export class GroupFiles {
     this.latch = latch
   }
 
-  /** The folder is neither removed nor let go before `finish` has resolved. One handler: the last one set. */
+  /**
+   * Sets a handler that must resolve before the folder is removed or released. Replaces any earlier handler.
+   */
   onClose(finish: () => Promise<void>): void {
     this.#finish = finish
   }

@@ -16,9 +16,9 @@ export type { GroupId, StorageIdentity }
 /** One group's share of a node's storage. */
 export interface OpenedGroup {
   readonly storage: RaftStorage
-  /** What a raft machine starts from; entries may begin before the snapshot's end. They are gone once the copy is open. */
+  /** The recovered state. Its entries may overlap the snapshot, and are released once the replica is open. */
   restored: RestoredCopy
-  /** Both storages give it. One that a program has made by itself can hold stores only. */
+  /** The group's folder. A custom storage that omits it can hold only key-value stores. */
   readonly files?: GroupFiles | undefined
 }
 
@@ -29,11 +29,11 @@ export function filesOf({ files }: Pick<OpenedGroup, 'files'>): GroupFiles {
 
 /** How much room the disk has. */
 export interface DiskSpace {
-  /** Bytes that may still be written to the file system of the folder; absent where the system does not say. */
+  /** The free disk space, in bytes. Absent if the operating system does not report it. */
   readonly freeBytes?: number
   /**
-   * The log cannot grow for long: less is free than `spaceLowBytes`, or the zeros that are laid ahead of the records have met a full disk. Nothing has failed
-   * yet: what shrinks (a snapshot, a removal) may go on, what grows should be refused with `no-space`.
+   * Whether free space is below `spaceLowBytes`, or preallocating the log has failed. Writes that need space
+   * should then be rejected with `no-space`.
    */
   readonly isLow: boolean
 }
@@ -41,33 +41,33 @@ export interface DiskSpace {
 /** What a node keeps on its disk: one write-ahead log for all its groups, and each group's snapshots. */
 export interface NodeStorage {
   readonly identity: StorageIdentity
-  /** The folder was empty before. */
+  /** Whether the folder was empty, and has just been initialized. */
   readonly created: boolean
   /** Groups found on the disk or created since, ready to run; without those that were retired or removed. */
   readonly groups: ReadonlyMap<GroupId, OpenedGroup>
-  /** Groups of which a copy was retired, also those that have a new one, until they are removed. As of now: what changes later does not change the set. */
+  /** A snapshot of the groups that have had a replica retired on this node, and are not yet removed. */
   readonly retired: ReadonlySet<GroupId>
-  /** As of the last look, which is taken as the log grows, and at every call of {@link NodeStorage.lookAtSpace}. */
+  /** The last measured disk space. It is updated as the log grows, and by {@link NodeStorage.lookAtSpace}. */
   readonly space: DiskSpace
   /**
-   * Durable when resolved. A group that was retired begins with an empty log, its kept term and vote, the end of the log that is gone as its `votingFloor`, and no voters, whatever `initial`
-   * says: who they are it hears from the leader. Rejects with `conflict` when the group exists, was removed, or is being made, retired or removed; with `overloaded` past the bound of groups
-   * a node; both with outcome none.
+   * Durably creates a group's storage. A retired group restarts with an empty log, its saved term and vote,
+   * its old log position as `votingFloor`, and no voters until the leader sends them. Rejects with `conflict`
+   * if the group exists, was removed or is being changed, or with `overloaded` at the node's group limit.
    */
   createGroup(id: GroupId, initial: GroupBeginning): Promise<OpenedGroup>
   /**
-   * Forgets the group's log and removes its files, but keeps its term and vote, and `last`, where its log ends (where it ended for an earlier copy, if that was more up-to-date): a
-   * later copy stands for this one in elections. Durable when resolved. Call it after the group's `GroupShell` is closed and what it had asked of the storage has ended: its storage is
-   * closed. Rejects with `not-found`, and with `conflict` while the group is being made, retired or removed.
+   * Durably deletes a group's log and files, but keeps its term, vote and most advanced log position, so that
+   * a later replica votes safely. First close its `GroupShell`, and wait for its writes. Rejects with
+   * `not-found`, or with `conflict` while the group is being changed.
    */
   retireGroup(id: GroupId, last: LogPosition): Promise<void>
-  /** As {@link NodeStorage.retireGroup}, but keeps nothing, also nothing of a copy retired before: the id is not used on this node again. */
+  /** Like {@link NodeStorage.retireGroup}, but keeps nothing. The id cannot be used on this node again. */
   removeGroup(id: GroupId): Promise<void>
-  /** Calls `handler` whenever {@link DiskSpace.isLow} has changed. One handler: the last one set. */
+  /** Calls `handler` whenever {@link DiskSpace.isLow} changes. Replaces any earlier handler. */
   onSpace(handler: (space: DiskSpace) => void): void
-  /** Asks the system how much is free now. */
+  /** Measures the free disk space. */
   lookAtSpace(): Promise<DiskSpace>
-  /** Waits for what was appended, then lets the folder go. Idempotent. */
+  /** Waits for pending appends, then releases the folder. Idempotent. */
   close(): Promise<void>
 }
 

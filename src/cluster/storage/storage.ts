@@ -12,9 +12,9 @@ export type { SnapshotReader, SnapshotReceiver, StorageIdentity }
  */
 export interface RaftStorage {
   /**
-   * Durable when resolved, in call order; the caller may call again before the last has resolved: waiting calls are written as one group (group
-   * commit). An entry overwrites whatever the log has at its index and after. A rejection is final: the storage is failed. What waits is
-   * bounded by the caller (raft's limits on uncommitted bytes and on bytes in flight).
+   * Appends entries in call order, and resolves once they are durable. Concurrent calls share one write
+   * (group commit). An entry replaces the log from its index on. A rejection means that the storage has
+   * failed permanently. The caller must limit pending data.
    */
   append(batch: { readonly hardState?: HardState; readonly entries: readonly Entry[] }): Promise<void>
   /** Entries up to `index` are no longer needed (a snapshot at or after it is durable). Removes whole segments in the background; resolves when they are gone. */
@@ -34,29 +34,35 @@ export interface RaftStorage {
   /** Receives a snapshot from a peer into a temporary file. */
   receiveSnapshot(meta: SnapshotMeta, transferId: number): SnapshotReceiver
   /**
-   * Calls `handler` when this group alone keeps old segments of the shared log from being removed: a snapshot of all that is applied, followed by `compact`, would free
-   * them. Called again while that is not done. One handler: the last one set.
+   * Calls `handler` repeatedly while only this group keeps old segments of the shared log from being deleted.
+   * A snapshot followed by `compact` frees them. Replaces any earlier handler.
    */
   onPinned(handler: () => void): void
-  /** Waits for what was appended. Idempotent. */
+  /** Waits for pending appends, then closes the storage. Idempotent. */
   close(): Promise<void>
 }
 
 export interface DiskStorageOptions extends Partial<WalOptions> {
-  /** Whose data the folder holds: made so when it is empty, `conflict` when it is another's. Without it the folder must hold data (`not-found`). */
+  /**
+   * The node that owns the folder. An empty folder is initialized with it, and another node's folder fails
+   * with `conflict`. If omitted, an empty folder fails with `not-found`.
+   */
   readonly identity?: StorageIdentity
   /** Bytes of data in one block of a snapshot file (default 128 KiB, at most 16 MiB). */
   readonly snapshotBlockBytes?: number
-  /** Default `.snap`, which 0.1.0 reads. `jest -u` deletes such files, so a folder inside a project needs `.state`. */
+  /**
+   * The extension of snapshot files. Use `.state` inside a project, since `jest -u` deletes `.snap` files.
+   * Default: `.snap`, which Althing 0.1 reads.
+   */
   readonly snapshotSuffix?: '.snap' | '.state'
-  /** With less free than so many bytes the space is low (default: four segments). */
+  /** The disk counts as almost full below this many free bytes. Default: the size of four log segments. */
   readonly spaceLowBytes?: number
 }
 
-/** How a node keeps its partitions. */
+/** Storage settings for topic partitions. */
 export interface PartitionOptions {
-  /** Size of a segment file (default 32 MiB). Space is given back a file at a time. */
+  /** The size of a segment file, in bytes. Space is freed one segment at a time. Default: 32 MiB. */
   readonly segmentBytes?: number
-  /** How often retention and compaction are looked after (default 10 s). */
+  /** How often retention and compaction run, in milliseconds. Default: 10,000. */
   readonly upkeepMs?: number
 }

@@ -16,7 +16,7 @@ import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
 import { validateMutation } from '../../core/model/validate.ts'
 import { unwrapReply } from './unwrap-reply.ts'
 
-/** The mutating half of a store, said as commands of the store model. How a command gets into the log is the engine's. */
+/** A base class that turns a store's write methods into commands. Each engine decides how to commit them. */
 export abstract class CommandStore {
   /** Validates the command, has it applied, and returns the model's reply. */
   protected abstract mutate(mutation: StoreMutation, options: CallOptions): Promise<StoreReply>

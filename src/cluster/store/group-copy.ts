@@ -2,37 +2,40 @@ import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { GroupId } from '../replication/group-id.ts'
 import type { CopyStart, ReplicatedGroup } from '../replication/replicated-group.ts'
 
-/** Called once, with one of the two. */
+/** A callback that is called once, with either an error or a result. */
 export type Callback<T> = (error: AlthingError | undefined, value: T | undefined) => void
 
-/** Takes the parts of a feed. `false`: no more until {@link Feed.resume}. */
+/** Receives the parts of a feed. Returning false from `push` pauses the feed until {@link Feed.resume}. */
 export interface FeedSink<Part> {
   push(part: Part): boolean
 }
 
 export interface Feed {
-  /** More is welcome. */
+  /** Resumes a paused feed. */
   resume(): void
   close(): void
 }
 
-/**
- * A member's copy of a group, whatever model the group holds. The host that runs it needs the first three; the others serve the clients' `groupCall`, and a model leaves out
- * what it does not have.
- */
+/** A replica of a group, with any data model. The optional methods serve clients' `groupCall` requests. */
 export interface GroupCopy {
   readonly group: ReplicatedGroup
   /** While a reason is set, commands that make the state grow are refused with `no-space`. */
   refuseGrowth(reason: string | undefined): void
-  /** Stops the group, and all that goes on beside it. */
+  /** Stops the replica and its background work. */
   close(): void
-  /** On the copy that leads: has a command applied. One whose answer was lost comes again, so the model must know it by what it carries. */
+  /**
+   * Applies a command on the leader. Clients retry after a lost reply, so the model must deduplicate
+   * commands.
+   */
   command?(command: Uint8Array, done: Callback<Uint8Array>): void
-  /** Answers from the state as it is now, which holds all that was acknowledged before the question. Throws what the client is to be told. */
+  /**
+   * Answers a query from the current state, which includes all acknowledged writes. Thrown errors go to the
+   * client.
+   */
   read?(query: Uint8Array): Uint8Array
-  /** Sends what there is and what comes. Throws as `read` does. */
+  /** Streams existing and future data to `sink`. Thrown errors go to the client. */
   follow?(query: Uint8Array, sink: FeedSink<Uint8Array>): Feed
 }
 
-/** How a member's copy of a group is made. */
+/** Opens a replica of a group. */
 export type OpenCopy = (start: CopyStart, id: GroupId) => Promise<GroupCopy>

@@ -1,10 +1,17 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { softShare } from './store-admission.ts'
 
+/** Limits on the history that a store keeps before compacting it. */
 export interface HistoryBounds {
-  /** Revisions kept for older reads and for watches that resume (default 25,000; 0: no bound by number). */
+  /**
+   * About how many past revisions to keep for historical reads and resuming watches. 0 removes this limit.
+   * Default: 25,000.
+   */
   readonly keepRevisions: number
-  /** For how long they are kept (default 1 hour; 0: no bound by age). What the leader has not seen itself it takes to have happened when it began to lead. */
+  /**
+   * How long to keep past revisions, in milliseconds. 0 removes this limit. A new leader counts the age of
+   * earlier revisions from its election. Default: 1 hour.
+   */
   readonly keepMs: number
 }
 

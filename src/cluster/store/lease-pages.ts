@@ -3,16 +3,16 @@ import type { StoreModel } from '../../core/model/store-model.ts'
 
 /** Which leases a page is to hold: those after `after`, at most `limit`. */
 export interface LeasePageRequest {
-  /** Default 0: from the first. */
+  /** Lists only leases with a greater id. Default: 0. */
   readonly after?: LeaseId
-  /** Default, and at most, 10,000. */
+  /** The maximum number of leases to return. Default and maximum: 10,000. */
   readonly limit?: number
 }
 
-/** In the order of their ids. */
+/** A page of leases, ordered by id. */
 export interface LeasePage {
   readonly leases: readonly LeaseStatus[]
-  /** More come after the last of them. */
+  /** Whether more leases follow this page. */
   readonly more: boolean
 }
 

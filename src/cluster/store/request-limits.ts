@@ -5,11 +5,15 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
 import { wideLimits } from '../../core/model/wide-txn.ts'
 
-/** The sizes of a request that an operator may set tighter than `storeLimits` has them. */
+/** Request size limits, which can be set lower than the defaults in `storeLimits`. */
 export interface RequestLimits {
+  /** The maximum size of a key, in bytes. Default: 4 KiB. */
   readonly keyBytesMax: number
+  /** The maximum size of a value, in bytes. Default: 1 MiB. */
   readonly valueBytesMax: number
+  /** The maximum number of conditions, or of operations in one branch, of a transaction. Default: 128. */
   readonly txnOperationsMax: number
+  /** The maximum size of a transaction, in bytes. Default: 2 MiB. */
   readonly txnBytesMax: number
 }
 

@@ -10,17 +10,26 @@ import { checkRequest, type RequestLimits, requestLimits } from './request-limit
 import { Reserve } from './reserve.ts'
 import { type ReserveShare, withoutBlocks } from '../../core/contracts/store-reserve.ts'
 
-/** Bounds that the leader keeps by refusing commands before they enter the log. They decide no reply of the model, so nodes may differ in them for a while. */
+/**
+ * Limits that the leader enforces before a write enters the log. Nodes can safely have different values for a
+ * while.
+ */
 export interface StoreBounds {
-  /** Used while no quota has been set through the log. See `store-size.ts` for what counts. Default 8 GiB, and 2 GiB for a store that can only be in memory. */
+  /**
+   * The maximum size of the store in bytes, unless `althing quota` has set another. Default: 8 GiB, or 2 GiB
+   * for a store that must fit in memory.
+   */
   readonly quotaBytes: number
-  /** Default 200,000; at most 1,000,000. */
+  /** The maximum number of leases, up to 1,000,000. Default: 200,000. */
   readonly leasesMax: number
-  /** Keys that hang on one lease: they go in one revision when it ends. Default 10,000. */
+  /** The maximum number of keys attached to one lease. Default: 10,000. */
   readonly keysPerLeaseMax: number
-  /** Sizes of requests, within those of `storeLimits`. */
+  /** Request size limits. They cannot exceed `storeLimits`. */
   readonly request: Partial<RequestLimits>
-  /** Set when the store is opened, from the keys that the blocks declare. */
+  /**
+   * Decides which writes may use the store's reserved capacity. Derived from the keys that the blocks
+   * declare.
+   */
   readonly reserveShare?: ReserveShare
 }
 
@@ -44,11 +53,16 @@ export const softShare = 0.8
 const freeHistoryShare = 1 / 8
 
 export interface StoreSpace {
+  /** The store's size in bytes, as counted against its quota. */
   readonly bytes: number
+  /** The store's quota, in bytes. */
   readonly quotaBytes: number
-  /** `nearly-full` from 80 % of the quota on; `full`: whatever grows the store is refused. */
+  /**
+   * How full the store is. It is `nearly-full` from 80% of its quota. When `full`, it rejects writes that
+   * need space.
+   */
   readonly state: 'ok' | 'nearly-full' | 'full'
-  /** Why growth is refused, when that is not the quota. */
+  /** Why writes that need space are rejected, if the cause is not the quota. */
   readonly reason?: string
 }
 

@@ -40,36 +40,45 @@ import { type ReserveShare, withoutBlocks } from '../../core/contracts/store-res
 
 export type Consistency = 'linearizable' | 'serializable'
 
-/** Called once. A refusal by the model comes as a reply with `ok: false`; what failed on the way as an error. */
+/**
+ * Called once with the result of a write. A rejected command yields a reply with `ok: false`, and a
+ * replication failure an error.
+ */
 export type MutationCallback = (error: AlthingError | undefined, reply: StoreReply | undefined) => void
 export interface StoreHostOptions extends Partial<HistoryBounds>, Partial<WatchHubBounds> {
   readonly world: World
-  /** Bounds that this member keeps while it leads. */
+  /** The limits that this member enforces while it is the leader. */
   readonly bounds?: Partial<StoreBounds>
-  /** A larger store keeps its keys on disk (default 96 MiB; in the simulator, none). */
+  /**
+   * The approximate memory for a store's keys, in bytes. A larger store keeps its keys on disk. Default: 96
+   * MiB, or no limit in the simulator.
+   */
   readonly cacheBytes?: number
 }
 
-/** The hash of a copy of the store with the place in the log that it belongs to: copies are to agree on it at the same index. */
+/** A replica's state hash at a log index. All replicas must have the same hash at the same index. */
 export interface IndexedHash extends StateHash {
   readonly index: number
 }
 
-/** What this member has done for clients since its start. */
+/** Counts of the client requests that this member has served since it started. */
 export interface StoreActivity {
   /** Ranges, lists of leases and transactions that only read, answered by this member. */
   readonly reads: number
-  /** Transactions that this member put through the log as leader. */
+  /** The number of transactions that this member committed as leader. */
   readonly writes: number
 }
 
-/** The store on one member of a group: the model, its watchers, and, while this member leads, the clock of its leases and the keeper of its bounds. */
+/**
+ * One replica of a key-value store, with its watchers. As the leader, it also expires leases and enforces
+ * limits.
+ */
 export class StoreHost implements GroupCopy {
   readonly group: ReplicatedGroup
   readonly model: StoreModel
   readonly watches: WatchHub
   readonly mayHaveLiars: boolean
-  /** Set where the operator has tightened them. */
+  /** The request size limits, if they are configured below the defaults. */
   readonly requestLimits: RequestLimits | undefined
   readonly reserveShare: ReserveShare
   readonly #world: World
@@ -87,7 +96,10 @@ export class StoreHost implements GroupCopy {
   #reads = 0
   #writes = 0
 
-  /** Reads the snapshot into a model, in steps that leave the loop free, and sets the group up; its `start` lets it run. */
+  /**
+   * Loads the snapshot without blocking the event loop, and creates the replica. Call `group.start()` to run
+   * it.
+   */
   static async open(start: CopyStart, options: StoreHostOptions): Promise<StoreHost> {
     const model = new StoreModel()
     const disk = DiskState.of(options.world, start, storeForm(model), options.cacheBytes)
@@ -157,7 +169,7 @@ export class StoreHost implements GroupCopy {
     })
   }
 
-  /** Resolves when a store whose keys were moved at this start need not be moved again at the next. */
+  /** Resolves once keys that were moved to disk at startup are durable there. */
   async finishMoving(): Promise<void> {
     if (this.#disk?.hasMoved !== true) return
     await this.group.takeSnapshot?.().catch((error: unknown) => {
@@ -166,24 +178,30 @@ export class StoreHost implements GroupCopy {
   }
 
   /**
-   * Calls `listener` in the turn of the loop in which a change of the cluster's own keys was applied, before anything else is: with its events, or without when the
-   * whole copy was replaced.
+   * Calls `listener` synchronously with the events of each change to system keys, or with `undefined` after a
+   * snapshot replaces the state.
    */
   onSystemChange(listener: (events: readonly WatchEvent[] | undefined) => void): void {
     this.#systemListeners.push(listener)
   }
 
-  /** Calls `handler` with the hash of this copy at each `checkpoint` of the log, before the entry after it is applied. One handler: the last one set. */
+  /**
+   * Calls `handler` with the state hash at each checkpoint in the log, before the next entry is applied.
+   * Replaces any earlier handler.
+   */
   onCheckpoint(handler: (index: number, hash: StateHash) => void): void {
     this.#onCheckpoint = handler
   }
 
-  /** Of this copy as it is now. */
+  /** Returns the hash of this replica's current state. */
   stateHash(): IndexedHash {
     return { index: this.group.appliedIndex, ...this.model.stateHash() }
   }
 
-  /** Whether the hash that is kept up to date is that of what is in memory, by counting all of it again. In steps, while the store serves. */
+  /**
+   * Recomputes the state hash in the background, and resolves with whether it matches the incrementally
+   * maintained one.
+   */
   async verifyStateHash(): Promise<boolean> {
     const expected = this.model.stateHash()
     const recomputed = this.model.recomputeStateHash()
@@ -210,7 +228,7 @@ export class StoreHost implements GroupCopy {
     return this.#admission.space
   }
 
-  /** The quota of what can only be in memory, such as a shard. */
+  /** The quota in bytes for stores that must fit in memory, such as shards. */
   get memoryQuotaBytes(): number {
     return this.#admission.memoryQuotaBytes
   }
@@ -219,7 +237,10 @@ export class StoreHost implements GroupCopy {
     return { reads: this.#reads, writes: this.#writes }
   }
 
-  /** Refuses what grows the store with `no-space` and this reason while it is set, whatever the quota says: the node's disk is all but full, say. */
+  /**
+   * Rejects writes that need space with `no-space` and this reason, regardless of the quota. Pass `undefined`
+   * to accept them again.
+   */
   refuseGrowth(reason: string | undefined): void {
     this.#admission.refuseGrowth(reason)
     this.#spaceWarning.look(this.space)
@@ -238,8 +259,9 @@ export class StoreHost implements GroupCopy {
   }
 
   /**
-   * Has a validated command applied; `data` is its encoding. Through the log, but for a transaction that only reads: that is a read. `command` must not be changed any more, and its values must
-   * be its own, as those of `decodeCommand` are. Refuses with `no-space` or `too-large`, outcome none of this copy, what goes beyond the bounds.
+   * Commits and applies a validated command, whose encoding is `data`. Read-only transactions bypass the log.
+   * The command and its buffers must not be shared or changed afterwards. Fails with `no-space` or
+   * `too-large` beyond the store's limits.
    */
   mutate(data: Uint8Array, command: StoreCommand, done: MutationCallback): void {
     if (command.type === 'txn' && isReadOnly(command)) {
@@ -274,7 +296,10 @@ export class StoreHost implements GroupCopy {
     this.#read(consistency, () => this.model.range(request), done, [request])
   }
 
-  /** A transaction without `put` and `delete`, at any member, without an entry in the log. `invalid-argument` for another. */
+  /**
+   * Runs a read-only transaction on any member, without a log entry. Fails with `invalid-argument` if it
+   * writes.
+   */
   readTxn(txn: TxnMutation, consistency: Consistency, done: Callback<TxnReply>): void {
     this.#read(consistency, () => this.model.readTxn(txn), done, txn.then)
   }
@@ -297,8 +322,8 @@ export class StoreHost implements GroupCopy {
   }
 
   /**
-   * Starts the time of each lease anew; the results are in the order asked for. Only the member that leads measures, and it must know that it still led when
-   * the call arrived: otherwise another could have begun to count earlier.
+   * Renews leases, with results in the same order. It runs only on the leader, which first confirms its
+   * leadership.
    */
   keepLeasesAlive(leases: readonly LeaseId[], done: Callback<readonly (LeaseGrant | AlthingError)[]>): void {
     if (!this.group.isLeaderReady) {
@@ -318,8 +343,8 @@ export class StoreHost implements GroupCopy {
   }
 
   /**
-   * Sets a watch on this copy. Without `fromRevision` it first makes sure that the copy holds every write acknowledged before the call.
-   * `started` is called once; nothing is pushed after `cancelled()` says true.
+   * Starts a watch on this replica. Without `fromRevision`, it first catches up with all acknowledged writes.
+   * `started` is called once, and nothing is pushed after `cancelled()` returns true.
    */
   watch(request: WatchRequest, sink: WatchSink, cancelled: () => boolean, started: Callback<Watcher>): void {
     const start = (error?: AlthingError): void => {

@@ -6,13 +6,15 @@ import type { StoreReader } from '../../core/model/types.ts'
 /** Where the batches of one watcher go. */
 export interface WatchSink {
   /**
-   * Takes a batch. `false`: no more until `Watcher.resume`; the watcher then costs nothing but its place. Watchers of the same range are given the same batch
-   * object, so that what is made of it (its encoding) can be made once.
+   * Receives a batch. Return false to pause until `Watcher.resume`. Watchers of the same range share the
+   * batch object, so its encoding can be cached.
    */
   push(batch: WatchBatch): boolean
-  /** For a sink that passes a batch on without holding it whole. Its last part comes through {@link push}. */
+  /**
+   * Receives a large batch in parts, so that it need not fit in memory. The last part goes to {@link push}.
+   */
   readonly parts?: {
-    /** Answers as `push` does. */
+    /** Receives part of a batch. Return false to pause the watcher. */
     push(part: WatchBatch): boolean
     /** The batch cannot be finished, and the watch has ended. */
     fail(error: AlthingError): void

@@ -21,13 +21,15 @@ import { validateWatch } from './watch-validation.ts'
 export type { WatchSink } from './watch-group.ts'
 
 export interface Watcher {
-  /** The sink wants more. What was missed is read from the store's history; nothing was queued meanwhile. */
+  /** Resumes a paused watcher, which catches up from the store's history. */
   resume(): void
   close(): void
 }
 
 export interface WatchHubBounds {
-  /** Watchers of one copy of the store, past which more are refused with `overloaded` (default 100,000). */
+  /**
+   * The maximum number of watchers on one replica. Further watches fail with `overloaded`. Default: 100,000.
+   */
   readonly watchersMax: number
 }
 
@@ -38,13 +40,15 @@ export function checkWatchersMax({ watchersMax = 100_000 }: Partial<WatchHubBoun
 
 export interface WatchStats {
   readonly watchers: number
-  /** Different ranges watched. */
+  /** The number of distinct key ranges being watched. */
   readonly ranges: number
-  /** Watchers set aside until their consumer has read what it was given. */
+  /** The number of watchers that are paused because their consumers read too slowly. */
   readonly setAside: number
-  /** How often a watcher that was up to date has been set aside. */
+  /** The number of times that a watcher was paused. */
   readonly setAsideTotal: number
-  /** How often a watcher was given its whole range, since what it had missed was compacted. */
+  /**
+   * The number of times that a watcher was sent its whole range, because the events it missed were compacted.
+   */
   readonly resyncsTotal: number
 }
 
@@ -56,12 +60,9 @@ const progressTickMs = 500
 const warnEveryMs = 10_000
 
 /**
- * The watchers of one copy of the store. Events go out in revision order, whole revisions, each once. There is no queue: a watcher whose
- * sink is full is set aside, and catches up from the store's own history (or, where that is compacted, by a `resync`).
- *
- * Watchers of the same range are a group, for which the events of a change are picked once. A large group is walked through in rounds, some watchers in
- * each turn of the loop; what changes meanwhile goes out together in the next round. So the more is written, the larger the batches, and no number of
- * watchers holds the loop up. Those that need the disk take turns, a step each.
+ * Delivers a replica's changes to its watchers: whole revisions, in order, each once. A slow watcher is
+ * paused, and later catches up from history, or through a `resync` after compaction. Watchers of the same
+ * range share batches. Delivery is spread over event loop turns, so batches grow with the write rate.
  */
 export class WatchHub {
   readonly #world: World
@@ -109,7 +110,10 @@ export class WatchHub {
     }
   }
 
-  /** Sets a watcher on this copy as it is now. The caller has made sure that the copy is new enough. Throws `overloaded` past the bound. */
+  /**
+   * Adds a watcher. The caller must ensure that the replica is up to date. Throws `overloaded` at the watcher
+   * limit.
+   */
   add(request: WatchRequest, sink: WatchSink): Watcher {
     validateWatch(request)
     if (this.#size >= this.#watchersMax) {
@@ -139,7 +143,7 @@ export class WatchHub {
     return { resume: () => this.#resume(state), close: () => this.#remove(state) }
   }
 
-  /** One applied change, right after it was applied. */
+  /** Delivers a change that has just been applied. */
   publish(change: StoreChange): void {
     this.#published = change.revision
     if (this.#size === 0) return
@@ -160,7 +164,7 @@ export class WatchHub {
     }
   }
 
-  /** The copy was replaced by a newer one: what lies between is in its history, or compacted. */
+  /** Makes the watchers catch up after a snapshot has replaced the replica's state. */
   replaced(): void {
     const next = this.#published + 1
     this.#published = this.#reader.revision

@@ -10,8 +10,9 @@ import { PeerLink, type PeerLinkOptions } from './peer-link.ts'
 
 /** A member of a cluster and where it listens. */
 export interface Member {
+  /** The member's id. */
   readonly id: NodeId
-  /** `host:port` */
+  /** The node's address, as `host:port`. */
   readonly address: string
 }
 
@@ -49,7 +50,7 @@ export class PeerTransport {
     this.setMembers(options.members)
   }
 
-  /** The transport of one group; it is asked for once, until it is closed. */
+  /** Creates the transport for a group. Only one can be open per group. */
   group(id: GroupId): GroupTransport {
     checkGroupId(id)
     assert(!this.#groups.has(id), 'the transport of the group is in use', { group: id })
@@ -63,20 +64,20 @@ export class PeerTransport {
     return group
   }
 
-  /** A message of no group, lost when the connection does not stand. */
+  /** Sends a gossip message, or drops it if the peer is not connected. */
   gossip(to: NodeId, message: Uint8Array): void {
     if (this.#isClosed || this.#blocked.has(to)) return
     this.#links.get(to)?.sendFrame(encodeGossipFrame({ from: this.#options.self, to, message }))
   }
 
-  /** Begins to dial; the start of the first group does so too. Idempotent. */
+  /** Starts connecting to peers. Starting the first group also does this. Idempotent. */
   start(): void {
     if (this.#isStarted || this.#isClosed) return
     this.#isStarted = true
     for (const link of this.#links.values()) link.start()
   }
 
-  /** From now on messages go to these (this node may be among them): new ones are dialled, connections with those who left, or who moved, are closed. */
+  /** Updates the member list. Connects to new members, and disconnects from those that have left or moved. */
   setMembers(members: readonly Member[]): void {
     if (this.#isClosed) return
     const addresses = new Map(members.map(({ id, address }) => [id, address]))
@@ -90,15 +91,12 @@ export class PeerTransport {
     for (const [peer, address] of addresses) if (!this.#links.has(peer)) this.#link(peer, address)
   }
 
-  /** The version of the messages that `peer` understands, by its last greeting; `undefined` while it has not greeted this node. */
+  /** Returns the protocol version from the peer's last handshake, or `undefined` if it has not connected. */
   protocolOf(peer: NodeId): number | undefined {
     return this.#protocols.get(peer)
   }
 
-  /**
-   * Takes over a connection whose greeting named the node `peer` and the newest `protocol` that it speaks. A peer sends on one connection: the one
-   * before is closed.
-   */
+  /** Adopts a peer's incoming connection after its handshake, and closes the previous one. */
   accept(peer: NodeId, protocol: number, connection: Connection): void {
     if (this.#isClosed) {
       connection.close()
@@ -118,12 +116,12 @@ export class PeerTransport {
     this.#connected(peer)
   }
 
-  /** Closes the connection that `peer` made, if it is here; it may call again. */
+  /** Closes the incoming connection from `peer`, if any. The peer may reconnect. */
   disconnect(peer: NodeId): void {
     this.#accepted.get(peer)?.close()
   }
 
-  /** Cuts this node off from `peers`, both ways, until called again: for fault drills on a local cluster. */
+  /** Blocks traffic to and from `peers` until the next call, for fault injection. */
   block(peers: Iterable<NodeId>): void {
     this.#blocked = new Set(peers)
   }

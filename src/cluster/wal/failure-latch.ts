@@ -22,13 +22,13 @@ export class FailureLatch {
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  /** Takes note of a failure and returns the one to report: always the first. */
+  /** Records a failure, and returns the first one that was recorded. */
   fail(cause: unknown): AlthingError {
     this.#failure ??= new AlthingError('disk-failed', this.#message(cause), { outcome: 'unknown', cause })
     return this.#failure
   }
 
-  /** Runs one piece of disk work; its failure is the storage's. */
+  /** Runs a disk operation. If it fails, the whole storage is marked as failed. */
   async guard<T>(work: () => Promise<T>): Promise<T> {
     this.check()
     try {
@@ -39,8 +39,8 @@ export class FailureLatch {
   }
 
   /**
-   * Runs work on a file that nothing rests on yet, such as a snapshot being written: a full disk is then no failure of the storage, but `no-space`, and the caller
-   * removes the file.
+   * Like {@link guard}, for a new file that nothing depends on yet. A full disk only throws `no-space`, and
+   * the caller removes the file.
    */
   async guardNew<T>(work: () => Promise<T>): Promise<T> {
     this.check()

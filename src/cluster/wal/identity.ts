@@ -9,13 +9,15 @@ import { replaceFile } from '../../core/contracts/replace-file.ts'
 import { corruptFile } from './failure-latch.ts'
 import { clusterIdBytesMax } from './segment-header.ts'
 
-/** Whose data a folder holds. Given once, at creation, and never changed. */
+/** The cluster and node that own a data folder. It never changes. */
 export interface StorageIdentity {
-  /** 1..255 bytes of UTF-8. */
+  /** The cluster's id: 1 to 255 bytes of UTF-8. */
   readonly clusterId: string
-  /** > 0. Never reused: a member that lost its folder comes back under a new one. */
+  /** The member's id, a positive integer. A member that loses its folder must rejoin with a new id. */
   readonly nodeId: NodeId
-  /** Drawn when the folder was made: tells a member's folder from one made anew under the same number. Absent in folders made before there were such. */
+  /**
+   * A random id that distinguishes this folder from a recreated one. Absent in folders from older releases.
+   */
   readonly storageId?: string
 }
 

@@ -23,7 +23,7 @@ import { SpareSegment } from './spare-segment.ts'
 export interface WalOptions {
   /** Size of a segment (default 64 MiB, at least 4 KiB). A larger record gets a segment of its own size. */
   readonly segmentBytes: number
-  /** Bytes of waiting appends that one durable write takes together (default 4 MiB). One entry is always taken. */
+  /** The maximum bytes in one group commit, which always includes at least one entry. Default: 4 MiB. */
   readonly groupBytesMax: number
 }
 

@@ -4,8 +4,11 @@ import type { Endpoint } from './endpoint.ts'
 import { isNotNeeded, isStaleToken } from './etcd-errors.ts'
 import { methods } from './messages.ts'
 
+/** The credentials of an etcd user. */
 export interface EtcdUser {
+  /** The user name. */
   readonly name: string
+  /** The user's password. */
   readonly password: string
 }
 

@@ -6,9 +6,9 @@ import { type Pems, rotatedPems } from '../open/rotated-pems.ts'
 import { type ChannelSecurity, Endpoint } from './endpoint.ts'
 import type { GrpcLibrary } from './grpc-library.ts'
 
-/** How a client's connections are secured. Without `ca`, it trusts the authorities that Node.js knows. */
+/** TLS settings for etcd. Without `ca`, the default certificate authorities of Node.js are trusted. */
 export interface EtcdTls extends Pems {
-  /** Name expected in the certificates of members, in place of the host dialled. */
+  /** The name to expect in server certificates. Default: the host being connected to. */
   readonly serverName?: string
 }
 

@@ -40,20 +40,23 @@ import { renewalEntry } from './renewal-thread.ts'
 import { leavesLeasesToSuccessor, type ServerVersion } from './server-version.ts'
 import { etcdTxnRequest, revisionOf, txnReplyOf } from './txn-plan.ts'
 
+/** Options for {@link openEtcdStore}. */
 export interface EtcdStoreOptions {
   /** `host:port` of one or more members. */
   readonly endpoints: readonly string[]
-  /** Absent: connections are not secured. */
+  /** TLS settings. Default: unencrypted connections. */
   readonly tls?: EtcdTls
-  /** Where etcd asks who calls. */
+  /** The credentials to use if etcd has authentication enabled. */
   readonly user?: EtcdUser
-  /** How long a call waits, when it does not say itself (default 5000). */
+  /** The timeout for calls that do not set their own, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number
 }
 
 /**
- * Makes a client of an etcd, 3.4 or later, through its own interface (v3), and lets it meet a member, whose version decides what the store guarantees. Rejects with
- * `not-found` when the package `@grpc/grpc-js` is not installed, with `invalid-argument`, and as {@link EtcdStore.connect} does.
+ * Opens a store on etcd 3.4 or later, through its v3 API. The server's version determines the store's
+ * guarantees.
+ * @throws `not-found` if `@grpc/grpc-js` is not installed, `invalid-argument` for bad options, or any error
+ * of {@link EtcdStore.connect}.
  */
 export async function openEtcdStore(world: World, options: EtcdStoreOptions): Promise<EtcdStore> {
   if (options.endpoints.length === 0)
@@ -68,7 +71,7 @@ export async function openEtcdStore(world: World, options: EtcdStoreOptions): Pr
   }
 }
 
-/** {@link Store} on etcd. What etcd does otherwise than the built-in engines is listed in `docs/engines/etcd.md`. */
+/** A {@link Store} on etcd. `docs/engines/etcd.md` lists how it differs from the built-in engines. */
 export class EtcdStore extends CommandStore implements Store {
   readonly hasRole: boolean
   readonly serverHosts: readonly string[] | undefined
@@ -98,14 +101,14 @@ export class EtcdStore extends CommandStore implements Store {
     this.renewal = { entry: renewalEntry, engine }
   }
 
-  /** As far as is known: more may be promised once the store has met a member. */
+  /** The store's guarantees. They are conservative until {@link connect} has read the server's version. */
   get capabilities(): StoreCapabilities {
     return this.#capabilities
   }
 
   /**
-   * Makes sure that a member answers, and is an etcd that will do, and learns what it guarantees. Rejects with `unavailable`, `timeout`, `incompatible-peer` or
-   * `unauthenticated`.
+   * Connects to a member, and checks its version. Rejects with `unavailable`, `timeout`, `incompatible-peer`
+   * or `unauthenticated`.
    */
   async connect(options: CallOptions = {}): Promise<void> {
     const { version } = await this.#calls.make({
@@ -118,7 +121,7 @@ export class EtcdStore extends CommandStore implements Store {
     this.#capabilities = etcdCapabilitiesOf(version, members)
   }
 
-  /** For `althing doctor`. */
+  /** Returns the etcd version and the number of members, for `althing doctor`. */
   static async describe(store: EtcdStore): Promise<{ version: ServerVersion; members: number }> {
     const { version } = await store.#calls.make({ repetition: 'read', options: {}, attempt: meet })
     return { version, members: await store.#memberCount({}) }

@@ -3,7 +3,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { closedError } from '../../cluster/store/command-store.ts'
 import { assertMessageFits } from '../../cluster/store/message-size.ts'
 
-/** All clients of the store are in this process. */
+/** Broadcasts messages to the clients of a store within one process. */
 export class LocalBroadcast implements Broadcast {
   readonly #world: World
   readonly #capabilities: StoreCapabilities

@@ -46,24 +46,46 @@ import { WatchStream } from '../../cluster/store/watch-stream.ts'
 import type { EngineAdapters, LocalBlobs, LocalLogs } from '../engine-adapters.ts'
 import type { GroupObserver } from '../../cluster/replication/group-shell-options.ts'
 
+/** Options for a store that is embedded in this process. */
 export interface LocalStoreOptions {
+  /** The clock, network and disk to run on, such as those from `createNodeWorld`. */
   readonly world: World
-  /** Folder within the world's disk; absent: everything is kept in memory only. */
+  /** The data folder, relative to the world's disk. If omitted, all data is kept in memory only. */
   readonly directory?: string
-  /** See `GroupShellOptions`. */
+  /**
+   * Takes a snapshot after this many log entries. Default: 100,000, or up to four times that for a large
+   * state.
+   */
   readonly snapshotEntries?: number
-  /** See `HistoryBounds`. */
+  /**
+   * About how many past revisions to keep for historical reads and resuming watches. 0 removes this limit.
+   * Default: 25,000.
+   */
   readonly keepRevisions?: number
+  /** About how long to keep past revisions, in milliseconds. 0 removes this limit. Default: 1 hour. */
   readonly keepMs?: number
+  /** The store's quota, and its limits on leases and request sizes. */
   readonly bounds?: Partial<StoreBounds>
-  /** See `StoreHostOptions`. */
+  /**
+   * The approximate memory for a store's keys, in bytes. A larger store keeps its keys on disk. Default: 96
+   * MiB, or no limit in the simulator.
+   */
   readonly cacheBytes?: number
+  /**
+   * Takes a snapshot after this many bytes of log entries. Default: 64 MiB, or up to four times that for a
+   * large state.
+   */
   readonly snapshotBytes?: number
+  /**
+   * Takes a snapshot once the oldest entry since the last one is this many milliseconds old. Default: 24
+   * hours.
+   */
   readonly snapshotAgeMs?: number
-  /** Sizes of the files on disk; see `DiskStorageOptions`. */
+  /** Settings for the write-ahead log and snapshot files. */
   readonly files?: Omit<DiskStorageOptions, 'identity'>
+  /** Storage settings for topic partitions. */
   readonly log?: PartitionOptions
-  /** Sees every step of the machine below: for the invariants of the simulator. */
+  /** Receives the store's replication events, for tracing and invariant checks. */
   readonly observer?: GroupObserver
 }
 
@@ -128,10 +150,11 @@ export async function startLocalStore(
   }
 }
 
-/** {@link Store} over a {@link StoreHost} in the same process. No call is ever repeated, so it needs no session. */
+/** A {@link Store} that is embedded in this process, as opened by `memory:` and `file:` URLs. */
 export class LocalStore extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities
   readonly broadcast: LocalBroadcast
+  /** The in-process replica that holds the store's data. */
   readonly host: StoreHost
   readonly openJobs?: () => Promise<JobStore>
   readonly #world: World
@@ -144,6 +167,7 @@ export class LocalStore extends CommandStore implements Store {
   #jobs: Promise<() => JobStore> | undefined
   #closing: Promise<void> | undefined
 
+  /** Use `openLocalStore`, which also opens the storage. */
   constructor(
     world: World,
     host: StoreHost,
@@ -268,7 +292,7 @@ export class LocalStore extends CommandStore implements Store {
     return await (await this.#blobs).openBlobs()
   }
 
-  /** The node below has failed for good: its watches end with the reason, as its calls do. */
+  /** Ends all watches with `error`, after the underlying node has failed permanently. */
   fail(error: AlthingError): void {
     for (const stream of this.#streams) stream.fail(error)
   }

@@ -21,7 +21,7 @@ const queuedBytesMax = 64 * 1024 * 1024
 /** `isRepeated`: the message was sent more than once, so the log may have it twice. */
 export type WriteCallback = (error: AlthingError | undefined, result: ItemResult, isRepeated: boolean) => void
 
-/** Nobody waits any more. Returns what may have happened: with `none`, it is not in the log and never will be. */
+/** Abandons a call, and returns its outcome. `none` means that it is not in the log, and never will be. */
 export type Abandon = () => Outcome
 
 export interface LogWriterOptions {

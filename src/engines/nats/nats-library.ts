@@ -1,6 +1,6 @@
 import { loadOptionalPackage } from '../../core/contracts/optional-package.ts'
 
-/** What the engine uses of `@nats-io/transport-node`, in its own words, so that programs without NATS type-check without the package. */
+/** The subset of a `@nats-io/transport-node` connection that Althing uses. */
 export interface NatsConnection {
   readonly info?: { readonly max_payload: number; readonly version: string } | undefined
   readonly options?: { readonly inboxPrefix?: string }
@@ -20,7 +20,7 @@ export interface NatsConnection {
 
 export interface NatsStatus {
   readonly type: string
-  /** Of an error: a refused right has the subject that it was needed for. */
+  /** The details of an error event. A permission error includes the subject that was denied. */
   readonly error?: { readonly message?: string; readonly subject?: string }
 }
 

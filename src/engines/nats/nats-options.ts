@@ -8,31 +8,45 @@ import type { NatsConnection, NatsConnectionOptions } from './nats-library.ts'
 import { type StoreStreams, streamsOf } from './nats-streams.ts'
 import type { SnapshotBounds } from './snapshot-keeper.ts'
 
+/** Options for a store on NATS JetStream. Set `url`, `connect` or both, or else `connection`. */
 export interface NatsStoreOptions
   extends Partial<HistoryBounds>,
     Partial<WatchHubBounds>,
     Partial<SnapshotBounds> {
-  /** `nats://user:password@host:port,host:port/store`, with `?replicas=3` and `?sync=always`. */
+  /**
+   * The server URL: `nats://user:password@host:port,host:port/store`, optionally with the parameters
+   * `replicas=3` and `sync=always`.
+   */
   readonly url?: string
-  /** In place of `url`, or beside it: options of `connect` of `@nats-io/transport-node` (servers, credentials, TLS). */
+  /**
+   * Options for `connect` from `@nats-io/transport-node`, such as servers, credentials and TLS. Can be
+   * combined with `url`.
+   */
   readonly connect?: NatsConnectionOptions
-  /** In place of both: a connection of the application's own. It is not closed by `close`. Its leases have no thread. */
+  /**
+   * An existing connection to use instead of `url` and `connect`. The store does not close it. Leases are
+   * then renewed on the main thread.
+   */
   readonly connection?: NatsConnection
-  /** The store's name (default `althing`): several may lie in one account. */
+  /** The store's name. One NATS account can hold several stores. Default: `althing`. */
   readonly store?: string
-  /** Servers that keep the streams, where they are made: 1 (default), 3 or 5. */
+  /** The number of replicas for newly created streams: 1, 3 or 5. Default: 1. */
   readonly replicas?: number
-  /** Makes the streams when they are missing (default true). */
+  /** Whether to create missing streams. Default: true. */
   readonly create?: boolean
   /**
-   * The user's word that the servers write to their disks before they acknowledge (`sync_interval: always`, nats-server 2.10 or later). The engine cannot ask them, and takes them not to.
+   * Declares that the servers sync to disk before acknowledging (`sync_interval: always`, NATS 2.10 or
+   * later). Althing cannot verify this. Default: false.
    */
   readonly syncAlways?: boolean
-  /** The domain of JetStream. */
+  /** The JetStream domain. */
   readonly domain?: string
-  /** How long a call waits, when it does not say itself (default 5000). */
+  /** The timeout for calls that do not set their own, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number
-  /** Bounds that this process keeps to in what it writes; the quota is 512 MiB here by default, since each process holds the whole store. */
+  /**
+   * Limits that this process enforces on its writes. The default quota is 512 MiB, since each process holds
+   * the whole store.
+   */
   readonly bounds?: Partial<StoreBounds>
 }
 

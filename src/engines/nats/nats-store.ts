@@ -44,10 +44,10 @@ export interface LogStoreOptions extends Omit<StoreCopyOptions, 'world' | 'log'>
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
   readonly serverHosts?: readonly string[] | undefined
-  /** Closed with the store. */
+  /** The broadcast channel, which is closed with the store. */
   readonly broadcast?: Broadcast & { close(): void }
   readonly openLog?: () => Promise<Log>
-  /** How long a call waits, when it does not say itself (default 5000). */
+  /** The timeout for calls that do not set their own, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number
 }
 
@@ -74,6 +74,7 @@ export class NatsStore extends CommandStore implements Store {
   readonly serverHosts?: readonly string[] | undefined
   readonly broadcast?: Broadcast & { close(): void }
   readonly openLog?: () => Promise<Log>
+  /** The in-process replica that holds the store's data. */
   readonly copy: StoreCopy
   readonly #world: World
   readonly #timeoutMs: number
@@ -96,7 +97,10 @@ export class NatsStore extends CommandStore implements Store {
     })
   }
 
-  /** Resolves when the own copy has all that was in the log at the call. The log is closed with the store, and when this rejects. */
+  /**
+   * Opens a store, and resolves once its local replica has caught up. The log is closed with the store, or if
+   * opening fails.
+   */
   static async open(world: World, log: SharedLog, options: LogStoreOptions): Promise<NatsStore> {
     const store = new NatsStore(world, log, options)
     try {

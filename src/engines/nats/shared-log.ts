@@ -1,28 +1,31 @@
 import type { AlthingError } from '../../core/contracts/errors.ts'
 
-/** One message of a log, as every reader is given it. */
+/** A message of the shared log. All readers see the same messages. */
 export interface LogMessage {
-  /** 1 for the first, one more for each that follows; never given twice. */
+  /** The message's position in the log, starting at 1. Never reused. */
   readonly sequence: number
-  /** When the log took it, by the log's own clock: milliseconds since 1970. The same for every reader. May step, forwards and back. */
+  /**
+   * When the server stored the message, in Unix milliseconds. The server's clock may jump in either
+   * direction.
+   */
   readonly timeMs: number
   readonly data: Uint8Array
 }
 
 export interface LogHandler {
-  /** The log is being followed: what is there, and what comes, is on its way. */
+  /** Called once the subscription to the log is established. */
   following(): void
-  /** In the order of the log. A sequence may be missing: what was purged, and what was lost on the way. */
+  /** Called for each message, in log order. Purged or lost messages leave gaps in the sequence. */
   message(message: LogMessage): void
-  /** No more comes. Called once, and not after `stop`. */
+  /** Called once if the subscription fails, unless it was stopped. */
   ended(error: AlthingError): void
 }
 
-/** What one server says of the log. It may be behind, or deposed: nothing may be concluded from it but what lies behind. */
+/** The state of the log according to one server, which may be stale. */
 export interface LogState {
-  /** Names this log among all that ever had its name. */
+  /** An id that distinguishes this log from a deleted or recreated one of the same name. */
   readonly identity: string
-  /** The first message that is kept; one more than `last` when none is. */
+  /** The sequence number of the oldest retained message, or `last + 1` if the log is empty. */
   readonly first: number
   readonly last: number
 }
@@ -34,37 +37,44 @@ export interface SnapshotManifest {
   readonly sequence: number
   readonly chunks: number
   readonly bytes: number
-  /** Of the store model; see `StateHash`. */
+  /** The hash of the store's state. See `StateHash`. */
   readonly hash: string
   readonly sessionsHash: string
 }
 
 /**
- * A log that many processes append to and read, all in the same order, and a place for snapshots of what it says. This is all that the engine needs of NATS; the tests
- * have it in a simulated world too.
+ * A totally ordered log that many processes append to and read, with storage for snapshots. NATS JetStream
+ * implements it.
  */
 export interface SharedLog {
-  /** Bytes of one message, at most. */
+  /** The maximum size of a message, in bytes. */
   readonly messageBytesMax: number
   readonly isConnected: boolean
-  /** Called when `isConnected` becomes true. One handler: the last one set. */
+  /** Calls `handler` when `isConnected` becomes true. Replaces any earlier handler. */
   onConnected(handler: () => void): void
-  /** Rejects with `unavailable`, `permission-denied`, or `not-found` when there is no such log. */
+  /**
+   * Returns the log's state. Rejects with `unavailable`, `permission-denied`, or `not-found` if the log does
+   * not exist.
+   */
   state(): Promise<LogState>
   /**
-   * Appends once, and resolves with the sequence when the log has the message for good (as far as it has anything for good). Rejects with `no-space`, `too-large`, `unavailable`,
-   * `timeout`, `permission-denied`; outcome `none` only where this copy is not in the log and will not be.
+   * Appends a message without retrying, and resolves with its sequence number once it is acknowledged.
+   * Rejects with `no-space`, `too-large`, `unavailable`, `timeout` or `permission-denied`. The outcome is
+   * `none` only if this attempt can never reach the log.
    */
   append(data: Uint8Array): Promise<number>
-  /** Reads the messages from `from` on. Returns what stops it. */
+  /** Subscribes to the messages starting at `from`. Returns a function that unsubscribes. */
   follow(from: number, handler: LogHandler): () => void
   /** Removes the messages up to `sequence`, which are in a snapshot. */
   purge(sequence: number): Promise<void>
   /** The newest snapshots, the newest first. */
   snapshots(): Promise<readonly SnapshotManifest[]>
-  /** Rejects with `not-found` when a chunk is gone: there is a newer snapshot then. */
+  /** Yields a snapshot's chunks. Rejects with `not-found` if a newer snapshot has replaced it. */
   readSnapshot(manifest: SnapshotManifest): AsyncIterable<Uint8Array>
-  /** Resolves with whether it has become the newest: of several at the same time one does. Rejects as `append`. */
+  /**
+   * Saves a snapshot, and resolves with whether it became the latest. Only one of several concurrent saves
+   * wins. Rejects like `append`.
+   */
   saveSnapshot(
     manifest: Omit<SnapshotManifest, 'chunks' | 'bytes'>,
     chunks: Iterable<Uint8Array>,

@@ -6,9 +6,9 @@ import { freezeMachine, snapshotFormat } from './machine-snapshot.ts'
 import type { SharedLog } from './shared-log.ts'
 
 export interface SnapshotBounds {
-  /** Messages of the log after which a snapshot is made and what it holds is purged (default 10,000). */
+  /** Takes a snapshot and purges the log after this many messages. Default: 10,000. */
   readonly snapshotMessages: number
-  /** And bytes (default 64 MiB). */
+  /** Takes a snapshot and purges the log after this many bytes of messages. Default: 64 MiB. */
   readonly snapshotBytes: number
 }
 

@@ -23,7 +23,7 @@ export interface StoreCopyOptions
     Partial<SnapshotBounds> {
   readonly world: World
   readonly log: SharedLog
-  /** Bounds that this process keeps to in what it writes. */
+  /** Limits that this process enforces on its writes. */
   readonly bounds?: Partial<StoreBounds>
 }
 
@@ -110,7 +110,7 @@ export class StoreCopy {
     })
   }
 
-  /** The message of the log that was applied last. */
+  /** The sequence number of the last applied message. */
   get sequence(): number {
     return this.#reader.sequence
   }
@@ -119,24 +119,24 @@ export class StoreCopy {
     return this.#admission.space
   }
 
-  /** Nothing will be served any more, for this reason. */
+  /** The fatal error that stopped this replica, if any. */
   get failure(): AlthingError | undefined {
     return this.#failure
   }
 
-  /** What went wrong last, or is in the way at present. */
+  /** The current or most recent error, if any. */
   get lastError(): AlthingError | undefined {
     return this.#writer.lastError ?? this.trouble
   }
 
-  /** What is in the way at present. */
+  /** The error that currently prevents progress, if any. */
   get trouble(): AlthingError | undefined {
     if (!this.#log.isConnected)
       return new AlthingError('unavailable', "there is no connection to the store's NATS stream")
     return this.#reader.lastError
   }
 
-  /** Copies agree on it at the same sequence. */
+  /** Returns the state hash. All replicas have the same hash at the same sequence number. */
   stateHash(): StateHash & { readonly sequence: number } {
     return { sequence: this.sequence, ...this.model.stateHash() }
   }
@@ -145,7 +145,7 @@ export class StoreCopy {
     this.#onFailed = handler
   }
 
-  /** `done` is called once, when the copy has all that was in the log. */
+  /** Starts reading the log, and calls `done` once the replica has caught up. */
   start(done: (error: AlthingError | undefined) => void): Abandon {
     this.#log.onConnected(() => this.#writer.resume())
     this.#reader.start()
@@ -155,7 +155,7 @@ export class StoreCopy {
     })
   }
 
-  /** Calls back when the copy has everything that was in the log at the call. */
+  /** Calls `done` once the replica has applied everything that was in the log at the time of this call. */
   barrier(done: (error: AlthingError | undefined) => void): Abandon {
     return this.#writer.write(undefined, (error) => done(error))
   }

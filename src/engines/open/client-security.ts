@@ -3,17 +3,23 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { readPlainFile } from '../../world/input-file.ts'
 import type { CertificateTls, TlsOptions } from '../../world/tls-options.ts'
 
-/** How a program shows who it is, and how its connections are secured. Never part of a URL: those end up in logs. */
+/** Credentials and TLS settings for a client. They are separate from the URL, since URLs end up in logs. */
 export interface ClientSecurity {
-  /** A token, as `althing access token create` prints it. Default: `$ALTHING_TOKEN`. */
+  /** An API token, as printed by `althing access token create`. Default: `$ALTHING_TOKEN`. */
   readonly token?: string
-  /** With `password`, in place of a token. Default: `$ALTHING_USER`. */
+  /** The user name, to sign in with `password` instead of a token. Default: `$ALTHING_USER`. */
   readonly user?: string
-  /** Default: `$ALTHING_PASSWORD`. */
+  /** The password of `user`. Default: `$ALTHING_PASSWORD`. */
   readonly password?: string
-  /** The client secret (`althing access client-secret`), where the cluster has one. Default: `$ALTHING_SECRET`, or what the file `$ALTHING_SECRET_FILE` holds. */
+  /**
+   * The client secret (`althing access client-secret`), if the cluster is secured with a shared secret.
+   * Default: `$ALTHING_SECRET`, or the contents of `$ALTHING_SECRET_FILE`.
+   */
   readonly secret?: string
-  /** Certificates, where the cluster uses them. Default: `$ALTHING_TLS_CA`, `$ALTHING_TLS_CERT` and `$ALTHING_TLS_KEY`, paths of PEM files. */
+  /**
+   * The TLS certificates, if the servers use them. Default: the PEM files at `$ALTHING_TLS_CA`,
+   * `$ALTHING_TLS_CERT` and `$ALTHING_TLS_KEY`.
+   */
   readonly tls?: CertificateTls
 }
 

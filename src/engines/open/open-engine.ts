@@ -23,25 +23,44 @@ import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import { checkCacheBytes } from '../../cluster/state/cache-shares.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
 
+/** Options for connecting to the engine that a URL selects. */
 export interface EngineOptions extends ClientSecurity {
-  /** Where it runs. Default: this machine. It also says how connections are secured: `secret` and `tls` are for the default world. */
+  /**
+   * The clock, network and disk to run on, real or simulated. A custom world has its own TLS settings, which
+   * replace `secret` and `tls`. Default: this machine.
+   */
   readonly world?: World
   /**
    * Set `'0.1'` to run a program written for Althing 0.1 unchanged. docs/operations/upgrades.md lists the differences.
    * Default: `ALTHING_COMPATIBILITY`, or else `'0.2'`.
    */
   readonly compatibility?: Compatibility
-  /** `althing://` only: the cluster's id, to be sure not to talk to another. */
+  /**
+   * For `althing://` URLs, the expected cluster id. Nodes of other clusters are rejected. Default: any
+   * cluster is accepted.
+   */
   readonly clusterId?: string
-  /** `althing://` only: the region that this program runs in, as the nodes name it. Leaders of shards can then follow the writers. */
+  /**
+   * For `althing://` URLs, the region that this process runs in. It lets the cluster move shard leaders close
+   * to their writers.
+   */
   readonly region?: string
-  /** `althing://` only. False: it opens though no node answers yet; calls then fail or wait as while a cluster is away. Default true. */
+  /**
+   * For `althing://` URLs, whether `open` waits for a node to respond. If false, calls wait or fail as in an
+   * outage until one does. Default: true.
+   */
   readonly awaitStore?: boolean
-  /** `?shards=` only. True: a sharded store that does not exist is not created, and `open` fails with `not-found`. Default false. */
+  /**
+   * Fails with `not-found` instead of creating a sharded store (`?shards=`) that does not exist. Default:
+   * false.
+   */
   readonly mustExist?: boolean
-  /** `file:` only. A larger store keeps its keys on disk, and about this much in memory (default 96 MiB). */
+  /**
+   * For `file:` URLs, the approximate memory for keys, in bytes. A larger store keeps its keys on disk.
+   * Default: 96 MiB.
+   */
   readonly cacheBytes?: number
-  /** How long a call on a cluster waits when it does not say itself (default '5s'). */
+  /** The timeout for calls to a remote store that do not set their own. Default: `'5s'`. */
   readonly timeout?: Duration
 }
 

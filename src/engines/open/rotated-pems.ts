@@ -3,10 +3,13 @@ import { pemContentsOf } from './client-security.ts'
 
 /** Contents of PEM files. */
 export interface Pems {
+  /** The trusted CA certificates, in PEM format. */
   readonly ca?: string
+  /** The client certificate, in PEM format. */
   readonly cert?: string
+  /** The client certificate's private key, in PEM format. */
   readonly key?: string
-  /** Read again before reconnecting, so that certificates can be rotated. */
+  /** PEM files to reload before reconnecting, so that certificates can be rotated. */
   readonly files?: CertificateTls
 }
 

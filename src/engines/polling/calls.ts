@@ -9,13 +9,13 @@ import type { ServerConnection } from './server.ts'
 
 export const callBackoff = { minMs: 10, maxMs: 500 }
 
-/** One attempt to have something done by the server: a call, or several one after the other. */
+/** One attempt at an operation, made up of one or more consecutive server calls. */
 export class Attempt {
-  /** The server may have carried out what was sent, or may do so yet. */
+  /** Whether a request was sent, so that the server may have run it, or still may. */
   wasSent = false
-  /** For each call. */
+  /** The timeout of each call, in milliseconds. */
   readonly limitMs: number
-  /** Called when the attempt is abandoned while a call is under way. */
+  /** Called if the attempt is abandoned while a call is in flight. */
   onAbandoned: ((reason: Error) => void) | undefined
   #reason: Error | undefined
   #reject: ((reason: Error) => void) | undefined
@@ -24,7 +24,7 @@ export class Attempt {
     this.limitMs = limitMs
   }
 
-  /** Nobody waits for it any more. What was sent may be carried out all the same; what was not never is. */
+  /** Abandons the attempt. Requests already sent may still run, but no more are sent. */
   abandon(why = 'the call was abandoned before the server replied'): void {
     if (this.#reason !== undefined) return
     this.#reason = new Error(why)
@@ -32,7 +32,7 @@ export class Attempt {
     this.onAbandoned?.(this.#reason)
   }
 
-  /** Makes the call that is sent at once. Throws when nobody waits any more. */
+  /** Builds a call that is about to be sent. Throws if the attempt was abandoned. */
   send<Call>(compose: () => Call): Call {
     if (this.#reason !== undefined) throw this.#reason
     const call = compose()
@@ -40,7 +40,7 @@ export class Attempt {
     return call
   }
 
-  /** Settles as `work`, or rejects when it is abandoned. */
+  /** Returns the result of `work`, or rejects if the attempt is abandoned first. */
   wait<T>(work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#reject = reject

@@ -1,13 +1,16 @@
 import { checkTimeout } from '../../cluster/store/deadline.ts'
 import { checkHistoryBounds, type HistoryBounds } from '../../cluster/store/history-policy.ts'
 
-/** What can be said of every store on the polling engine. */
+/** Options that the PostgreSQL and Redis stores share. */
 export interface PollingOptions {
-  /** How long a call waits, when it does not say itself (default 5000). */
+  /** The timeout for calls that do not set their own, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number
-  /** Events of about so many revisions are kept (default 25,000; 0: no bound by number). */
+  /**
+   * About how many past revisions to keep for historical reads and resuming watches. 0 removes this limit.
+   * Default: 25,000.
+   */
   readonly keepRevisions?: number
-  /** Events are kept for about so long (default 1 hour; 0: no bound by age). */
+  /** About how long to keep past revisions, in milliseconds. 0 removes this limit. Default: 1 hour. */
   readonly keepMs?: number
 }
 

@@ -51,7 +51,7 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> {
 
 const dropHistoryEveryMs = 2_000
 
-/** What a user sees of the store. */
+/** A store that can renew several leases in one call. */
 export type RenewingStore = Store & Required<Pick<Store, 'keepLeasesAlive'>>
 
 /** {@link Store} in a server that is asked for everything; see `server.ts`. */

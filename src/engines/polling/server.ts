@@ -27,15 +27,18 @@ import type { Attempt } from './calls.ts'
  * `Call` is what is sent to the server (a script, a statement), `Answer` what comes back.
  */
 export interface ServerConnection<Call, Answer> {
-  /** Of the store, for the log. */
+  /** The store's name, for log messages. */
   readonly name: string
   /**
    * Sends one call. Takes it from `attempt.send(compose)` as soon as the connection is ready for it. Rejects with any error; sets `attempt.wasSent` back to false where the server surely did nothing.
    */
   run(compose: () => Call, attempt: Attempt): Promise<Answer>
-  /** What an error of the library or the server means. */
+  /** Converts an error from the client library or the server to an `AlthingError`. */
   errorOf(error: unknown): AlthingError
-  /** Listens on a connection of its own: for changes of the store, or for what its clients broadcast. Returns what stops it. */
+  /**
+   * Subscribes to store changes or broadcasts on a dedicated connection. Returns a function that
+   * unsubscribes.
+   */
   listen(topic: Topic, events: ListenerEvents): () => void
   close(): Promise<void>
 }
@@ -43,11 +46,11 @@ export interface ServerConnection<Call, Answer> {
 export type Topic = 'changes' | 'broadcasts'
 
 export interface ListenerEvents {
-  /** The connection listens now. */
+  /** Called once the subscription is established. */
   listening(): void
-  /** The server passes a message on; of a change only that there is one. */
+  /** Called for each notification. A change notification only signals that something has changed. */
   heard(message: Uint8Array): void
-  /** Nothing more will be heard. */
+  /** Called when the subscription is lost. */
   broken(cause?: unknown): void
 }
 

@@ -1,6 +1,6 @@
 import { loadOptionalPackage } from '../../core/contracts/optional-package.ts'
 
-/** What the engine needs of the package `pg`, or of a pool that a user brings. */
+/** The subset of a `pg` pool that Althing uses. */
 export interface PostgresPool {
   connect(): Promise<PostgresClient>
   end(): Promise<void>
@@ -9,24 +9,25 @@ export interface PostgresPool {
   removeListener(event: 'error', listener: (error: Error) => void): unknown
   removeListener(event: 'connect', listener: (client: PostgresClient) => void): unknown
   readonly options?: { readonly max?: number }
-  /** How many wait for a connection. */
+  /** The number of callers waiting for a connection. */
   readonly waitingCount?: number
 }
 
+/** The subset of a pooled `pg` client that Althing uses. */
 export interface PostgresClient {
   /** A name, an IP address, or the folder of a Unix socket. */
   readonly host?: string
   query(config: QueryConfig): Promise<{ readonly rows: readonly Row[] }>
   on(event: 'error' | 'end' | 'notification', listener: (argument: unknown) => void): unknown
   removeListener(event: 'error' | 'end' | 'notification', listener: (argument: unknown) => void): unknown
-  /** Gives the connection back; with an error, or `true`, it is closed. */
+  /** Returns the connection to the pool, or closes it if `destroy` is set. */
   release(destroy?: Error | boolean): void
 }
 
 export interface QueryConfig {
   readonly text: string
   readonly values?: readonly unknown[]
-  /** Prepared under this name on each connection. */
+  /** The name under which the statement is prepared, once per connection. */
   readonly name?: string
   readonly types?: { getTypeParser(oid: number, format?: string): (text: string) => unknown }
 }

@@ -8,15 +8,15 @@ import { writing } from './sql/writing.ts'
 export interface Migration {
   readonly version: number
   readonly name: string
-  /** `schema` is a quoted identifier, `channel` the name that changes are notified under. */
+  /** Returns the migration's SQL, given the quoted schema name and the channel for change notifications. */
   readonly sql: (schema: string, channel: string) => string
 }
 
 export interface MigrationSeries {
-  /** Records those that were applied. */
+  /** The table that records the applied migrations. */
   readonly table: string
   readonly migrations: readonly Migration[]
-  /** A program that cannot migrate works with this version too. Default: only with the newest. */
+  /** The oldest schema version that a client can use without migrating. Default: the newest version. */
   readonly oldestUsable?: number | undefined
 }
 

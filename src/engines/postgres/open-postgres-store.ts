@@ -33,17 +33,23 @@ const endMsMax = 500
 /** An application's pool is often busy while it starts, so opening waits longer than a call. */
 const poolWaitTimeouts = 12
 
-/** The queues share these with their store. */
+/** The PostgreSQL connection and settings that queues share with their store. */
 export interface PostgresAccess {
   readonly world: World
   readonly store: Store
-  /** Without their tables, opening fails. Otherwise the jobs are store keys until then. */
+  /**
+   * Whether opening fails if the job tables are missing. Otherwise, jobs are stored as keys until the tables
+   * exist.
+   */
   readonly needsTables?: boolean
   readonly connection: PostgresConnection
   readonly place: Place
   readonly timeoutMs: number
   readonly closing: AbortSignal
-  /** Migrates their tables, once, as the store's options allow. Resolves with the first row of a query on them. */
+  /**
+   * Migrates the job tables once, if the store's options allow it. Resolves with the first row of the query
+   * `text`.
+   */
   prepare(series: MigrationSeries, text: string): Promise<Row>
 }
 

@@ -7,24 +7,37 @@ import type { PostgresConfig, PostgresPool } from './library.ts'
 import type { PostgresSource } from './open-pool.ts'
 import { defaultSchema, type Place, placeOf } from './place.ts'
 
+/** Options for a store on PostgreSQL. Set exactly one of `url`, `config` and `pool`. */
 export interface PostgresStoreOptions extends PollingOptions {
   /**
-   * `postgres://user:password@host:port/database`, with `?schema=name` where it is not `althing`. With several servers, `host:port,host:port`, the primary among them is found, and found again after a failover.
+   * The server URL: `postgres://user:password@host:port/database`, optionally with `?schema=name`. List
+   * several servers as `host:port,host:port` to find the primary automatically, also after a failover.
    */
   readonly url?: string
-  /** In place of `url`: a configuration of `pg`. */
+  /** A `pg` configuration to use instead of `url`. */
   readonly config?: PostgresConfig
-  /** In place of `url`: a pool of `pg` of the application's own, of at least 3 connections. It is not ended by `close`. Its leases have no thread. */
+  /**
+   * An existing `pg` pool of at least 3 connections, to use instead of `url`. The store does not close it.
+   * Leases are then renewed on the main thread.
+   */
   readonly pool?: PostgresPool
-  /** The schema in which the store lies (default `althing`). Several stores may lie in one database. */
+  /**
+   * The schema that holds the store's tables. Use different schemas for several stores in one database.
+   * Default: `althing`.
+   */
   readonly schema?: string
-  /** Makes the tables, or brings them to this version (default true). Without it they must be there: see `migratePostgres`. */
+  /**
+   * Whether to create or upgrade the tables on opening. If false, run `migratePostgres` first. Default: true.
+   */
   readonly migrate?: boolean
-  /** Connections at most (default 6; 3..100). For `url` and `config`. */
+  /** Older name of `maxConnections`. */
   readonly connectionsMax?: number
   /** Size of the connection pool, from 3 to 100. Ignored with `pool`. Default: 6. */
   readonly maxConnections?: number
-  /** Statements are prepared once a connection (default true). Not with a pooler that gives each statement another session and does not know prepared ones. */
+  /**
+   * Whether to use prepared statements. Disable it behind a transaction pooler that does not support them.
+   * Default: true.
+   */
   readonly prepare?: boolean
 }
 

@@ -1,14 +1,14 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 
-/** Where in a database a store lies. */
+/** The schema and notification channels of a PostgreSQL store. */
 export interface Place {
   /** The name of the schema, as given. */
   readonly name: string
-  /** The same as a quoted identifier. */
+  /** The schema name as a quoted SQL identifier. */
   readonly schema: string
-  /** What changes are notified under (`LISTEN`). */
+  /** The `LISTEN` channel for store changes. */
   readonly channel: string
-  /** What clients broadcast is notified under. */
+  /** The `LISTEN` channel for client broadcasts. */
   readonly broadcasts: string
 }
 

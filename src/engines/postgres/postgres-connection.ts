@@ -14,7 +14,7 @@ export interface Statement {
   /** A `select`, or a `call` whose last argument is a `null` of type text. `Timeline` adds its check to these. */
   readonly text: string
   readonly values?: readonly unknown[]
-  /** Prepared once on a connection, under this name. */
+  /** The name under which the statement is prepared, once per connection. */
   readonly name?: string
   /** It calls a procedure that commits, so it may have taken effect even if the server reports an error. */
   readonly commitsMidway?: boolean
@@ -30,7 +30,10 @@ export interface PostgresConnectionOptions {
   readonly release?: () => Promise<void>
 }
 
-/** The connections of a store. One whose statement nobody waits for any more is closed: nothing else tells a dead connection from a slow one. */
+/**
+ * A store's PostgreSQL connections. A connection whose statement is abandoned is closed, since it may be
+ * dead.
+ */
 export class PostgresConnection implements ServerConnection<Statement, readonly Row[]> {
   readonly name: string
   readonly timeline: Timeline
@@ -47,7 +50,9 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     this.#usesNames = options.usesNames
   }
 
-  /** A pool may keep a caller waiting for a connection for longer than the caller has. */
+  /**
+   * Runs a statement on a pooled connection. Waiting for a connection counts towards the attempt's timeout.
+   */
   async run(compose: () => Statement, attempt: Attempt): Promise<readonly Row[]> {
     const { limitMs } = attempt
     const timer = this.#options.world.timers.after(limitMs, () => {

@@ -37,12 +37,12 @@ export class Timeline {
     return this.#world.clock.monotonicMs() >= this.#dueMs
   }
 
-  /** The server has acknowledged this revision. */
+  /** Records a revision that the server has acknowledged. */
   see(revision: number): void {
     if (revision > this.#seen) this.#seen = revision
   }
 
-  /** One message and one transaction, which the server finishes even if the caller gives up. */
+  /** Adopts the server's current timeline in one transaction, which completes even if the caller gives up. */
   async adopt(client: PostgresClient): Promise<void> {
     const text = `set local statement_timeout = 0; ${adoptTimeline(this.#place.schema, this.#seen)};
 select coalesce(current_setting('althing.timeline', true), '') as timeline, ${startedMs} as started, pg_backend_pid() as pid`

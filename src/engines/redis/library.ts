@@ -1,13 +1,13 @@
 import { loadOptionalPackage } from '../../core/contracts/optional-package.ts'
 
-/** What the engine needs of a client of the package `ioredis`: `Redis` or `Cluster`. */
+/** The subset of an `ioredis` client (`Redis` or `Cluster`) that Althing uses. */
 export interface RedisClient {
   readonly status: string
-  /** `true` for `Cluster`. */
+  /** Whether this is an `ioredis` `Cluster` client. */
   readonly isCluster?: boolean
-  /** Of `Redis`. */
+  /** The options of a standalone `Redis` client. */
   readonly options?: RedisOptions
-  /** Of `Redis`: the connection. */
+  /** The socket of a standalone `Redis` client. */
   readonly stream?: { readonly bytesRead?: number } | null
   connect(): Promise<void>
   disconnect(): void
@@ -40,7 +40,7 @@ export async function loadRedisLibrary(): Promise<Library> {
   )
 }
 
-/** A new client that is not connected yet. */
+/** Creates a Redis client that is not connected yet. */
 export type ClientFactory = () => RedisClient
 
 /**

@@ -4,8 +4,8 @@ import { isOfWrongServer, replyCodeOf } from './redis-errors.ts'
 import type { Script } from './script.ts'
 
 /**
- * One connection (of a cluster: to each node that is needed), used until it breaks. Commands go out behind each other, and are answered in their order. One whose other end is silent for too long, while an answer is due, is
- * given up: nothing else tells a dead connection from a slow one.
+ * A pipelined connection to a Redis server or Cluster. It is closed if a reply is overdue, and is never
+ * reopened.
  */
 export class Link {
   readonly #world: World
@@ -30,7 +30,7 @@ export class Link {
     client.on('end', () => this.abandon(this.#problem ?? new Error('the connection was closed')))
   }
 
-  /** Nothing can be sent by it any more. */
+  /** Whether the connection is permanently closed. */
   get isOver(): boolean {
     return this.#isOver
   }
@@ -49,7 +49,7 @@ export class Link {
     })
   }
 
-  /** Rejects with whatever the library rejects with. */
+  /** Runs a Lua script. Rejects with the client library's error. */
   async run(
     script: Script,
     keys: readonly RedisArgument[],
@@ -68,7 +68,7 @@ export class Link {
     return this.#bounded(() => this.#client.callBuffer(name, args))
   }
 
-  /** A replica would answer a bare read. A Cluster redirects it, and a later demotion ends this link at the next script. */
+  /** Runs a read command, guarding against a reply from a replica. */
   async read(name: string, args: readonly RedisArgument[]): Promise<unknown> {
     this.#isPrimary ||=
       this.#client.isCluster === true ||
@@ -79,7 +79,7 @@ export class Link {
     throw error
   }
 
-  /** Closes it. What is under way fails. */
+  /** Closes the connection. Commands in flight fail. */
   abandon(error: Error): void {
     if (this.#isOver) return
     this.#isOver = true

@@ -6,24 +6,42 @@ import { checkPollingOptions, type CheckedPollingOptions, type PollingOptions } 
 import type { RedisClient, RedisOptions } from './library.ts'
 import { defaultName, type Place, placeOf } from './place.ts'
 
+/** Options for a store on Redis or Valkey. Set exactly one of `url`, `config` and `client`. */
 export interface RedisStoreOptions extends PollingOptions {
-  /** `redis://USER:PASSWORD@HOST:PORT/DATABASE` (`rediss://` with TLS, `valkey://`, `valkeys://` alike), with `?prefix=NAME` where the store is not named `althing`. The host may be a list of Cluster nodes or of Sentinels, with `?master=NAME`. */
+  /**
+   * The server URL: `redis://USER:PASSWORD@HOST:PORT/DATABASE`, or `rediss://` for TLS. `valkey://` and
+   * `valkeys://` also work. `?prefix=NAME` names the store. The host may be a list of Cluster nodes, or of
+   * Sentinels with `?master=NAME`.
+   */
   readonly url?: string
-  /** In place of `url`: options of `ioredis`, for Sentinel and TLS too. */
+  /** The `ioredis` options to use instead of `url`, including any for Sentinel and TLS. */
   readonly config?: RedisOptions
-  /** In place of `url`: a client of `ioredis`, `Redis` or `Cluster`. The store makes connections like it (`duplicate`), and leaves it itself alone. Its leases have no thread. */
+  /**
+   * An existing `ioredis` client (`Redis` or `Cluster`) to use instead of `url`. The store duplicates it, and
+   * leaves the original untouched. Leases are then renewed on the main thread.
+   */
   readonly client?: RedisClient
-  /** The name of the store, with which its keys begin. Default: `althing`, after the client's `keyPrefix` unless a store `althing` already exists. */
+  /**
+   * The store's name, which prefixes its Redis keys. Default: the client's `keyPrefix` followed by `althing`,
+   * or just `althing` if that store already exists.
+   */
   readonly prefix?: string
-  /** Bytes of history. 0 is unlimited, as it is when `keepRevisions` and `keepMs` are 0. Default: a tenth of `maxmemory`, up to 64 MiB. */
+  /**
+   * The maximum bytes of history to keep, or 0 for no limit. Default: a tenth of `maxmemory`, up to 64 MiB,
+   * or no limit if `keepRevisions` and `keepMs` are both 0.
+   */
   readonly keepBytes?: number
   /** Changes whether the store keeps caches, rate limits and web sessions in plain keys. Stop its other clients first. Default: unchanged, and true for a new store. */
   readonly plainKeys?: boolean
-  /** Another server may take this one's place (default false, unless the server or the client shows it): then nothing is promised that a failover could break. */
+  /**
+   * Declares that the server can fail over, so that the store claims no guarantee that a failover could
+   * break. Default: false, unless Althing detects it from the server or client.
+   */
   readonly mayFailOver?: boolean
   /**
-   * Where the server does not let `CONFIG GET` be called: you state that it has `appendonly yes`, `appendfsync always` and `no-appendfsync-on-rewrite no`, and that no other server ever takes its place (default
-   * false). Locks are only as safe as this is true.
+   * For servers that forbid `CONFIG GET`: declares that the server has `appendonly yes`, `appendfsync always`
+   * and `no-appendfsync-on-rewrite no`, and never fails over. Locks are unsafe if this is untrue. Default:
+   * false.
    */
   readonly iStateThatItSyncsEveryWriteAndNeverFailsOver?: boolean
 }

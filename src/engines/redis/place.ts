@@ -3,20 +3,20 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 /** Of the keys of a store. A program refuses a store of another. */
 export const layoutVersion = 1
 
-/** Where in a database a store lies: its keys share a hash tag, and so one slot of a cluster. */
+/** The Redis keys and channels of a store. The keys share a hash tag, so they are in one Cluster slot. */
 export interface Place {
   readonly name: string
-  /** In the order in which the scripts expect them. */
+  /** The store's Redis keys, in the order that the scripts expect. */
   readonly keys: readonly string[]
-  /** Of them those that a read of single keys needs. */
+  /** The subset of `keys` needed to read single keys. */
   readonly keysOfGets: readonly string[]
-  /** Revisions are published here. */
+  /** The pub/sub channel that announces new revisions. */
   readonly channel: string
-  /** What clients broadcast. */
+  /** The pub/sub channel for client broadcasts. */
   readonly broadcasts: string
-  /** To try commands on. */
+  /** A scratch key for probing which commands the server allows. */
   readonly tried: string
-  /** Of what is known of one client's commands. */
+  /** Returns the key that tracks a client's commands, for deduplication. */
   session(client: string): string
 }
 

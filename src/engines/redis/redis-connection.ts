@@ -12,22 +12,22 @@ import type { Place } from './place.ts'
 import { hasDoneNothing, redisError, replyCodeOf } from './redis-errors.ts'
 import { type Script, scripts } from './script.ts'
 
-/** A script and what it is given after the identity of the store. */
+/** A Lua script and its arguments. The store's identity is passed before them. */
 export interface ScriptCall {
   readonly script: Script
   readonly args: readonly RedisArgument[]
-  /** Default: those of the store. */
+  /** The Redis keys that the script accesses. Default: the store's keys. */
   readonly keys?: readonly string[]
-  /** A key besides those of the store. */
+  /** The client's session key, passed in addition to the store's keys. */
   readonly session?: string
 }
 
 /** Commands that do not need the store's own keys. */
 export type LinkCall = (link: Link) => Promise<unknown>
 
-/** How a store is created where there is none. */
+/** The settings for creating a Redis store that does not exist yet. */
 export interface Founding {
-  /** Of plain keys. 0: it has none. */
+  /** The number of partitions for plain Redis keys, or 0 if the store uses none. */
   readonly partitions: number
   /** The server may evict parts of the store. */
   readonly isGuarded: boolean
@@ -46,7 +46,7 @@ export interface RedisConnectionOptions {
   readonly founding?: Founding
 }
 
-/** The connection of a store, made anew when it breaks. */
+/** A store's connection to Redis, which reconnects automatically. */
 export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, unknown> {
   readonly #options: RedisConnectionOptions
   readonly #closing = sharedAbortController()
@@ -62,7 +62,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     this.#founding = options.founding ?? { partitions: 0, isGuarded: false }
   }
 
-  /** Of the store on the server. It changes where one that was lost is begun anew. */
+  /** The id of the store on the server. It changes if the store is lost and recreated. */
   get identity(): string {
     return this.#identity
   }
@@ -81,7 +81,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     return Promise.resolve()
   }
 
-  /** The one that is in use, once commands can be sent by it. Rejects when it cannot be made. */
+  /** Resolves with the current connection once it is ready. Rejects if it cannot connect. */
   async link(): Promise<Link> {
     if (this.#ready !== undefined) return this.#ready
     this.#opening ??= this.#open().finally(() => {
@@ -129,7 +129,10 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     return () => link.abandon(new Error('the subscription was closed'))
   }
 
-  /** Finds the store, or makes it, and rejects as the server does. `converts`: turns an existing store's plain keys on or off too. */
+  /**
+   * Opens the store on the server, creating it if needed. With `converts`, also turns an existing store's
+   * plain keys on or off.
+   */
   async found(
     converts = false,
   ): Promise<{ layout: number; epoch: string; revision: number; founding: Founding }> {

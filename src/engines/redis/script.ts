@@ -15,7 +15,10 @@ import { prelude, scanning, timekeeping } from './scripts/prelude.ts'
 import { getsMain, pageMain, reading, readTxnMain, versionsMain } from './scripts/reading.ts'
 import { applyMain, room, writing } from './scripts/writing.ts'
 
-/** One atomic command of the store, as the server runs it. It is known there by its digest, and sent again where the server has forgotten it. */
+/**
+ * A Lua script that runs one store command atomically. It is called by its digest, and resent if the server
+ * has not cached it.
+ */
 export interface Script {
   readonly name: string
   readonly text: string

@@ -15,16 +15,22 @@ export function covers({ key: first, end = `${first}\u0000` }: KeyRange, key: By
   return key >= first && (end === null || key < end)
 }
 
-/** In the new store, while it is filled. Each transaction of a run names the one before it, so that none is applied twice, late, or for a run that another has followed. */
+/**
+ * A migration's progress, saved in the target store. Each write checks it, which rejects duplicates, late
+ * writes and superseded runs.
+ */
 export interface TargetMarker {
   readonly role: 'target'
-  /** Of the migration: the same on both sides, over all its runs. */
+  /** The migration's id, which is the same in both stores and across resumed runs. */
   readonly id: string
   readonly run: string
   readonly sequence: number
-  /** `copy`: keys before `cursor` are those of `revision`. `follow`: all keys are. */
+  /**
+   * In the `copy` phase, the keys before `cursor` are copied as of `revision`. In the `follow` phase, all
+   * keys are.
+   */
   readonly phase: 'copy' | 'follow'
-  /** Of the old store. */
+  /** The source revision that has been copied. */
   readonly revision: number
   readonly cursor: ByteString
 }

@@ -32,66 +32,93 @@ import { TargetWriter } from './target-writer.ts'
 import type { TopicsPass, LogMover } from './log-mover.ts'
 import { declared } from '../../blocks/declared.ts'
 
+/** Options for {@link Migration.begin} and {@link Migration.plan}. */
 export interface MigrationOptions {
+  /** The source store, such as `althing.raw`. */
   readonly from: Store
+  /** The target store. */
   readonly to: Store
+  /** The clock, timers and randomness to use, such as `althing.world`. */
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
-  /** What is moved. Default: every key. */
+  /** The key range to migrate. Default: all keys. */
   readonly range?: KeyRange
-  /** What the new store has in the range already makes way. Default: such a store is refused. */
+  /**
+   * Replaces the target's existing keys in the range. Default: false, so a non-empty range fails with
+   * `conflict`.
+   */
   readonly replace?: boolean
-  /** Moves only keys, the offsets of consumer groups among them. Default: topics move too, and an engine that cannot take them is refused. */
+  /**
+   * Skips the messages of topics. Consumer group offsets are keys, so they still move. Default: false, so the
+   * migration fails if the target cannot store the topics.
+   */
   readonly withoutTopics?: boolean
   /**
-   * Blobs, and with them the bytes of files, stay where they are. The old store must not be used after the hand-over: each would delete the other's.
-   * Default: they move too, and a migration that cannot move them is refused.
+   * Skips blobs and file contents. Never use the source after the cut-over, or each store would delete the
+   * other's blobs. Default: false, so the migration fails if it cannot move them.
    */
   readonly withoutBlobs?: boolean
+  /** Called whenever the migration makes progress. */
   readonly progressed?: (progress: MigrationProgress) => void
 }
 
+/** A progress update of a migration. */
 export interface MigrationProgress {
+  /**
+   * The current step: copying keys, following changes, comparing the stores, or raising the target's
+   * revision.
+   */
   readonly step: 'copying' | 'following' | 'comparing' | 'raising'
-  /** Of the old store: what the new one has. While raising: the new store's own. */
+  /** The source revision that the target has reached. During `raising`, the target's own revision. */
   readonly revision: number
+  /** The number of keys processed so far, while copying or comparing. */
   readonly keys?: number
 }
 
+/** The result of a completed migration. */
 export interface MigrationReport {
+  /** The number of keys verified as equal in both stores. */
   readonly keys: number
+  /** The size of the counted keys and their values, in bytes. */
   readonly bytes: number
-  /** Keys that were moved with their time to live, beside `keys`. Absent: none. */
+  /** The number of keys migrated with their TTL, in addition to `keys`. Absent if there were none. */
   readonly expiring?: number
-  /** What the new store lacks of the old one, for people. Absent: nothing. */
+  /** Human-readable descriptions of the data that was not migrated, if any. */
   readonly stayed?: readonly string[]
-  /** Keys on leases that were not moved. */
+  /** The number of keys attached to leases that were not migrated. */
   readonly leased: number
-  /** The one that the old store ended at, and what the new one is at now: later. */
+  /** The source's final revision. */
   readonly revision: number
+  /** The target's revision after the cut-over, which is greater than `revision`. */
   readonly newRevision: number
-  /** Passes of comparison: the last found no difference. */
+  /** The number of comparison passes until no difference was found. */
   readonly passes: number
-  /** Jobs that were copied beside the keys, from or to PostgreSQL or Redis. Absent: none. */
+  /** The number of jobs copied from or to the native job storage of PostgreSQL or Redis, if any. */
   readonly jobs?: number
-  /** Topics that were moved. Absent: none. */
+  /** The number of topics migrated, if any. */
   readonly topics?: number
-  /** Blobs that were moved, those of files among them. Absent: none. */
+  /** The number and size of the blobs migrated, including file contents, if any. */
   readonly blobs?: { readonly count: number; readonly bytes: number }
 }
 
+/** The result of a dry run: what a migration would move and leave behind. */
 export interface MigrationPlan {
   /** The keys that would move, by block. `expiring` of them have a time to live. */
   readonly blocks: readonly {
     readonly name: string
     readonly keys: number
+    /** The size of the counted keys and their values, in bytes. */
     readonly bytes: number
     readonly expiring: number
   }[]
+  /** The names of the topics that would move. */
   readonly topics: readonly string[]
-  /** As in {@link MigrationReport}. */
+  /**
+   * The number of jobs that would be copied from or to the native job storage of PostgreSQL or Redis, if any.
+   */
   readonly jobs?: number
+  /** The number and size of the blobs that would move. */
   readonly blobs: { readonly count: number; readonly bytes: number }
-  /** What would stay behind, for people. */
+  /** Human-readable descriptions of the data that would not be migrated. */
   readonly stays: readonly string[]
 }
 
@@ -105,11 +132,23 @@ const topicsEveryMs = 2_000
 const blobsEveryMs = 10_000
 
 /**
- * Moves a live store to another engine: copies all keys at one revision, follows the changes since, and, once nobody writes any more, compares both and hands over. Everything that is done
- * stands in both stores, so a run that ended, however it did, is taken up by the next; a run that is followed by another can change nothing.
+ * Migrates a live store to another engine. It copies all keys, follows later changes, and verifies the copy
+ * at the cut-over. An interrupted migration resumes when it is started again, and a new run fences off the
+ * old one.
  *
- * Values come over as they are; revisions and versions begin anew, but later than any that the old store gave, so that fencing tokens go on growing. Blocks keep what they derive from them,
- * and keys keep their time to live. Keys of running processes stay behind. Messages of topics keep their offsets and times.
+ * Values, TTLs, and the offsets and timestamps of messages are preserved. Keys get new versions and higher
+ * revisions, so fencing tokens keep increasing. Keys tied to running processes, such as locks, stay behind.
+ *
+ * @example
+ * ```ts
+ * import { open } from 'althing'
+ * import { Migration } from 'althing/migration'
+ *
+ * const target = await open('postgres://app@localhost/app')
+ * const migration = await Migration.begin({ from: althing.raw, to: target.raw, world })
+ * await migration.follow(signal) // Abort the signal once all writers have stopped.
+ * await migration.cutOver()
+ * ```
  */
 export class Migration {
   readonly #options: MigrationOptions
@@ -129,8 +168,11 @@ export class Migration {
   }
 
   /**
-   * Begins a migration, or takes up the one that the stores tell of. Rejects with `conflict` when the new store has keys in the range, unless they may be replaced, or is being filled from
-   * another store, and with `missing-guarantee` when its engine cannot take the topics or blobs, or a store is convergent.
+   * Starts a migration, or resumes an interrupted one.
+   * @throws `conflict` if the target has keys in the range and `replace` is not set, or is being filled from
+   * another store.
+   * @throws `missing-guarantee` if the target cannot store the topics or blobs, or either store uses quorum
+   * or multi-primary replication.
    */
   static async begin(options: MigrationOptions): Promise<Migration> {
     const found = await check(options)
@@ -171,13 +213,16 @@ export class Migration {
     return { blocks, topics: topics.map(({ name }) => name), ...(jobs > 0 && { jobs }), blobs, stays }
   }
 
-  /** How far it is. */
+  /** The current phase, and the source revision that has been copied. */
   get reached(): Pick<TargetMarker, 'phase' | 'revision'> {
     const { phase, revision } = this.#writer.marker
     return { phase, revision }
   }
 
-  /** Copies, then follows until `signal` fires. Rejects with `conflict` when another run has taken over. */
+  /**
+   * Copies all keys, then keeps copying changes until `signal` aborts.
+   * @throws `conflict` if another run has taken over the migration.
+   */
   async follow(signal: AbortSignal): Promise<void> {
     const failed = new AbortController()
     const fail = (error: unknown): void => failed.abort(error)
@@ -231,8 +276,9 @@ export class Migration {
   }
 
   /**
-   * Hands over. Nobody may write to the old store any more: it is compared with the new one until nothing differs and its revision has stood still. Rejects with `conflict` when somebody
-   * still writes. Afterwards the new store's revision is later than the old one's.
+   * Completes the migration. Stop all writes to the source first. It compares the stores until they match,
+   * then raises the target's revision above the source's.
+   * @throws `conflict` if the source keeps changing.
    */
   async cutOver(): Promise<MigrationReport> {
     try {
