@@ -7,7 +7,7 @@ import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { Uuids } from '../ids/uuids.ts'
 import { type Bridge, type BridgeOptions, openBridge } from './bridges/bridge.ts'
 import { ClaimLoop } from './claims/claim-loop.ts'
-import { Queue, type QueueOptions, type QueueParts } from './queue.ts'
+import { Queue, type QueueOptions, type QueueParts, type TypedQueue } from './queue.ts'
 import { QueueLinks } from './queue-link.ts'
 import { QueueOverview } from './queue-overview.ts'
 import { queueSettings } from './queue-settings.ts'
@@ -94,10 +94,10 @@ export class QueueService extends Service {
    * console.log(await job.result())
    * ```
    */
-  open<Payload = unknown, Result = unknown>(
-    name: string,
-    options: QueueOptions<Payload> = {},
-  ): Queue<Payload, Result> {
+  open<Payload = unknown>(name: string, options?: QueueOptions<Payload>): Queue<Payload>
+  /** Returns the queue with this name, with typed payloads and results. Both must be JSON. */
+  open<Payload, Result>(name: string, options?: QueueOptions<Payload>): TypedQueue<Payload, Result>
+  open<Payload>(name: string, options: QueueOptions<Payload> = {}): Queue<Payload> {
     this.assertOpen()
     const link = this.#links.to(name)
     const settings = queueSettings(options)

@@ -99,6 +99,12 @@ export interface JobWrites {
   readonly then: readonly Operation[]
 }
 
+/** A {@link Queue} whose handlers must return a `Result`. */
+export interface TypedQueue<Payload, Result> extends Queue<Payload, Result> {
+  /** Starts a worker. Returning completes a job, and throwing fails its attempt. See {@link Queue.process}. */
+  process(handler: JobHandler<Payload, Result>, options?: ProcessOptions): JobWorker<Payload>
+}
+
 interface Encoded {
   readonly text: string
   readonly typed?: { readonly type: string; readonly version: number }
@@ -298,7 +304,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    * await worker.drain()
    * ```
    */
-  process(handler: JobHandler<Payload, Result>, options: ProcessOptions = {}): JobWorker<Payload> {
+  process(handler: JobHandler<Payload>, options: ProcessOptions = {}): JobWorker<Payload> {
     this.#assertOpen()
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     warnOfUnknownOptions(options, ['concurrency', 'prefetch', 'timeout'])
@@ -323,9 +329,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async receive(options?: ReceiveOptions): Promise<ReceivedJob<Payload, Result> | undefined> {
     return await this.#whileOpen(options?.signal, (signal) => {
-      this.#receiver ??= new Receiver(this.#parts.link.world, (handler) =>
-        this.process(handler as JobHandler<Payload, Result>),
-      )
+      this.#receiver ??= new Receiver(this.#parts.link.world, (handler) => this.process(handler))
       return this.#receiver.receive({ ...options, signal })
     })
   }

@@ -32,6 +32,7 @@ import { decidedBranches, type StoreChanges, StoreLedger } from './commit/store-
 import { IdempotentCall, type OnceOptions, type OnceWork, storedAnswers } from './idempotency.ts'
 import { checkOrder, choreographed, type OwnStep, type StepResults } from './sagas/choreography.ts'
 import { endedHistories } from './sagas/history.ts'
+import type { Saga } from './sagas/saga.ts'
 import { SagaDriver, type SagaOptions, type SagaPlace } from './sagas/saga-driver.ts'
 import { type HandleParts, SagaHandle } from './sagas/saga-handle.ts'
 import { QueuedSagaJobs, type SagaJobs } from './sagas/saga-jobs.ts'
@@ -46,7 +47,7 @@ import {
 } from './sagas/saga-record.ts'
 import type { SagaDefinition } from './sagas/saga-run.ts'
 import { type SagaPage, type SagaQuery, searchSagas } from './sagas/search.ts'
-import type { SagaFor, SagaHandleFor } from './sagas/typed-signals.ts'
+import type { TypedSaga, TypedSagaHandle } from './sagas/typed-signals.ts'
 import { readUnfinished, type Unfinished } from './sagas/unfinished.ts'
 import type { Inbox, InboxOptions } from './sql/inbox.ts'
 import type { Outbox, Running } from './sql/outbox.ts'
@@ -117,7 +118,7 @@ export class TransactionService extends Service {
    * Defines a durable workflow (saga), and starts a worker for it in this process. If a step fails for good
    * and `body` does not catch the error, the steps are compensated. `body` must be deterministic: see
    * `Saga`. Omit it to get a handle without a worker.
-   * To type signals, pass a map from their names to their payloads as `Signals`.
+   * To type signals, pass a map from their names to their payloads as a third type argument.
    * @throws `invalid-argument` if the name or an option is invalid.
    *
    * @example
@@ -132,14 +133,32 @@ export class TransactionService extends Service {
    * await signups.run('ada@example.com', { id: 'signup-ada' })
    * ```
    */
-  saga<Input = unknown, Result = unknown, Signals = unknown>(
+  saga<Input = unknown, Result = unknown>(
     name: string,
-    body?: (saga: SagaFor<Signals>, input: Input) => Promise<Result>,
+    body?: (saga: Saga, input: Input) => Promise<Result>,
+    options?: SagaOptions,
+  ): SagaHandle<Input, Result>
+  /** Defines a durable workflow (saga) with typed signals. `Signals` maps each signal's name to its payload. */
+  saga<Input, Result, Signals>(
+    name: string,
+    body?: (saga: TypedSaga<Signals>, input: Input) => Promise<Result>,
+    options?: SagaOptions,
+  ): TypedSagaHandle<Input, Result, Signals>
+  // `ReturnType` and `Parameters` read the last overload, which must stay the untyped one.
+  /** Defines a durable workflow (saga), and starts a worker for it if `body` is given. */
+  saga<Input = unknown, Result = unknown>(
+    name: string,
+    body?: (saga: Saga, input: Input) => Promise<Result>,
+    options?: SagaOptions,
+  ): SagaHandle<Input, Result>
+  saga<Input, Result>(
+    name: string,
+    body?: (saga: never, input: Input) => Promise<Result>,
     options: SagaOptions = {},
-  ): SagaHandleFor<Input, Result, Signals> {
+  ): SagaHandle<Input, Result> {
     const handle = new SagaHandle<Input, Result>(this.#parts, name, { kind: 'saga', queue: queueOf(name) })
     if (body !== undefined) this.#drive({ name }, body as SagaDefinition['body'], options, true)
-    return handle as SagaHandleFor<Input, Result, Signals>
+    return handle
   }
 
   /**

@@ -17,7 +17,7 @@ declare module 'fastify' {
  * `app.close()`. Register it once. Throws `invalid-argument` if an option is invalid.
  */
 export function createFastifyPlugin<Native = { readonly raw: IncomingMessage }>(
-  options: MiddlewareOptions<Native> & { readonly althing: Althing },
+  options: Omit<MiddlewareOptions<Native>, 'althing'> & { readonly althing: Althing },
 ): FastifyMiddleware {
   const middleware = createFastifyMiddleware(options)
   const { althing } = options

@@ -39,7 +39,14 @@ export type { ActiveJob, Delivery } from '../../queues/delivery.ts'
 export { reject, retryAfter } from '../../queues/job-errors.ts'
 export type { JobFailure, JobHeader } from '../../queues/job-record.ts'
 export type { JobOptions } from '../../queues/job-options.ts'
-export type { AddedJob, JobWrites, ProcessOptions, Queue, QueueOptions } from '../../queues/queue.ts'
+export type {
+  AddedJob,
+  JobWrites,
+  ProcessOptions,
+  Queue,
+  QueueOptions,
+  TypedQueue,
+} from '../../queues/queue.ts'
 export type { ReplayOptions } from '../../queues/queue-overview.ts'
 export { queueRequirements, QueueService, type QueueServiceOptions } from '../../queues/queue-service.ts'
 export type { BackoffOption, RateOption } from '../../queues/queue-settings.ts'

@@ -29,11 +29,3 @@ export interface TypedSagaHandle<Input, Result, Signals>
     options?: Parameters<SagaHandle<Input>['signalWithStart']>[3],
   ): ReturnType<SagaHandle['signalWithStart']>
 }
-
-/** The context that a saga's function receives: typed if `Signals` is given. */
-export type SagaFor<Signals> = unknown extends Signals ? Saga : TypedSaga<Signals>
-
-/** The handle of a saga: typed if `Signals` is given. */
-export type SagaHandleFor<Input, Result, Signals> = unknown extends Signals
-  ? SagaHandle<Input, Result>
-  : TypedSagaHandle<Input, Result, Signals>
