@@ -9,7 +9,7 @@ groups:
         expr: max by (cluster) (althing_findings{check="elections",severity="problem"}) > 0
         labels: { severity: page }
         annotations:
-          summary: 'Two nodes lead in one term'
+          summary: 'Two nodes are leader in the same term'
           description: 'This must never happen. Stop all writers, take a backup of each node, and compare them: althing doctor names the nodes.'
           runbook_url: 'docs/operations/runbook.md#althingtwoleaders'
       - alert: AlthingReplicasDiffer
@@ -79,7 +79,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'A node is far behind the leader'
-          description: 'If that grows, its disk or network is too slow for this load. althing doctor names it.'
+          description: 'If the lag grows, its disk or network is too slow for this load. althing doctor names the node.'
           runbook_url: 'docs/operations/runbook.md#althingfollowerlags'
       - alert: AlthingClockOff
         expr: max by (cluster) (althing_findings{check="clock",severity="warning"}) > 0
@@ -148,7 +148,7 @@ groups:
         for: 300s
         labels: { severity: ticket }
         annotations:
-          summary: 'The event loop of node {{ $labels.node }} runs late'
+          summary: 'The event loop of node {{ $labels.node }} is lagging'
           description: 'Give the machine more CPU, or run less beside the node. A loop that is blocked for the election timeout causes an election.'
           runbook_url: 'docs/operations/runbook.md#althingloopheldup'
       - alert: AlthingHeapNearlyFull
@@ -226,7 +226,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Node {{ $labels.node }} cannot write its audit log'
-          description: 'What operators do is refused there until it can. Look at its disk.'
+          description: 'The node rejects administrative operations until it can. Check its disk.'
           runbook_url: 'docs/operations/runbook.md#althingauditfails'
       - alert: AlthingWorkerStrained
         expr: max by (cluster, worker, resource) (althing_compute_worker_alarm) > 0
@@ -241,7 +241,7 @@ groups:
         for: 300s
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $value }} instances of service {{ $labels.service }} do not run'
+          summary: '{{ $value }} instances of service {{ $labels.service }} are not running'
           description: 'althing compute status shows why they wait.'
           runbook_url: 'docs/operations/runbook.md#althinginstancesmissing'
       - alert: AlthingTransactionsParked
@@ -264,7 +264,7 @@ groups:
         for: 120s
         labels: { severity: ticket }
         annotations:
-          summary: 'A job of queue {{ $labels.queue }} is due for a quarter of an hour and has not ended'
+          summary: 'A job in queue {{ $labels.queue }} was due 15 minutes ago and has not finished'
           description: 'althing queues list shows whether the queue is paused, has no workers, or gets more jobs than it can do.'
           runbook_url: 'docs/operations/runbook.md#althingjobswait'
       - alert: AlthingQueueGrows

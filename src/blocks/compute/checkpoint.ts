@@ -6,16 +6,20 @@ import { boundedJson } from '../../core/messages/bounded-json.ts'
 import { jsonIn } from '../queues/job-record.ts'
 import { keys } from './compute-keys.ts'
 
-/** Where long work left off. */
+/** Saved progress, from which long-running work resumes after a crash. */
 export interface Checkpoint<State = unknown> {
-  /** What was saved last; `undefined` at the first start. */
+  /** The last saved state, or `undefined` on the first run. */
   readonly state: State | undefined
-  /** Stores JSON of up to 512 KiB. Rejects with `stale-token` once another has taken the work over. */
+  /**
+   * Saves the state, as JSON of up to 512 KiB.
+   * @throws `stale-token` if another process has taken over the work.
+   */
   save(state: State): Promise<void>
 }
 
+/** A checkpoint that is opened by name with `compute.checkpoint()`. */
 export interface NamedCheckpoint<State = unknown> extends Checkpoint<State> {
-  /** The work is done: the next start begins without a state. This checkpoint saves nothing more. */
+  /** Deletes the state, so that the next run starts from scratch. This checkpoint cannot save afterwards. */
   clear(): Promise<void>
 }
 

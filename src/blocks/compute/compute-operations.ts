@@ -13,20 +13,20 @@ import type { Runnable, TaskOptions } from './task-options.ts'
 
 export const about = 'run tasks, services and map-reduce jobs on a pool of workers'
 
-const id = text(256).describe('of the task')
-const service = text(256).describe('of the service')
+const id = text(256).describe('id of the task')
+const service = text(256).describe('name of the service')
 const size = (what: string) => text(32).optional().describe(what)
 const share = (what: string) => z.number().optional().describe(what)
-const input = z.string().optional().describe('JSON for the task')
+const input = z.string().optional().describe('input of the task, as JSON')
 
 const taskFields = {
   task: text(256).describe("a function of the workers' module, or a program with --args"),
   args: z.string().optional().describe('makes the task a program, with this JSON list of arguments'),
-  cpu: z.number().optional().describe('cores that it needs (default 1)'),
-  memory: size('memory that it needs (default 256MiB)'),
-  disk: size('disk space that it needs'),
-  priority: whole.optional().describe('higher starts first'),
-  tenant: text(256).optional().describe('whose share it counts against'),
+  cpu: z.number().optional().describe('CPU cores that the task needs (default 1)'),
+  memory: size('memory that the task needs (default 256MiB)'),
+  disk: size('disk space that the task needs'),
+  priority: whole.optional().describe('priority of the task; higher priorities start first'),
+  tenant: text(256).optional().describe('tenant whose share of the pool the task uses'),
   labels: z.string().optional().describe('JSON object of labels that its worker must have'),
 }
 
@@ -56,7 +56,7 @@ const { read, change } = operationsOn(
 export const operations = {
   status: read({
     http: 'GET /compute',
-    summary: 'show workers with their real use, and tasks, services and jobs',
+    summary: 'show workers with their resource usage, and tasks, services and jobs',
     input: {
       limit: wholeFrom(0, 1_000).default(50).describe('show at most this many waiting and running tasks'),
     },
@@ -67,7 +67,7 @@ export const operations = {
   submit: change({
     http: 'POST /compute/tasks',
     summary: 'add a task',
-    input: { ...taskFields, input, id: id.optional(), timeout: size('for each attempt, such as 5m') },
+    input: { ...taskFields, input, id: id.optional(), timeout: size('timeout for each attempt, such as 5m') },
     bytesMax: 1024 * 1024,
     isAudited: false,
     answer: z.object({ id: z.string(), isNew: z.boolean() }),
@@ -91,7 +91,7 @@ export const operations = {
   }),
   why: read({
     http: 'GET /compute/tasks/{id}',
-    summary: 'show where a task stands, and what each worker lacks for it',
+    summary: 'show the state of a task, and why each worker cannot run it',
     input: { id },
     answer: taskReport,
     run: (compute, given, call) => compute.why(given.id, call),
@@ -116,7 +116,12 @@ export const operations = {
   deploy: change({
     http: 'PUT /compute/services/{name}',
     summary: 'keep instances of a task running',
-    input: { name: service, ...taskFields, input, instances: wholeFrom(0).default(1).describe('how many') },
+    input: {
+      name: service,
+      ...taskFields,
+      input,
+      instances: wholeFrom(0).default(1).describe('number of instances'),
+    },
     isAudited: false,
     answer: z.object({ name: z.string() }),
     run: async (compute, { name, input: json, ...given }, call) => {
@@ -142,9 +147,15 @@ export const operations = {
     http: 'PUT /compute/settings',
     summary: 'change how tasks are scheduled',
     input: {
-      policy: z.enum(policies).optional().describe('who goes first: fair, capacity or fifo'),
-      placement: z.enum(placements).optional().describe('spread or pack'),
-      preempt: z.enum(['on', 'off']).optional().describe('stop tasks to make room: on or off'),
+      policy: z.enum(policies).optional().describe('scheduling policy: fair, capacity or fifo'),
+      placement: z
+        .enum(placements)
+        .optional()
+        .describe('placement of tasks: spread them over the workers, or pack them onto few'),
+      preempt: z
+        .enum(['on', 'off'])
+        .optional()
+        .describe('preempt running tasks for more urgent ones: on or off'),
       patience: size('how long small tasks may overtake a large one'),
       localityWait: size('how long a task waits for the worker that it prefers'),
     },
@@ -156,10 +167,10 @@ export const operations = {
     http: 'PUT /compute/tenants/{name}',
     summary: "replace a tenant's weight and shares",
     input: {
-      name: text(256).describe('of the tenant'),
-      weight: share('with policy fair (default 1)'),
-      guaranteed: share('its share with policy capacity, from 0 to 1'),
-      most: share('its largest share, from 0 to 1'),
+      name: text(256).describe('name of the tenant'),
+      weight: share('relative weight of the tenant under the fair policy (default 1)'),
+      guaranteed: share('guaranteed share of the pool under the capacity policy, from 0 to 1'),
+      most: share('maximum share of the pool, from 0 to 1'),
     },
     answer: schedulerSettings,
     run: (compute, { name, ...rules }, call) => compute.configure({ tenants: { [name]: rules } }, call),

@@ -13,10 +13,10 @@ const name = z.string()
 const names = z.array(name)
 const number = z.number()
 const amounts = {
-  cpu: number.describe('thousandths of a core'),
+  cpu: number.describe('CPU, in thousandths of a core'),
   memory: number.describe('bytes'),
   disk: number.describe('bytes'),
-  network: number.describe('bytes a second'),
+  network: number.describe('network bandwidth, in bytes per second'),
 }
 const resources = z.object(amounts).meta({ id: 'Resources' })
 
@@ -25,11 +25,11 @@ const task = {
   name,
   state: z.enum(['waiting', 'running', 'completed', 'failed', 'cancelled']),
   sinceMs: number,
-  workers: names.describe('where it runs, has run, or is about to start'),
+  workers: names.describe('workers on which the task is running, has run, or is about to start'),
   tenant: name.optional(),
   service: name.optional(),
   needs: resources.optional(),
-  reason: z.enum(reasons).optional().describe('why it waits'),
+  reason: z.enum(reasons).optional().describe('why the task is waiting'),
   failure: z.object({ reason: z.enum(failureReasons), message: name, stack: name.optional() }).optional(),
 }
 
@@ -73,7 +73,7 @@ const worker = z.object({
     use: resources,
     available: z.object({ memory: amounts.memory, disk: amounts.disk }),
     loopDelayMs: number,
-    heap: number.describe('share of the heap limit'),
+    heap: number.describe('fraction of the heap limit that is in use'),
     tasks: z.record(name, z.object({ cpu: amounts.cpu, memory: amounts.memory })),
   }),
 })

@@ -33,44 +33,59 @@ import { type Runnable, type TaskOptions, taskSpec } from './task-options.ts'
 import type { OpenMachine } from './workers/machine.ts'
 import type { ComputeWorker, ComputeWorkerOptions } from './workers/worker.ts'
 
+/** The guarantees that this block requires from the storage engine. */
 export const computeRequirements: Requirements = {
   recipe: 'compute',
   needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
 }
 
 export interface ComputeOptions extends ServiceOptions {
-  /** Shown beside its workers. */
+  /** The application name that operators see in the console and the CLI. */
   readonly program?: string
-  /** Default: a machine that has only the world, and so runs no modules or programs. */
+  /** Creates the environment in which tasks run. The default cannot load modules or start programs. */
   readonly openMachine?: OpenMachine
-  /** For map-reduce jobs that read or write stored files. */
+  /** Returns the file service, for map-reduce jobs that read or write stored files. */
   readonly files?: () => FileService
 }
 
 export interface SubmitOptions extends TaskOptions {
-  /** Makes it safe to submit again: nothing is added while a task or result of this id exists. */
+  /**
+   * An idempotency key. Submitting adds nothing while a task or result with this id exists. Default: a
+   * generated id.
+   */
   readonly id?: string
+  /** Aborts the call. */
   readonly signal?: AbortSignal
 }
 
+/** A handle to a submitted task. */
 export interface SubmittedTask<Result = unknown> {
+  /** The id of the task. */
   readonly id: string
-  /** False: a task of this id was there already. */
+  /** False if a task with this id already existed. */
   readonly isNew: boolean
+  /**
+   * Waits for the task's result. Any process may have submitted the task.
+   * @throws `failed` if the task failed, `aborted` if it was cancelled, or `not-found` if it is unknown or
+   * its result has expired.
+   */
   result(options?: Pick<CallOptions, 'signal'>): Promise<Result>
+  /** Cancels the task, and the rest of its gang if it has one. Resolves to false if it had already ended. */
   cancel(options?: CallOptions): Promise<boolean>
 }
 
 type InputOf<Task> = Task extends (input: infer Input, ...rest: never[]) => unknown ? Input : never
 type ResultOf<Task> = Task extends (...given: never[]) => infer Result ? Awaited<Result> : never
 
-/** `run` and `submit` with the types of a module of tasks. */
+/** Versions of `run` and `submit` whose names, inputs and results are typed from a task module. */
 export interface TasksOf<Module> {
+  /** Submits a task and waits for its result. Aborting the signal cancels the task. */
   run<Name extends keyof Module & string>(
     name: Name,
     input: InputOf<Module[Name]>,
     options?: SubmitOptions,
   ): Promise<ResultOf<Module[Name]>>
+  /** Submits a task, which runs even if this process exits. */
   submit<Name extends keyof Module & string>(
     name: Name,
     input: InputOf<Module[Name]>,
@@ -81,7 +96,7 @@ export interface TasksOf<Module> {
 /** A gang ends in one transaction, with five writes for each member. */
 const gangMax = 24
 
-/** Tasks, services and map-reduce jobs on a pool of workers. */
+/** Runs tasks, long-lived services and map-reduce jobs on a pool of workers. */
 export class ComputeService extends Service {
   readonly #program: string
   readonly #openMachine: OpenMachine
@@ -100,7 +115,16 @@ export class ComputeService extends Service {
         (await lateModule(() => import('./workers/world-machine.ts'))).worldMachine(world, given))
   }
 
-  /** Makes this process a worker. Resolves once it has joined the pool. */
+  /**
+   * Makes this process a worker. Resolves once it has joined the pool.
+   * @throws `invalid-argument` if an option is invalid or the task module cannot be loaded.
+   *
+   * @example
+   * ```ts
+   * const worker = await althing.compute.work({ tasks: './tasks.mjs', cpu: 4, memory: '8GiB' })
+   * await worker.drain()
+   * ```
+   */
   async work(options: ComputeWorkerOptions): Promise<ComputeWorker> {
     const { ComputeWorker } = await lateModule(() => import('./workers/worker.ts'))
     const machine = await this.whileOpen(options.signal, (signal) =>
@@ -133,7 +157,16 @@ export class ComputeService extends Service {
     return this
   }
 
-  /** Stores a task. It runs even if this process ends. */
+  /**
+   * Submits a task and returns a handle to it. The task runs even if this process exits.
+   * @throws `invalid-argument` for an invalid option, or `overloaded` if the pool holds too many tasks.
+   *
+   * @example
+   * ```ts
+   * const task = await althing.compute.submit<string>('resize', { photo: 7 }, { id: 'resize-7' })
+   * console.log(await task.result())
+   * ```
+   */
   async submit<Result = unknown>(
     what: Runnable,
     input?: unknown,
@@ -147,7 +180,15 @@ export class ComputeService extends Service {
     )
   }
 
-  /** Submits a task and waits for its result. The signal cancels the task. */
+  /**
+   * Submits a task and waits for its result. Aborting the signal cancels the task.
+   * @throws `failed` if every attempt fails, or `aborted` if the task is cancelled.
+   *
+   * @example
+   * ```ts
+   * const pages = await althing.compute.run<number>('render', { report: 42 }, { cpu: 2, timeout: '5m' })
+   * ```
+   */
   async run<Result = unknown>(what: Runnable, input?: unknown, options: SubmitOptions = {}): Promise<Result> {
     const { signal } = options
     // Were the write aborted half way, the task could run without anybody to cancel it.
@@ -162,7 +203,10 @@ export class ComputeService extends Service {
     }
   }
 
-  /** One task for each input. They start together or not at all; if one fails, the unfinished ones start again together. */
+  /**
+   * Submits one task per input, as a gang: all start together or none does. If one fails, the unfinished ones
+   * restart together.
+   */
   async gang<Result = unknown>(
     what: Runnable,
     inputs: readonly unknown[],
@@ -182,14 +226,18 @@ export class ComputeService extends Service {
     return inputs.map((_, i) => this.#handle(`${id}.${i}`, isNew))
   }
 
-  /** Waits for a task that any process has submitted. Rejects with `failed`, with `aborted` if it was cancelled, and with `not-found`. */
+  /**
+   * Waits for the task's result. Any process may have submitted the task.
+   * @throws `failed` if the task failed, `aborted` if it was cancelled, or `not-found` if it is unknown or
+   * its result has expired.
+   */
   async result<Result = unknown>(id: string, options: Pick<CallOptions, 'signal'> = {}): Promise<Result> {
     return (await this.whileOpen(options.signal, (signal) =>
       this.#board.result(keySegment('id', id), signal),
     )) as Result
   }
 
-  /** False: it has ended already. A member of a gang takes the others with it. */
+  /** Cancels the task, and the rest of its gang if it has one. Resolves to false if it had already ended. */
   async cancel(id: string, options?: CallOptions): Promise<boolean> {
     this.assertOpen()
     return await this.#board.cancel(keySegment('id', id), options)
@@ -203,6 +251,7 @@ export class ComputeService extends Service {
     await this.store.txn({ then: [put] }, { signal: options.signal })
   }
 
+  /** Stops all instances of a deployed service, and removes it. */
   async undeploy(name: string, options?: CallOptions): Promise<void> {
     await this.#changeService(
       name,
@@ -211,13 +260,26 @@ export class ComputeService extends Service {
     )
   }
 
-  /** Sets the value for a service with `scale: { by: 'metric' }`: the demand on all its instances together. */
+  /**
+   * Reports the total demand on a service that autoscales with `scale: { by: 'metric' }`.
+   * @throws `not-found` if the service is not deployed.
+   */
   async reportMetric(name: string, value: number, options?: CallOptions): Promise<void> {
     if (!(Number.isFinite(value) && value >= 0)) throw invalidArgument('value', value, 'a number, 0 or more')
     await this.#changeService(name, (id) => [putJson(keys.metrics + id, value)], options)
   }
 
-  /** Runs a job that the workers' module exports. Its result stays on the workers until it is closed. */
+  /**
+   * Runs a map-reduce job that the workers' module exports. The result stays on the workers until you close
+   * it.
+   *
+   * @example
+   * ```ts
+   * const counts = await althing.compute.mapReduce('wordCount', { input: { files: './books' } })
+   * for await (const [word, count] of counts) console.log(word, count)
+   * await counts.close()
+   * ```
+   */
   async mapReduce<K extends Key = string, Value = unknown>(
     name: string,
     options: MapReduceOptions,
@@ -238,7 +300,10 @@ export class ComputeService extends Service {
     )
   }
 
-  /** A checkpoint for long work that is no task. Only the caller that opened it last can save. */
+  /**
+   * Opens a named checkpoint for long-running work outside a task. Only the caller that opened it last can
+   * save.
+   */
   async checkpoint<State = unknown>(name: string, options?: CallOptions): Promise<NamedCheckpoint<State>> {
     this.assertOpen()
     return await openCheckpoint(this.store, name, options)
@@ -258,17 +323,20 @@ export class ComputeService extends Service {
     }
   }
 
-  /** Workers, tenants, services, jobs, and the oldest running and waiting tasks (`limit` of each, default 100). */
+  /**
+   * Lists workers, tenants, services, jobs, and the oldest running and waiting tasks (`limit` of each,
+   * default 100).
+   */
   async status(options: CallOptions & { readonly limit?: number } = {}): Promise<ComputeStatus> {
     return (await this.#view(options)).status(options.limit ?? 100)
   }
 
-  /** Where a task stands. If it waits: what each worker lacks. */
+  /** Explains the state of a task. For a waiting task, reports why each worker cannot run it. */
   async why(id: string, options: CallOptions = {}): Promise<TaskReport> {
     return await (await this.#view(options)).why(id)
   }
 
-  /** What would happen to such a task now. Changes nothing. */
+  /** Reports where a task would start, or why it would wait, without submitting it. */
   async dryRun(what: Runnable, options: SubmitOptions = {}): Promise<TaskReport> {
     const spec = taskSpec(what, options)
     return await (await this.#view({ signal: options.signal })).dryRun(spec)

@@ -19,24 +19,25 @@ import type { SchedulerSettings } from './scheduling/settings.ts'
 import { unknownTask } from './task-board.ts'
 
 export interface TaskStatus {
+  /** The id of the task. */
   readonly id: string
   readonly name: string
   readonly state: 'waiting' | 'running' | EndRecord['status']
-  /** Wall time since which it is in this state. */
+  /** When the task entered this state, in milliseconds since the Unix epoch. */
   readonly sinceMs: number
-  /** Where it runs, has run, or is about to start. */
+  /** The workers on which the task is running, has run, or is about to start. */
   readonly workers: readonly string[]
   readonly tenant?: string
   readonly service?: string
   readonly needs?: Resources
-  /** Why it waits. */
+  /** Why the task is waiting. */
   readonly reason?: Reason
-  /** The last one. */
+  /** The task's most recent failure. */
   readonly failure?: TaskFailure
 }
 
 export interface TaskReport extends TaskStatus {
-  /** The answer in one sentence. */
+  /** A one-sentence explanation of the task's state. */
   readonly summary: string
   readonly obstacles: readonly Obstacle[]
 }
@@ -44,7 +45,7 @@ export interface TaskReport extends TaskStatus {
 export interface WorkerStatus extends WorkerRecord {
   readonly id: string
   readonly running: number
-  /** The sum of what its tasks asked for. */
+  /** The resources reserved by the worker's tasks. */
   readonly promised: Resources
   readonly alarms: readonly (ResourceName | 'event-loop' | 'heap')[]
 }

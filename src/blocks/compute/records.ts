@@ -7,10 +7,10 @@ export type Labels = Readonly<Record<string, string>>
 export interface TaskSpec {
   /** An export of the workers' module, or a program. */
   readonly name: string
-  /** Present for a program. */
+  /** The command-line arguments. Present only if the task is an external program. */
   readonly args?: readonly string[]
   readonly needs: Resources
-  /** At least `needs.memory`. */
+  /** The task's memory limit in bytes, at least `needs.memory`. */
   readonly memoryMax: number
   readonly priority: number
   readonly tenant: string
@@ -30,14 +30,14 @@ export interface TaskSpec {
 }
 
 export interface TaskRecord extends TaskSpec {
-  /** Tells it from an earlier task with the same id. */
+  /** Distinguishes this task from an earlier one with the same id. */
   readonly nonce: string
   readonly atMs: number
   readonly traceparent?: string
-  /** The ids of the members are `ID.0`, `ID.1` and so on. */
+  /** The gang that the task belongs to. Its members have the ids `ID.0`, `ID.1` and so on. */
   readonly gang?: { readonly id: string; readonly size: number }
   readonly service?: { readonly name: string; readonly version: string; readonly index: number }
-  /** Part of a map-reduce job, and removed with it. */
+  /** The map-reduce job that owns this task. The task is removed with the job. */
   readonly job?: { readonly id: string; readonly stage: string }
   readonly retry?: Retry
 }
@@ -83,24 +83,24 @@ export interface EndRecord {
   readonly failure?: TaskFailure
 }
 
-/** What a worker measures. */
+/** The resource usage that a worker measures. */
 export interface Measured {
   readonly use: Resources
-  /** Memory and disk that the machine still has, whatever is promised to tasks. */
+  /** The machine's free memory and disk space in bytes, regardless of reservations. */
   readonly available: Pick<Resources, 'memory' | 'disk'>
   readonly loopDelayMs: number
   /** The share of the worker's own heap limit that is in use. */
   readonly heap: number
-  /** By task id; only of tasks in processes of their own. */
+  /** Usage by task id, for tasks that run in their own process. */
   readonly tasks: Readonly<Record<string, Pick<Resources, 'cpu' | 'memory'>>>
 }
 
 export interface WorkerRecord {
   readonly name: string
   readonly program: string
-  /** Of its address. A worker of an earlier release has none. */
+  /** The host part of the worker's address. Workers of earlier releases omit it. */
   readonly host?: string
-  /** The newer format of map-reduce's chunks. */
+  /** Set if the worker can read the columnar format of intermediate map-reduce data. */
   readonly readsColumns?: true
   readonly zone?: string
   readonly labels: Labels
@@ -138,7 +138,7 @@ export interface StageProgress {
   readonly repeated: number
   /** Tasks that ran on a machine that holds their blocks. Only where the input's blocks have hosts. */
   readonly local?: number
-  /** What its tasks wrote, after combining and compressing. */
+  /** The number of records that the stage's tasks wrote, after combining. */
   readonly records: number
   readonly bytes: number
 }
@@ -146,5 +146,6 @@ export interface StageProgress {
 export interface JobRecord {
   readonly name: string
   readonly atMs: number
+  /** The progress of the job's map and reduce stages. */
   readonly stages: readonly StageProgress[]
 }

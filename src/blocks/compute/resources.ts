@@ -5,16 +5,21 @@ export const resourceNames = ['cpu', 'memory', 'disk', 'network'] as const
 
 export type ResourceName = (typeof resourceNames)[number]
 
-/** Thousandths of a core, bytes of memory and disk, and bytes a second. Whole numbers, so that sums do not drift. */
+/**
+ * Resource amounts as integers: CPU in thousandths of a core, memory and disk in bytes, and network in bytes
+ * per second.
+ */
 export type Resources = Readonly<Record<ResourceName, number>>
 
-/** Resources as people write them. */
+/** The resources that a task needs or a worker offers. */
 export interface ResourceOptions {
-  /** Cores, such as 0.5. */
+  /** The number of CPU cores, such as 0.5. */
   readonly cpu?: number
+  /** Memory, in bytes or as a string such as `'512MiB'`. */
   readonly memory?: ByteSize
+  /** Disk space, in bytes or as a string such as `'10GiB'`. */
   readonly disk?: ByteSize
-  /** Bytes a second. */
+  /** Network bandwidth, in bytes per second. */
   readonly network?: ByteSize
 }
 

@@ -9,13 +9,15 @@ import type { Scaling, ServiceRecord } from './records.ts'
 import { type Runnable, type TaskOptions, taskSpec } from './task-options.ts'
 
 export interface DeployOptions extends Omit<TaskOptions, 'attempts' | 'timeout' | 'keepFor' | 'speculate'> {
-  /** Given to each instance. */
+  /** The input passed to each instance. */
   readonly input?: unknown
-  /** A number, or the bounds for `scale`. Default 1. */
+  /** A fixed number of instances, or the range within which `scale` adjusts it. Default: 1. */
   readonly instances?: number | { readonly min: number; readonly max: number }
+  /** Autoscales the service by CPU usage, queue length or a reported metric. Default: off. */
   readonly scale?: Scaling
   /** Demand must stay low for this long before instances are stopped. Default `'1m'`. */
   readonly cooldown?: Duration
+  /** Aborts the call. */
   readonly signal?: AbortSignal
 }
 

@@ -14,7 +14,7 @@ export const tasksMax = 100_000
 /** The tasks are counted anew after this long, or when the limit is reached. */
 const countMs = 1_000
 
-/** Adds, cancels and awaits tasks. Ids are as they stand in keys. */
+/** Adds, cancels and awaits tasks. Takes ids in the escaped form used in store keys. */
 export class TaskBoard {
   readonly #store: Store
   readonly #world: World
@@ -27,7 +27,7 @@ export class TaskBoard {
     this.#ends = new EndWatch(store, world, { open: keys.tasks, ended: [keys.ended] })
   }
 
-  /** Adds all, or none if one of the ids is known. */
+  /** Adds the tasks atomically. Adds none and returns false if one of the ids exists. */
   async add(
     spec: Omit<TaskRecord, 'nonce' | 'atMs'>,
     inputs: ReadonlyMap<string, unknown>,
@@ -49,7 +49,11 @@ export class TaskBoard {
     return (await this.#store.txn({ compare, then }, { signal: options.signal })).succeeded
   }
 
-  /** Rejects with `failed`, with `aborted` if it was cancelled, and with `not-found`. */
+  /**
+   * Waits for the task's result. Any process may have submitted the task.
+   * @throws `failed` if the task failed, `aborted` if it was cancelled, or `not-found` if it is unknown or
+   * its result has expired.
+   */
   async result(id: string, signal: AbortSignal): Promise<unknown> {
     const kv = await this.#ends.of(id, signal)
     if (kv === undefined) throw unknownTask(id)
@@ -61,7 +65,7 @@ export class TaskBoard {
     throw new AlthingError('failed', `${what} failed: ${message}`, { details: { reason, attempts, stack } })
   }
 
-  /** Cancels its whole gang. False: it has ended already. */
+  /** Cancels the task, and the rest of its gang if it has one. Resolves to false if it had already ended. */
   async cancel(id: string, options?: CallOptions): Promise<boolean> {
     const store = this.#store
     for (;;) {

@@ -1,4 +1,5 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { byteCount, type ByteSize } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -13,25 +14,30 @@ export type Runnable = string | { readonly command: readonly string[] }
 
 /** By default a task needs one core and 256 MiB. */
 export interface TaskOptions extends ResourceOptions {
-  /** It may grow to this while its worker has memory to spare. Default: `memory`. */
+  /** The memory that the task may grow to while its worker has some to spare. Default: `memory`. */
+  readonly maxMemory?: ByteSize
+  /** Older name of `maxMemory`. */
   readonly memoryMax?: ByteSize
-  /** Higher starts first. Default 0. */
+  /** Tasks with a higher priority start first. Default: 0. */
   readonly priority?: number
-  /** Whose share it counts against. Default `'default'`. */
+  /** The tenant whose share of the pool the task uses. Default: `'default'`. */
   readonly tenant?: string
-  /** It runs only on workers that have all of these. */
+  /** Restricts the task to workers that have all of these labels. */
   readonly labels?: Labels
-  /** It waits a little for this worker or these hosts, then for these zones, and then runs anywhere. */
+  /**
+   * Preferred placement. The task waits briefly for this worker or these hosts, then for these zones, and
+   * then runs anywhere.
+   */
   readonly near?: TaskSpec['near']
-  /** Default 3. */
+  /** The maximum number of attempts, including the first. Default: 3. */
   readonly attempts?: number
-  /** For each attempt. Default: none. */
+  /** The time limit for each attempt. Default: none. */
   readonly timeout?: Duration
   /** How long its result is kept. Default `'1h'`. */
   readonly keepFor?: Duration
-  /** False: it is never stopped to make room. Default true. */
+  /** Whether the scheduler may stop this task to make room for another. Default: true. */
   readonly preemptible?: boolean
-  /** Starts a second copy if it takes twice as long as others of its name. Default false. */
+  /** Starts a duplicate if the task takes twice as long as others with the same name. Default: false. */
   readonly speculate?: boolean
 }
 
@@ -44,7 +50,8 @@ export const placesMax = 16
 const commandCharsMax = 16_384
 
 /** `others`: the options that the caller takes beside those of a task. Throws `invalid-argument`. */
-export function taskSpec(what: Runnable, options: TaskOptions, others = ['id']): TaskSpec {
+export function taskSpec(what: Runnable, given: TaskOptions, others = ['id']): TaskSpec {
+  const options = resolveAliases(given, { maxMemory: 'memoryMax' })
   assertKnownOptions(options, [...resourceNames, ...placing, ...running, ...others])
   const { priority = 0, tenant = 'default', attempts = 3, keepFor = '1h', timeout } = options
   const needs = resourcesFrom(options, defaultNeeds)
@@ -77,7 +84,7 @@ export function checkedLabels(labels: Labels = {}): Labels {
     throw invalidArgument(
       'labels',
       labels,
-      `an object of at most ${labelsMax} texts, such as { gpu: 'a100' }`,
+      `an object of at most ${labelsMax} strings, such as { gpu: 'a100' }`,
     )
   for (const [name, value] of Object.entries(labels))
     checkedName(`labels.${checkedName('labels', name)}`, value)

@@ -6,7 +6,7 @@ import { nodeSecrets } from './adapters/config-keys.ts'
 
 export const config = {
   services: {
-    /** Throws `invalid-argument` too where the keys for secrets are not of their form (`configKeys`). */
+    /** Versioned configuration with live updates. Throws `invalid-argument` if `configKeys` is malformed. */
     config: {
       needs: () => configRequirements,
       create: (parts) => new ConfigService({ ...parts, secrets: parts.secrets() }),

@@ -115,7 +115,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     const why = this.problem === undefined ? 'the store has not answered yet' : this.problem.message
     throw new AlthingError(
       'unavailable',
-      `nothing is known of the configuration of ${this.service} yet: ${why}`,
+      `the configuration of ${this.service} has not been loaded yet: ${why}`,
     )
   }
 
@@ -188,7 +188,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       },
     })
     following.catch((error: unknown) => {
-      world.logger.log('error', 'a configuration cannot be followed any more', {
+      world.logger.log('error', 'stopped watching a configuration after an error', {
         service: this.service,
         error: String(error),
       })
@@ -220,7 +220,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     } catch (error) {
       const { message } = asAlthingError(error)
       this.#copyProblem = { kind: 'local-copy', message }
-      world.logger.log('error', 'the local copy of a configuration is not used', {
+      world.logger.log('error', 'could not load the local copy of a configuration; ignoring it', {
         service: this.service,
         error: message,
       })
@@ -326,10 +326,16 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   #refuse(problem: ConfigProblem, thrown: unknown = problem.message): void {
     if (this.#problem?.message === problem.message) return
     this.#problem = problem
-    logUserError(this.#options.world, 'error', 'a version of a configuration is not used', thrown, {
-      service: this.service,
-      ...problem,
-    })
+    logUserError(
+      this.#options.world,
+      'error',
+      'could not apply a configuration version; keeping the last valid one, if any',
+      thrown,
+      {
+        service: this.service,
+        ...problem,
+      },
+    )
     const { latest } = this.#states
     if (latest !== undefined) this.#states.set({ ...latest, problem })
     this.#tell()

@@ -30,7 +30,7 @@ const shownValue = z.union([
   z.object({ value: anyJson, isSecret: z.literal(false) }),
   z.object({
     isSecret: z.literal(true),
-    key: z.string().describe('the master key it is sealed with'),
+    key: z.string().describe('id of the master key that encrypts the secret'),
     value: anyJson.optional(),
   }),
 ])
@@ -50,7 +50,10 @@ const versionInfo = {
   atMs: z.number(),
 }
 
-const rule = { share: z.number().describe('percent of the instances'), match: labels.optional() }
+const rule = {
+  share: z.number().describe('percentage of the instances that get the staged version'),
+  match: labels.optional(),
+}
 
 const step = z.object({
   step: z.enum(['staged', 'widened', 'promoted', 'aborted']),
@@ -64,14 +67,14 @@ const configVersion = z
   .object({
     ...versionInfo,
     values: shownValues,
-    instances: z.record(z.string(), shownValues).describe('what single instances have instead'),
+    instances: z.record(z.string(), shownValues).describe('per-instance overrides, by instance id'),
   })
   .meta({ id: 'ConfigVersion' }) satisfies Describes<ConfigVersion>
 
 const configDocument = z
   .object({
     scope: z.string(),
-    latest: whole.describe('0: nothing written yet'),
+    latest: whole.describe('latest version, or 0 if nothing has been written yet'),
     stable: configVersion,
     staged: z.object({ version: configVersion, ...rule, steps: z.array(step) }).optional(),
     schema: z.record(z.string(), anyJson).optional(),
@@ -111,7 +114,9 @@ const instanceReport = z
     service: z.string(),
     instance: z.string(),
     labels,
-    place: z.number().describe('0..100: in a staged release whose share is above this'),
+    place: z
+      .number()
+      .describe('rollout position from 0 to 100; the instance gets a staged version whose share exceeds it'),
     version: whole,
     globalVersion: whole,
     source: z.enum(['store', 'local-copy', 'none']),
@@ -128,7 +133,7 @@ const instanceReport = z
 
 const scopeSummary = z
   .object({
-    scope: z.string().describe("a service's name, or * for the layer that all share"),
+    scope: z.string().describe('name of a service, or * for the global layer that all services share'),
     latest: whole,
     stable: whole,
     staged: z.object({ version: whole, ...rule }).optional(),
@@ -140,21 +145,26 @@ const scopeSummary = z
   })
   .meta({ id: 'ConfigScope' }) satisfies Describes<ScopeSummary>
 
-const scope = z.string().min(1).describe("a service's name, or * for the layer that all services share")
+const scope = z
+  .string()
+  .min(1)
+  .describe('name of a service, or * for the global layer that all services share')
 
 const signature = {
   author: z
     .string()
     .optional()
-    .describe('stands in the history; needed unless access control says who calls, who is then named too'),
+    .describe(
+      'author to record in the history; required unless the caller is authenticated, whose name is recorded too',
+    ),
   message: z.string().optional(),
   expectedVersion: wholeFrom(0)
     .optional()
-    .describe('only if this is the newest version still (0: none yet), else `conflict`'),
+    .describe('fail with `conflict` unless this is still the latest version (0 if there is none)'),
 }
 
 const releaseRule = {
-  share: z.number().optional().describe('percent of the instances'),
+  share: z.number().optional().describe('percentage of the instances that get the staged version'),
   match: labels.optional().describe('instances that have all these labels'),
 }
 
@@ -196,7 +206,8 @@ class ConfigDesk {
   /** Throws `invalid-argument` where nobody is named. */
   signed({ author, message, expectedVersion }: Signature, { timeoutMs }: CallOptions): ConfigWriteOptions {
     const name = this.#desk.signer(author)
-    if (name === undefined) throw invalidArgument('author', author, 'who makes the change: 1..128 characters')
+    if (name === undefined)
+      throw invalidArgument('author', author, 'the name of the author, 1..128 characters')
     return { author: name, message, expectedVersion, timeoutMs }
   }
 }
@@ -229,7 +240,7 @@ const endOfRelease = (end: 'promote' | 'abort', summary: string) =>
 export const operations = {
   list: read({
     id: 'listConfigs',
-    summary: 'Every scope that has a configuration, the layer that all share first',
+    summary: 'list all configuration scopes, starting with the global layer',
     answer: z.array(scopeSummary),
     show: formatScopes,
     run: async (config, _, call) => config.service.list(call),
@@ -237,7 +248,7 @@ export const operations = {
   get: read({
     http: 'GET /config/{scope}',
     id: 'getConfig',
-    summary: 'A scope as it stands: the version of all, the one being released if there is one, the schema',
+    summary: 'show the stable version, staged version and schema of a scope',
     input: { scope },
     answer: configDocument,
     run: async (config, { scope }, call) => config.service.get(scope, call),
@@ -245,11 +256,11 @@ export const operations = {
   effective: read({
     http: 'GET /config/{scope}/effective',
     id: 'getEffectiveConfig',
-    summary: 'What the service, or one of its instances, runs now, and which layer each value comes from',
+    summary: 'show the merged values of a service or instance, and the layer that each comes from',
     input: {
       scope,
       instance: z.string().optional(),
-      labels: labelsField.optional().describe('of the instance: name=value,name=value'),
+      labels: labelsField.optional().describe('labels of the instance: name=value,name=value'),
     },
     answer: effectiveConfig,
     run: async (config, { scope, ...who }, call) => config.service.effective(scope, { ...call, ...who }),
@@ -257,7 +268,7 @@ export const operations = {
   instances: read({
     http: 'GET /config/{scope}/instances',
     id: 'listConfigInstances',
-    summary: 'Which instance runs which version, as each says itself; of * those of all services',
+    summary: 'list the version that each instance reports; the scope * covers all services',
     input: { scope },
     answer: z.array(instanceReport),
     show: formatInstances,
@@ -266,10 +277,10 @@ export const operations = {
   history: read({
     http: 'GET /config/{scope}/history',
     id: 'getConfigHistory',
-    summary: 'Who made which version, when and why; the newest first',
+    summary: 'list the versions of a scope with author, time and message, newest first',
     input: {
       scope,
-      limit: wholeFrom(0).optional().describe('1..1000, default 20'),
+      limit: wholeFrom(0).optional().describe('maximum number of versions, from 1 to 1000 (default 20)'),
       before: wholeFrom(0).optional().describe('only versions below this'),
     },
     answer: z.array(historyItem),
@@ -279,7 +290,7 @@ export const operations = {
   version: read({
     http: 'GET /config/{scope}/versions/{version}',
     id: 'getConfigVersion',
-    summary: 'One version with its values; `not-found` when it is not kept',
+    summary: 'show one version with its values; fails with `not-found` if it is no longer retained',
     input: { scope, version: wholeFrom(0) },
     answer: configVersion,
     run: async (config, { scope, version }, call) => config.service.version(scope, version, call),
@@ -287,7 +298,7 @@ export const operations = {
   diff: read({
     http: 'GET /config/{scope}/diff',
     id: 'diffConfig',
-    summary: 'What changed from one version to another; version 0 is the empty one',
+    summary: 'compare two versions; version 0 is the empty configuration',
     input: { scope, from: wholeFrom(0), to: wholeFrom(0) },
     answer: z.array(configDifference),
     run: async (config, { scope, from, to }, call) => config.service.diff(scope, from, to, call),
@@ -296,15 +307,18 @@ export const operations = {
     ...written,
     http: 'POST /config/{scope}/change',
     id: 'changeConfig',
-    summary: 'Makes a version with these values set and taken away, in one step',
+    summary: 'set and remove values atomically, in one new version',
     description:
       'A value that does not fit the schema is refused: `details.field` names it, `details.issues` lists all that is wrong. Secrets need the master keys in the environment of the node.',
     input: {
       scope,
       set: z.record(z.string(), z.unknown()).optional(),
       unset: z.array(z.string()).optional(),
-      secret: z.array(z.string()).optional().describe('those of `set` to be sealed'),
-      instance: z.string().optional().describe("the layer of this instance in place of the service's"),
+      secret: z.array(z.string()).optional().describe('keys in `set` whose values are encrypted as secrets'),
+      instance: z
+        .string()
+        .optional()
+        .describe("change the overrides of this instance instead of the service's values"),
       release,
       ...signature,
     },
@@ -320,7 +334,7 @@ export const operations = {
     ...written,
     http: 'PUT /config/{scope}/schema',
     id: 'setConfigSchema',
-    summary: 'Stores a JSON Schema (2020-12) that every later write must fit, or takes it away',
+    summary: 'set or remove the JSON Schema (2020-12) that validates later writes',
     input: { scope, schema: z.record(z.string(), z.unknown()).nullable(), ...signature },
     bytesMax: bodyBytesMax,
     run: async (config, { scope, schema, ...rest }, call) =>
@@ -330,7 +344,7 @@ export const operations = {
     ...written,
     http: 'POST /config/{scope}/rollback',
     id: 'rollbackConfig',
-    summary: 'Makes a version with exactly the values of an older one, secrets as they were sealed',
+    summary: 'restore the values and secrets of an older version, as a new version',
     input: { scope, to: wholeFrom(1), release, ...signature },
     bytesMax: orderBytesMax,
     run: async (config, { scope, to, release, ...rest }, call) =>
@@ -340,12 +354,15 @@ export const operations = {
     ...written,
     http: 'POST /config/{scope}/release',
     id: 'widenConfigRelease',
-    summary: 'Gives the version that is being released to more instances, never to fewer',
+    summary: 'release the staged version to more instances; a release cannot shrink',
     input: { scope, ...releaseRule, ...signature },
     bytesMax: orderBytesMax,
     run: async (config, { scope, share, match, ...rest }, call) =>
       config.service.release(scope, { share, match }, config.signed(rest, call)),
   }),
-  promote: endOfRelease('promote', 'Gives the version that is being released to all'),
-  abort: endOfRelease('abort', 'Takes the version that is being released back, under a new number'),
+  promote: endOfRelease('promote', 'release the staged version to all instances'),
+  abort: endOfRelease(
+    'abort',
+    'withdraw the staged version, and republish the stable values as a new version',
+  ),
 }

@@ -32,7 +32,7 @@ export interface SealedSecret {
 
 export type StoredValues = Readonly<Record<string, StoredValue>>
 
-/** What made a version. */
+/** The operation that created a configuration version. */
 export type VersionCause =
   | { readonly kind: 'write' }
   | { readonly kind: 'schema' }
@@ -52,7 +52,7 @@ export interface StoredVersion {
   readonly atMs: number
 }
 
-/** Which instances a staged version is for: those of the share, and those that have all these labels. */
+/** Selects the instances that get a staged version: a percentage, plus any with matching labels. */
 export interface ReleaseRule {
   /** Percent of the instances, 0..100. */
   readonly share: number
@@ -191,7 +191,7 @@ function isRule(rule: unknown): rule is ReleaseRule {
 }
 
 function corrupt(key: ByteString): AlthingError {
-  return new AlthingError('corrupt', `${key} does not hold a configuration in the form this package writes`, {
+  return new AlthingError('corrupt', `${key} does not hold a valid Althing configuration record`, {
     details: { key },
   })
 }

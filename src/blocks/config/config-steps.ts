@@ -11,9 +11,9 @@ import type {
 import { checkedRule, widenedRule } from './staged-release.ts'
 
 export interface ReleaseRequest {
-  /** Percent of the instances, by the hash of their ids. */
+  /** The percentage of instances that get the version, from 0 to 100, chosen by a hash of their ids. */
   readonly share?: number
-  /** Instances that have all these labels. */
+  /** Releases the version to instances that have all of these labels. */
   readonly match?: Readonly<Record<string, string>>
 }
 

@@ -7,84 +7,109 @@ import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { MaybeStale } from '../../core/block/last-known.ts'
 
 export interface OpenConfigOptions<Values> {
-  /** What the merged view must be, and what type it has. Default: any JSON values. Defaults and conversions of the schema apply. */
+  /**
+   * A Standard Schema, such as Zod's, that validates and types the merged values. Its defaults and
+   * conversions apply. Default: any JSON is accepted.
+   */
   readonly schema?: StandardSchema<Values>
-  /** Which instance of the service this is: its own layer, and its place in staged releases. 1..128 characters of `A-Z a-z 0-9 . _ -`. Default: drawn at random. */
+  /**
+   * This instance's id, which selects its overrides and its position in staged releases. 1 to 128 characters
+   * of `A-Z a-z 0-9 . _ -`. Default: random.
+   */
   readonly instance?: string
-  /** For staged releases by label. At most 32. */
+  /** Up to 32 labels, by which staged releases can select this instance. */
   readonly labels?: Readonly<Record<string, string>>
-  /** A file of the world's disk that keeps the last good version for when the store is away. One for each reader. Default: none. */
+  /**
+   * A file that caches the last valid version, for starting while the store is down. Each reader needs its
+   * own. Default: none.
+   */
   readonly localCopy?: string
-  /** The store is asked anew so often, whatever it has pushed. Default 1 min; at least 1 s. */
+  /** How often to poll the store, in addition to watching it. At least 1 s. Default: `'1m'`. */
   readonly pullEvery?: Duration
-  /** Silence of the store after which what is known is marked stale. Default 10 s. */
+  /** How long the store may be unreachable before the data is marked stale. Default: `'10s'`. */
   readonly staleAfter?: Duration
-  /** Tell in the store what this instance runs. Default true. */
+  /** Whether this instance publishes the version that it runs, for operators. Default: true. */
   readonly report?: boolean
   /** Closes the reader. */
   readonly signal?: AbortSignal
 }
 
-/** What a reader runs. A new object with each change. */
+/** A snapshot of a reader's configuration. Each change creates a new object. */
 export interface ConfigState<Values = Readonly<Record<string, JsonValue>>> {
-  /** Whole: one version of the global layer with one of the service's, as the schema gave them back. */
+  /** The merged values after schema validation, from exactly one global version and one service version. */
   readonly values: Values
-  /** Of the service. 0: nothing written yet. Only grows. */
+  /** The service's configuration version, or 0 if none has been written. Never decreases. */
   readonly version: number
-  /** Of the global layer. Only grows. */
+  /** The version of the global layer. Never decreases. */
   readonly globalVersion: number
   /** Which layer each value comes from. */
   readonly layers: Readonly<Record<string, ConfigLayer>>
   /** Secrets left out because this process was given no keys. */
   readonly sealed: readonly string[]
   readonly source: 'store' | 'local-copy'
-  /** The store has not been heard from for longer than `staleAfter`; this is the last that was known. */
+  /** True if the store has been unreachable for longer than `staleAfter`, so the data may be outdated. */
   readonly stale: boolean
-  /** Why the reader does not run what the store has for it. */
+  /** Why the reader could not apply the latest version, if it could not. */
   readonly problem?: ConfigProblem
 }
 
 export interface ConfigProblem {
   /**
-   * `schema`, the newer version does not fit; `secret`, a secret of it cannot be opened; `behind`, the store has an older version than this instance has run; `local-copy`, the file is damaged; `unreadable`, what the store
-   * holds is not of this package's form.
+   * The kind of problem:
+   * - `schema`: the new version fails validation.
+   * - `secret`: a secret cannot be decrypted.
+   * - `behind`: the store has an older version than this instance has seen.
+   * - `local-copy`: the cache file is damaged or cannot be written.
+   * - `unreadable`: the stored record is malformed.
    */
   readonly kind: 'schema' | 'secret' | 'behind' | 'local-copy' | 'unreadable'
   readonly message: string
-  /** The version of the service that is not run for it. */
+  /** The service version that could not be applied. */
   readonly version?: number
 }
 
-/** A service's configuration as one instance sees it, followed until closed. Never forgets what it knows because the store cannot be reached. */
+/** A live view of a service's configuration. It keeps its last values while the store is unreachable. */
 export interface ConfigReader<Values = Readonly<Record<string, JsonValue>>> {
   readonly service: string
   readonly instance: string
-  /** `undefined` until the first version that fits. */
+  /** The current configuration, or `undefined` until a valid version has loaded. */
   readonly current: ConfigState<Values> | undefined
-  /** Of the service, as it is run. 0: none. */
+  /** The service version in use, or 0 if there is none. */
   readonly version: number
-  /** True too while nothing is known. */
+  /** True if nothing has loaded yet, or the store has been unreachable for longer than `staleAfter`. */
   readonly stale: boolean
-  /** Milliseconds since the store last confirmed what is run; of a local copy since it was confirmed then, by the wall clock. `undefined` while nothing is known. */
+  /** Milliseconds since the store last confirmed these values, or `undefined` before the first load. */
   readonly ageMs: number | undefined
-  /** As in the state; also before the first one. */
+  /** Why the reader could not apply the latest version, if it could not. */
   readonly problem: ConfigProblem | undefined
-  /** Resolves with the first version that fits, be it from the local copy. Rejects with `closed`, and with what trying again cannot mend. */
+  /**
+   * Resolves once a valid version has loaded, from the store or the local copy. Rejects with `closed` or a
+   * non-retryable error.
+   */
   readonly ready: Promise<void>
-  /** One value. Throws `unavailable` while nothing is known. */
+  /**
+   * Returns the current value of a key.
+   * @throws `unavailable` if no version has loaded yet. Await `ready` first.
+   */
   get<Key extends keyof Values>(key: Key): Values[Key]
-  /** The state now, then each later one. A slow reader skips to the newest: nothing is queued. Ends on `close`. */
+  /**
+   * Yields the current state and then each change, until `close()`. A slow consumer skips to the latest
+   * state.
+   */
   readonly changes: AsyncIterable<ConfigState<Values>>
-  /** Calls `listener` at once with the state, if there is one, and again with each later one, synchronously. Returns the way to stop. */
+  /**
+   * Calls `listener` synchronously with the current state, if any, and after each change. Returns a function
+   * that unsubscribes.
+   */
   subscribe(listener: (state: ConfigState<Values>) => void): () => void
-  /** Asks the store now. Rejects like a read. */
+  /** Reloads the configuration now. Rejects if the store cannot be read. */
   pull(): Promise<void>
-  /** Takes back what was told of this instance. Idempotent. */
+  /** Stops watching, and removes this instance's version report. Safe to call more than once. */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** A value as it is shown: of a secret nothing but that it is one, unless it was asked for by who has its key. */
+/** A configuration value for display. A secret's value is included only if `reveal` was set. */
 export type ShownValue =
   | { readonly value: JsonValue; readonly isSecret: false }
   | { readonly isSecret: true; readonly key: string; readonly value?: JsonValue }
@@ -113,7 +138,7 @@ export interface StagedRelease {
   readonly steps: readonly ReleaseStep[]
 }
 
-/** A scope as it stands. */
+/** The current state of a scope: its stable version, staged version and schema. */
 export interface ConfigDocument extends MaybeStale {
   /** A service's name, or `*` for the global layer. */
   readonly scope: string
@@ -128,10 +153,10 @@ export interface HistoryItem extends VersionInfo {
   readonly steps: readonly ReleaseStep[]
 }
 
-/** One difference between two versions. Of a secret only that it differs, unless asked for. */
+/** One difference between two versions. Secret values are hidden unless `reveal` was set. */
 export interface ConfigDifference {
   readonly key: string
-  /** The instance whose own value it is; absent: the scope's. */
+  /** The instance whose override differs. Absent for a value of the scope itself. */
   readonly instance?: string
   readonly before?: ShownValue
   readonly after?: ShownValue
@@ -146,18 +171,18 @@ export interface EffectiveConfig extends MaybeStale {
   readonly values: Readonly<Record<string, ShownValue & { readonly layer: ConfigLayer }>>
 }
 
-/** What one instance runs, as it says itself. */
+/** The configuration version that one instance reports running. */
 export interface InstanceReport {
   readonly service: string
   readonly instance: string
   readonly labels: Readonly<Record<string, string>>
-  /** 0..100: it is in a staged release whose share is above this. Of the scope that was asked for. */
+  /** The instance's rollout position, from 0 to 100. It gets a staged version whose `share` exceeds this. */
   readonly place: number
   readonly version: number
   readonly globalVersion: number
   readonly source: 'store' | 'local-copy' | 'none'
   readonly problem?: ConfigProblem
-  /** Since it runs this, by its clock. */
+  /** When the instance applied this version, in milliseconds since the Unix epoch. */
   readonly sinceMs: number
 }
 

@@ -30,15 +30,18 @@ import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 
 /** Who changes a configuration, why, and on what condition. */
 export interface ConfigWriteOptions extends CallOptions {
-  /** Stands in the history: 1..128 characters. */
+  /** The author to record in the history, 1 to 128 characters. */
   readonly author: string
-  /** Stands in the history: at most 1024 characters. Default: empty. */
+  /** The reason to record in the history, up to 1,024 characters. Default: empty. */
   readonly message?: string
-  /** Only if this is still the newest version (0: none yet), staged or not; otherwise `conflict`. Default: on top of whatever there is. */
+  /**
+   * Fails the write with `conflict` unless this is the latest version, staged or not (0 if there is none).
+   * Default: no check.
+   */
   readonly expectedVersion?: number
-  /** Only while this right is held, by the store's own order; otherwise `stale-token`. */
+  /** Fails the write with `stale-token` unless the lock or leadership behind this fence is still held. */
   readonly fence?: Fence
-  /** Checks the merged view beside the schema that is stored. */
+  /** Validates the merged values, in addition to the stored schema. */
   readonly schema?: StandardSchema
 }
 
@@ -103,7 +106,7 @@ export async function writeConfig(
   }
   throw refusal(
     'conflict',
-    `the configuration of ${scope} was changed by others each of ${attemptsMax} times`,
+    `could not update the configuration of ${scope}: all ${attemptsMax} attempts conflicted with other writers; try again`,
   )
 }
 
@@ -135,7 +138,7 @@ function newRecord(world: World): ConfigRecord {
 export function assertAuthor(options: ConfigWriteOptions | undefined): void {
   const author = options?.author
   if (typeof author !== 'string' || author.length === 0 || author.length > 128)
-    throw invalidArgument('author', author, '1..128 characters: who changes it')
+    throw invalidArgument('author', author, 'the name of the author, 1..128 characters')
 }
 
 function signatureOf(world: World, { author, message = '' }: ConfigWriteOptions): Signature {
@@ -172,10 +175,7 @@ async function checkNext(
       )
     const instances = Object.keys(version.instances).length
     if (instances > instancesMax)
-      throw refusal(
-        'too-large',
-        `${instances} instances would have values of their own, more than ${instancesMax}`,
-      )
+      throw refusal('too-large', `${instances} instances would have overrides, more than ${instancesMax}`)
     if (scope === globalScope) {
       await assertGlobalFits(version, next.record.schema, checks)
       await assertAllServicesFit(parts, { ...next.record, stable: version }, callOf(options))

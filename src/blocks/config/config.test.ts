@@ -83,7 +83,7 @@ describe('config: layers and versions', () => {
       expect(free.current).toMatchObject({ values: {}, version: 0, globalVersion: 0 })
       expect(strict.current).toBeUndefined()
       await eventually(app.world, () => expect(strict.problem).toBeDefined())
-      expect(() => strict.get('pool')).toThrow(/nothing is known of the configuration of api yet.*pool/)
+      expect(() => strict.get('pool')).toThrow(/the configuration of api has not been loaded yet.*pool/)
       await config.set('api', { pool: 3 }, { ...by, schema: poolSchema })
       await strict.ready
       expect(strict.get('pool')).toBe(3)

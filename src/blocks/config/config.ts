@@ -75,6 +75,7 @@ import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { SecretKeys } from '../../core/contracts/secret-keys.ts'
 import { readOrLastKnown } from '../../core/block/last-known.ts'
 
+/** The guarantees that this block requires from the storage engine. */
 export const configRequirements: Requirements = {
   recipe: 'config',
   needs: ['linearizable', 'watch-resume'],
@@ -83,21 +84,27 @@ export const configRequirements: Requirements = {
 export const configDefaults = { pullEvery: '1m', staleAfter: '10s', historyMax: 100 } as const
 
 export interface ConfigServiceOptions extends ServiceOptions {
-  /** For secrets. Default: none, so that secrets stay sealed here. */
+  /**
+   * The master keys that encrypt and decrypt secrets. Without them, this process cannot read or write
+   * secrets.
+   */
   readonly secrets?: SecretKeys
-  /** Versions of each scope that are kept: 2..1000, default 100. Whoever writes applies its own. */
+  /** How many versions of each scope to retain when this process writes, from 2 to 1,000. Default: 100. */
   readonly historyMax?: number
 }
 
-/** What to change of a scope, in one version. */
+/** Changes to a scope that are applied atomically, as one version. */
 export interface ConfigChange {
   /** New values, by key. */
   readonly set?: Readonly<Record<string, unknown>>
-  /** Keys to take away from this layer. `not-found` where it has none of that name. */
+  /** The keys to remove from this layer. A missing key fails with `not-found`. */
   readonly unset?: readonly string[]
-  /** Those of `set` to be sealed. What is sealed already, or `writeOnly` by the stored schema, is sealed without being named. */
+  /**
+   * The keys in `set` to encrypt. Existing secrets, and keys that the stored schema marks `writeOnly`, are
+   * always encrypted.
+   */
   readonly secret?: readonly string[]
-  /** The layer of this instance in place of the service's. */
+  /** Changes this instance's overrides instead of the service's values. */
   readonly instance?: string
 }
 
@@ -107,12 +114,15 @@ export interface ConfigChangeOptions extends ConfigWriteOptions {
 }
 
 export interface ReadConfigOptions extends CallOptions {
-  /** Show secrets too. Rejects with `not-found` where their key is not here. Default false. */
+  /**
+   * Decrypts secrets in the result. Fails with `not-found` if this process lacks their key. Default: false.
+   */
   readonly reveal?: boolean
 }
 
 /**
- * The configuration of services: layers global < service < instance with versions, checked when written, followed by readers as they change. A scope is the name of a service, or {@link globalScope}.
+ * Versioned, validated configuration with live updates. Instance values override service values, which
+ * override global ones. A scope is a service name or {@link globalScope}.
  */
 export class ConfigService extends Service {
   readonly #parts: WriterParts
@@ -129,7 +139,16 @@ export class ConfigService extends Service {
     }
   }
 
-  /** Follows the configuration of a service as one of its instances. Returns at once. */
+  /**
+   * Opens a live view of a service's configuration. Returns immediately; await `ready` before reading.
+   *
+   * @example
+   * ```ts
+   * const config = althing.config.open('shop')
+   * await config.ready
+   * config.subscribe(({ values }) => console.log(values))
+   * ```
+   */
   open<Values = Readonly<Record<string, JsonValue>>>(
     service: string,
     options: OpenConfigOptions<Values> = {},
@@ -174,8 +193,11 @@ export class ConfigService extends Service {
   }
 
   /**
-   * Makes a version with these changes. Rejects with `invalid-argument` (a value that does not fit, by its field), `not-found` (nothing to unset), `conflict` (another version than expected, or one is being released in stages),
-   * `stale-token`, `too-large`; nothing has changed then.
+   * Applies the changes atomically, as a new version. These errors leave the configuration unchanged:
+   * @throws `invalid-argument` if a value fails validation, or `too-large` if a size limit is exceeded.
+   * @throws `not-found` if a key to unset does not exist.
+   * @throws `conflict` if `expectedVersion` does not match, or a staged release is in progress.
+   * @throws `stale-token` if `fence` is no longer held.
    */
   async change(scope: string, change: ConfigChange, options: ConfigChangeOptions): Promise<ConfigDocument> {
     assertAuthor(options)
@@ -195,7 +217,14 @@ export class ConfigService extends Service {
     return await this.#write(scope, options, newVersion({ kind: 'write' }, contentOf, options.release))
   }
 
-  /** {@link change} with values to set. */
+  /**
+   * Sets values in a new version. Throws the same errors as {@link change}.
+   *
+   * @example
+   * ```ts
+   * await althing.config.set('shop', { pageSize: 50 }, { author: 'ada', message: 'Longer pages' })
+   * ```
+   */
   async set(
     scope: string,
     values: Readonly<Record<string, unknown>>,
@@ -206,7 +235,7 @@ export class ConfigService extends Service {
     return await this.change(scope, { set: values, instance, secret }, options)
   }
 
-  /** {@link change} with keys to take away. */
+  /** Removes keys in a new version. Throws the same errors as {@link change}. */
   async unset(
     scope: string,
     keys: readonly string[],
@@ -216,7 +245,10 @@ export class ConfigService extends Service {
     return await this.change(scope, { unset: keys, instance: options.instance }, options)
   }
 
-  /** Stores a schema with the scope, or takes it away: a version of its own with the same values, which must fit it. */
+  /**
+   * Sets the scope's schema, or removes it if `undefined`. This creates a new version, and the current values
+   * must be valid under it.
+   */
   async setSchema(
     scope: string,
     schema: JsonSchema | StandardSchema | undefined,
@@ -234,7 +266,10 @@ export class ConfigService extends Service {
     })
   }
 
-  /** Makes a version with exactly the values of an older one. `not-found` when it is not kept any more. */
+  /**
+   * Restores the values of an older version, as a new version.
+   * @throws `not-found` if that version is no longer retained.
+   */
   async rollback(scope: string, to: number, options: ConfigChangeOptions): Promise<ConfigDocument> {
     assertAuthor(options)
     const { values, instances } = await this.#version(scope, to, options)
@@ -245,21 +280,37 @@ export class ConfigService extends Service {
     )
   }
 
-  /** Gives the staged version to more instances. */
+  /**
+   * Releases the staged version to more instances.
+   * @throws `not-found` if no version is staged.
+   */
   release(scope: string, release: ReleaseRequest, options: ConfigWriteOptions): Promise<ConfigDocument> {
     return this.#write(scope, options, widen(release))
   }
 
-  /** Gives the staged version to all. */
+  /**
+   * Releases the staged version to all instances.
+   * @throws `not-found` if no version is staged.
+   *
+   * @example
+   * ```ts
+   * await althing.config.set('shop', { newCart: true }, { author: 'ada', release: { share: 10 } })
+   * await althing.config.promote('shop', { author: 'ada' })
+   * ```
+   */
   promote(scope: string, options: ConfigWriteOptions): Promise<ConfigDocument> {
     return this.#write(scope, options, promote())
   }
 
-  /** Takes the staged version back: all run the stable content, under a new number. */
+  /**
+   * Withdraws the staged version. All instances return to the stable values, under a new version number.
+   * @throws `not-found` if no version is staged.
+   */
   abort(scope: string, options: ConfigWriteOptions): Promise<ConfigDocument> {
     return this.#write(scope, options, abort())
   }
 
+  /** Reads a scope's stable version, staged version and schema. */
   async get(scope: string, options: ReadConfigOptions = {}): Promise<ConfigDocument> {
     return await readOrLastKnown(
       options,
@@ -275,7 +326,7 @@ export class ConfigService extends Service {
     )
   }
 
-  /** What an instance of the service would run now, and where each value comes from. */
+  /** Returns the merged values that an instance would get now, and the layer that each comes from. */
   async effective(
     service: string,
     options: ReadConfigOptions & {
@@ -324,7 +375,10 @@ export class ConfigService extends Service {
     return kvs.map((kv) => summaryOf(scopeOfCurrentKey(kv.key), decodeRecord(kv.key, kv.value)))
   }
 
-  /** The newest first. `limit` 1..1000, default 20; `before`: only versions below this. */
+  /**
+   * Lists versions, newest first: up to `limit` (1 to 1,000, default 20), and only those below `before` if it
+   * is set.
+   */
   async history(
     scope: string,
     options: CallOptions & { readonly limit?: number; readonly before?: number } = {},
@@ -345,12 +399,15 @@ export class ConfigService extends Service {
     return kvs.map((kv) => historyItem(decodeHistoryEntry(kv.key, kv.value)))
   }
 
-  /** One version with its values. `not-found` when it is not kept. */
+  /**
+   * Reads one version with its values.
+   * @throws `not-found` if it does not exist or is no longer retained.
+   */
   async version(scope: string, version: number, options: ReadConfigOptions = {}): Promise<ConfigVersion> {
     return shownVersion(scope, await this.#version(scope, version, options), this.#reveals(options))
   }
 
-  /** What changes from one version to another. Version 0 is the empty one. */
+  /** Compares two versions. Version 0 is the empty configuration. */
   async diff(
     scope: string,
     from: number,
@@ -363,13 +420,18 @@ export class ConfigService extends Service {
     return shownDifferences(scope, before ?? emptyVersion, after ?? emptyVersion, this.#reveals(options))
   }
 
-  /** Which instance runs what: those that live, ordered by service and id. Of the global scope: of all services. */
+  /**
+   * Lists live instances with the version that each runs, sorted by service and id. The global scope covers
+   * all services.
+   */
   async instances(scope: string, options: CallOptions = {}): Promise<readonly InstanceReport[]> {
     const { kvs } = await readWholeRange(this.#openStore, instancesRange(scope), options)
     return kvs.flatMap((kv) => decodeReport(kv, checkedScope(scope)) ?? [])
   }
 
-  /** Seals the secrets of one scope, or of all, anew with the first key. The other keys can be forgotten once nobody needs them to read. Idempotent; may be interrupted. */
+  /**
+   * Re-encrypts the secrets of one scope, or of all, with the first master key. Safe to interrupt and repeat.
+   */
   async rotateKeys(options: CallOptions & { readonly scope?: string } = {}): Promise<Rotation> {
     const { scope, ...call } = options
     if (!this.#parts.box.hasKeys)
@@ -384,7 +446,10 @@ export class ConfigService extends Service {
     return total
   }
 
-  /** Forgets a scope with its history. Readers keep what fits their schema. Returns whether there was one. */
+  /**
+   * Deletes a scope and its history, and returns whether it existed. Readers keep their last values if their
+   * schema rejects the result.
+   */
   async remove(scope: string, options: WriteOptions = {}): Promise<boolean> {
     const then = [deleteKey(currentKey(scope)), { op: 'delete', ...historyRange(scope) } as const]
     const reply = await writeTxn(this.#openStore, { then }, options)
@@ -429,7 +494,11 @@ export class ConfigService extends Service {
     const { signal, timeoutMs } = options
     const { kvs } = await this.#openStore.range({ key }, { signal, timeoutMs })
     if (kvs[0] !== undefined) return decodeHistoryEntry(key, kvs[0].value)
-    throw refusal('not-found', `version ${version} of the configuration of ${scope} is not kept`, { version })
+    throw refusal(
+      'not-found',
+      `version ${version} of the configuration of ${scope} does not exist or is no longer retained`,
+      { version },
+    )
   }
 
   #storedValues(

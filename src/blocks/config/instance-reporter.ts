@@ -61,7 +61,13 @@ export class InstanceReporter {
     const { signal } = this.#closing
     await untilAborted(this.#changed.promise, signal).catch(() => {})
     await pause(world, world.random.integer(0, spreadMs), signal)
-    const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'what an instance runs' }
+    const lasting = {
+      world,
+      keeper,
+      ttl: leaseTtl,
+      retryMs,
+      what: 'the configuration version of this instance',
+    }
     await onOwnLease(lasting, signal, async (lease, ended) => {
       this.#written = undefined
       while (!ended.aborted) {

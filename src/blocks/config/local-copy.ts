@@ -42,7 +42,7 @@ export class LocalCopyFile {
       throw error
     }
     const copy = this.#decode(bytes)
-    if (copy.service !== service) throw this.#damaged(`it is that of ${copy.service}`)
+    if (copy.service !== service) throw this.#damaged(`it belongs to the service ${copy.service}`)
     return copy
   }
 
@@ -82,8 +82,8 @@ export class LocalCopyFile {
     const end = bytes.indexOf(10)
     const first = end < 0 ? '' : Buffer.from(bytes.subarray(0, end)).toString('latin1')
     const body = bytes.subarray(end + 1)
-    if (!first.startsWith(head)) throw this.#damaged('it does not begin as one')
-    if (first.slice(head.length) !== checksum(body)) throw this.#damaged('its checksum does not fit')
+    if (!first.startsWith(head)) throw this.#damaged('its header is invalid')
+    if (first.slice(head.length) !== checksum(body)) throw this.#damaged('its checksum does not match')
     const { service, records, confirmedAtMs } = JSON.parse(textFromBytes(body)) as LocalCopy
     const whole = (record: ConfigRecord | undefined): ConfigRecord | undefined =>
       record === undefined ? undefined : decodeRecord(this.#path, jsonBytes(record))

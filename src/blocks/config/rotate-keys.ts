@@ -17,9 +17,9 @@ import {
 import type { SecretBox } from './secret-box.ts'
 
 export interface Rotation {
-  /** Secrets sealed anew, of current versions and of the history. */
+  /** The number of secrets re-encrypted, including those in the history. */
   readonly resealed: number
-  /** Those that the key which seals now had sealed already. */
+  /** The number of secrets that already used the current key. */
   readonly unchanged: number
 }
 
@@ -62,7 +62,10 @@ async function rewrite(
     const reply = await store.txn({ compare, then: [{ op: 'put', key, value }] }, options)
     if (reply.succeeded) return
   }
-  throw refusal('conflict', `${key} was changed by others each of ${attemptsMax} times`)
+  throw refusal(
+    'conflict',
+    `could not re-encrypt ${key}: all ${attemptsMax} attempts conflicted with other writers; try again`,
+  )
 }
 
 class Resealer {

@@ -20,7 +20,7 @@ test('any changed bit, another place and another key are refused', () => {
       const changed = Buffer.from(bytes)
       changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ (1 << (bit & 7))
       expect(() => box.open(place, { ...sealed, [field]: changed.toString('base64') })).toThrow(
-        /was not sealed for this place/,
+        /copied from another key or scope/,
       )
     }
   }
@@ -29,8 +29,8 @@ test('any changed bit, another place and another key are refused', () => {
     { ...place, scope: '*' },
     { ...place, instance: 'i' },
   ])
-    expect(() => box.open(other, sealed)).toThrow(/was not sealed for this place/)
-  expect(() => box.open(place, { ...sealed, key: 'old' })).toThrow(/was not sealed for this place/)
+    expect(() => box.open(other, sealed)).toThrow(/copied from another key or scope/)
+  expect(() => box.open(place, { ...sealed, key: 'old' })).toThrow(/copied from another key or scope/)
   expect(() => box.open(place, { ...sealed, key: 'none' })).toThrow(/which this process does not have/)
 })
 

@@ -12,8 +12,9 @@ const keyBytes = 32
 const idPattern = /^[A-Za-z0-9._-]{1,64}$/
 
 /**
- * Master keys as a file or a variable holds them: `ID:BASE64` each, one a line or with commas between, the one that seals first. Lines that begin with `#` are
- * left out. Throws `invalid-argument`, without a word of the key itself.
+ * Parses master keys written as `ID:BASE64`, separated by newlines or commas. The first key encrypts. Lines
+ * starting with `#` are ignored.
+ * @throws `invalid-argument` for a malformed key. The message never includes the key.
  */
 export function parseMasterKeys(text: string): readonly MasterKey[] {
   const lines = text
@@ -25,16 +26,20 @@ export function parseMasterKeys(text: string): readonly MasterKey[] {
     const id = line.slice(0, Math.max(0, colon))
     const bytes = Buffer.from(line.slice(colon + 1), 'base64')
     if (!idPattern.test(id) || bytes.length !== keyBytes)
-      throw invalidArgument('config keys', `not of that form (key ${i + 1})`, 'ID:BASE64, 32 bytes in base64')
+      throw invalidArgument('config keys', `malformed (key ${i + 1})`, 'ID:BASE64, 32 bytes in base64')
     return { id, bytes }
   })
   if (keys.length === 0) throw invalidArgument('config keys', 'empty', 'at least one line ID:BASE64')
   if (new Set(keys.map(({ id }) => id)).size < keys.length)
-    throw invalidArgument('config keys', keys.map(({ id }) => id).join(', '), 'each id once')
+    throw invalidArgument(
+      'config keys',
+      keys.map(({ id }) => id).join(', '),
+      'a list of keys with unique ids',
+    )
   return keys
 }
 
-/** A new master key in that form. */
+/** Generates a master key, formatted as `ID:BASE64`. */
 export function newMasterKey(id: string, random: Random): string {
   if (!idPattern.test(id)) throw invalidArgument('id', id, '1..64 characters of A-Z a-z 0-9 . _ -')
   return `${id}:${Buffer.from(random.bytes(keyBytes)).toString('base64')}`
@@ -68,7 +73,7 @@ export class SecretBox {
     if (this.#secrets === undefined || master === undefined)
       throw refusal(
         'invalid-argument',
-        `${place.key} is a secret, and this process has no key to seal it with: give it the keys (ALTHING_CONFIG_KEYS_FILE), or write it from where they are`,
+        `${place.key} is a secret, and this process has no key to encrypt it; set ALTHING_CONFIG_KEYS_FILE, or write it from a process that has the keys`,
         { field: place.key },
       )
     const dataKey = this.#random.bytes(keyBytes)
@@ -87,7 +92,7 @@ export class SecretBox {
     if (master === undefined)
       throw new AlthingError(
         'not-found',
-        `the secret ${place.key} is sealed with the key ${secret.key}, which this process does not have`,
+        `the secret ${place.key} is encrypted with the key ${secret.key}, which this process does not have`,
         {
           details: { field: place.key, key: secret.key },
         },
@@ -98,7 +103,7 @@ export class SecretBox {
     if (plain === undefined)
       throw new AlthingError(
         'corrupt',
-        `the secret ${place.key} was not sealed for this place, or was changed`,
+        `could not decrypt the secret ${place.key}: it was modified, or copied from another key or scope`,
         {
           details: { field: place.key, key: secret.key },
         },

@@ -13,8 +13,8 @@ const bucketsCount = 10_000
 const labelsMax = 32
 
 /**
- * The place of an instance among the instances of a scope, in percent: 0 <= place < 100, in steps of 0.01. By the first 32 bits of SHA-256 of scope and id, so it is the same for every release, everywhere:
- * who is among the first 10 % is among the first 50 %.
+ * Returns an instance's rollout position, from 0 to 99.99. It is a hash of scope and id, so widening a
+ * release never drops an instance.
  */
 export function releasePlace(scope: string, instance: string): number {
   const digest = createHash('sha256').update(`${scope}\0${instance}`).digest()
@@ -41,7 +41,7 @@ export function checkedRule(rule: {
 }): ReleaseRule {
   const { share = 0, match } = rule
   if (typeof share !== 'number' || !(share >= 0 && share <= 100))
-    throw invalidArgument('release.share', share, 'a number of percent from 0 to 100')
+    throw invalidArgument('release.share', share, 'a percentage from 0 to 100')
   if (match === undefined) {
     if (share > 0) return { share }
     throw invalidArgument('release', rule, 'a share above 0, or labels to match')
@@ -59,7 +59,7 @@ export function checkedLabels(
     throw invalidArgument(field, labels, `${countMin}..${labelsMax} labels`)
   for (const [name, value] of entries) {
     shortText(`${field} (name)`, name, 128)
-    if (value === undefined) throw invalidArgument(`${field}.${name}`, value, 'a text')
+    if (value === undefined) throw invalidArgument(`${field}.${name}`, value, 'a string')
     shortText(`${field}.${name}`, value, 256)
   }
   return Object.fromEntries(entries)
@@ -84,7 +84,7 @@ export function widenedRule(
     throw invalidArgument(
       'release.match',
       step.match,
-      'the labels as they are, or fewer: who has the version keeps it',
+      'the current labels or a subset of them, because a release cannot shrink',
     )
   return next
 }

@@ -28,15 +28,18 @@ export interface CheckDutyOptions {
   readonly world: World
   readonly keeper?: LeaseKeeper
   readonly accept?: readonly Guarantee[]
-  /** The name under which it stands for the duty: unique among those that do. */
+  /** This process's unique name in the election for the health checker. */
   readonly candidate: string
-  /** Runs the programs that checks name: whoever may write the registry then runs programs on this machine. Default false. */
+  /**
+   * Enables script checks. Anyone who can write to the registry can then run programs on this machine.
+   * Default: false.
+   */
   readonly allowScripts?: boolean
 }
 
 /**
- * Runs the active checks that are for the cluster: one process at a time, of all that have such a duty, by an election whose term fences each verdict. The next one takes
- * over within 10 s of its death, and goes on from the verdicts in the registry.
+ * Runs the health checks marked `by: 'cluster'`. One elected process runs them at a time, and another takes
+ * over within 10 s if it dies.
  */
 export class CheckDuty {
   readonly #options: CheckDutyOptions
@@ -53,7 +56,7 @@ export class CheckDuty {
     this.#running = detached(() => this.#run())
   }
 
-  /** Computed at each reading: true only if no other can have the duty now. */
+  /** Whether this process is certain to be the elected health checker right now. */
   get isOnDuty(): boolean {
     return this.#leadership?.isLeader === true
   }
@@ -63,7 +66,7 @@ export class CheckDuty {
     return this.#checked.size
   }
 
-  /** Lets the next one have the duty. Idempotent. */
+  /** Stops checking, so that another process can take over. Safe to call more than once. */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#elections.close()

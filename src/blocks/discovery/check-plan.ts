@@ -106,11 +106,7 @@ function statusRange(given: number | readonly [number, number] = [200, 299]): re
   const [first, last] = typeof given === 'number' ? [given, given] : given
   const isStatus = (status: number): boolean => Number.isInteger(status) && status >= 100 && status <= 599
   if (isStatus(first) && isStatus(last) && first <= last) return [first, last]
-  throw invalidArgument(
-    'check.expectStatus',
-    given,
-    'a status from 100 to 599, or the first and the last of a row',
-  )
+  throw invalidArgument('check.expectStatus', given, 'a status from 100 to 599, or a range [first, last]')
 }
 
 function count(field: string, value: number): number {

@@ -1,27 +1,34 @@
 import type { Duration } from '../../core/base/duration.ts'
 
-/** How often a check runs, and what its results come to. */
+/** How often a health check runs, and how many results change an instance's health. */
 export interface CheckSchedule {
-  /** From the end of one run to the start of the next. Default 5 s. */
+  /** The delay between the end of one check and the start of the next. Default: `'5s'`. */
   readonly interval?: Duration
-  /** Default 2 s. */
+  /** The time limit for each check. Default: `'2s'`. */
   readonly timeout?: Duration
   /** Failures in a row that make a healthy instance unhealthy. Default 3. */
   readonly unhealthyAfter?: number
   /** Successes in a row that make an unhealthy instance healthy. Default 2. */
   readonly healthyAfter?: number
+  /**
+   * Flap damping. After more than `changesMax` health changes within `window`, an instance stays unhealthy
+   * until a whole window passes without one.
+   */
   readonly flap?: FlapOptions
 }
 
-/** Damping: more than `changesMax` changes of the verdict within `window` hold the instance at `unhealthy` until a whole window was quiet. */
+/**
+ * Flap damping. After more than `changesMax` health changes within `window`, an instance stays unhealthy
+ * until a whole window passes without one.
+ */
 export interface FlapOptions {
-  /** Default 4. */
+  /** The number of health changes allowed within `window`. Default: 4. */
   readonly changesMax?: number
-  /** Default 60 s. */
+  /** The period over which health changes are counted. Default: `'60s'`. */
   readonly window?: Duration
 }
 
-/** The registrar's own look at itself. */
+/** A health check that runs as a function in the registering process. */
 export interface FunctionCheck extends CheckSchedule {
   /** Healthy: resolves with nothing or true. Unhealthy: resolves with false, throws, or takes longer than `timeout`. */
   readonly run: (signal: AbortSignal) => unknown
@@ -32,23 +39,23 @@ export type CheckRunner = 'self' | 'cluster'
 
 interface ActiveCheckOptions extends CheckSchedule {
   /**
-   * `'self'` (default): the process that registers, which says nothing of a process that hangs. `'cluster'`: the nodes of an Althing cluster, one of them at a time
-   * (`CheckDuty`), so that a process that hangs is found out.
+   * Who runs the check: the registering process (`'self'`, the default) or a cluster node (`'cluster'`),
+   * which also detects a hung process.
    */
   readonly by?: CheckRunner
-  /** By the cluster only: an instance that has been unhealthy for so long is removed. Default: never. */
+  /** Removes an instance that has been unhealthy for this long. Requires `by: 'cluster'`. Default: never. */
   readonly removeAfter?: Duration
 }
 
 export interface HttpCheck extends ActiveCheckOptions {
-  /** URL for a GET, without user and password. A redirect is not followed: it is an answer. */
+  /** The URL to request with GET, without credentials. Redirects are not followed. */
   readonly http: string
-  /** One status, or the first and the last of a row. Default 200..299. */
+  /** The healthy HTTP status, or an inclusive range. Default: `[200, 299]`. */
   readonly expectStatus?: number | readonly [number, number]
 }
 
 export interface TcpCheck extends ActiveCheckOptions {
-  /** `host:port` that must take a connection. */
+  /** The `host:port` that must accept a TCP connection. */
   readonly tcp: string
 }
 
@@ -74,9 +81,9 @@ export interface CheckSpec extends CheckTiming {
   readonly kind: 'http' | 'tcp' | 'script'
   /** The URL, the address, or the program. */
   readonly target: string
-  /** Of a script. */
+  /** The arguments of a script check. */
   readonly args?: readonly string[]
-  /** Of HTTP: the first and the last status that are healthy. */
+  /** The inclusive range of statuses that pass an HTTP check. */
   readonly expectStatus?: readonly [number, number]
   readonly by: CheckRunner
   readonly removeAfterMs?: number

@@ -2,47 +2,52 @@ import type { Duration } from '../../core/base/duration.ts'
 import type { CheckSpec, HealthCheck } from './check-types.ts'
 import type { MaybeStale } from '../../core/block/last-known.ts'
 
-/** Where an instance stands in its life. `draining`: it still serves what it has, and must be given nothing new. */
+/**
+ * An instance's lifecycle state. A `draining` instance finishes its current work and should get no new
+ * requests.
+ */
 export type InstanceState = 'up' | 'draining'
 
-/** `unknown` until the first verdict of a registration that brought a check; without a check always `healthy`. */
+/**
+ * An instance's health. It is `unknown` until its check first decides, and always `healthy` without a check.
+ */
 export type HealthState = 'healthy' | 'unhealthy' | 'unknown'
 
 /** One run of a check, or one report. */
 export interface HealthResult {
   readonly ok: boolean
-  /** Wall time of the instance's machine, milliseconds since 1970: for people, never for a decision. */
+  /** When the result was recorded, in milliseconds since the Unix epoch. For display only. */
   readonly atMs: number
-  /** What was seen, at most 256 characters. */
+  /** Details of the result, such as an error message, up to 256 characters. */
   readonly note?: string
 }
 
 export interface InstanceHealth {
   readonly state: HealthState
-  /** The verdict changed too often of late: the instance is held at `unhealthy` until it has been quiet. */
+  /** True if the health changed too often recently. The instance stays `unhealthy` until it stabilises. */
   readonly flapping: boolean
-  /** The last results, newest first, at most 8, as of the last change of the verdict. */
+  /** Up to 8 check results, newest first, as of the last health change. */
   readonly results: readonly HealthResult[]
 }
 
 /** One instance of a service, as the others see it. */
 export interface ServiceInstance {
   readonly service: string
-  /** Unique within the service. */
+  /** The instance's id, unique within its service. */
   readonly id: string
   /** `host:port`, as registered. */
   readonly address: string
-  /** Default `''`. */
+  /** The instance's zone, such as a rack or data centre. Default: `''`. */
   readonly zone: string
-  /** Default `''`. */
+  /** The application version that the instance runs. Default: `''`. */
   readonly version: string
-  /** 0..10000, default 100. 0 means: send nothing. */
+  /** The load-balancing weight, from 0 (no traffic) to 10,000. Default: 100. */
   readonly weight: number
-  /** At most 64 entries. */
+  /** Application-defined metadata, up to 64 entries. */
   readonly metadata: Readonly<Record<string, string>>
   readonly state: InstanceState
   readonly health: InstanceHealth
-  /** The active check; absent where a function, or nothing, checks. */
+  /** The HTTP, TCP or script check. Absent if the instance has a function check or none. */
   readonly check?: CheckSpec
   /** `'process'`: it registered itself. `'api'`: it was registered over HTTP, by a script or a program in another language. */
   readonly registrar: 'process' | 'api'
@@ -60,25 +65,32 @@ export function isEligible(instance: ServiceInstance): boolean {
 }
 
 export interface RegisterOptions {
-  /** 1..128 characters of `A-Z a-z 0-9 . _ -`. */
+  /** The service name, 1 to 128 characters of `A-Z a-z 0-9 . _ -`. */
   readonly service: string
-  /** Same form as `service`. Default: drawn at random. A live registration with the same id rejects with `conflict`. */
+  /**
+   * The instance id, in the same format as `service`. An id in use fails with `conflict` unless `takeOver` is
+   * set. Default: random.
+   */
   readonly id?: string
   /** `host:port`, with an IPv6 host in brackets. */
   readonly address: string
+  /** The instance's zone, such as a rack or data centre. Default: `''`. */
   readonly zone?: string
+  /** The application version that the instance runs. Default: `''`. */
   readonly version?: string
+  /** The load-balancing weight, from 0 (no traffic) to 10,000. Default: 100. */
   readonly weight?: number
+  /** Application-defined metadata, up to 64 entries. */
   readonly metadata?: Readonly<Record<string, string>>
-  /** After the instance's death it is in the live sets for at most this long. Default 15 s. */
+  /** How long the instance stays listed after its process dies. Default: `'15s'`. */
   readonly ttl?: Duration
-  /** Default: none; the instance is healthy as long as it is registered. */
+  /** The health check. Without one, the instance counts as healthy while it is registered. */
   readonly check?: HealthCheck
-  /** Replace a live registration of the same id, which is then lost: for a fixed id after a restart. Default false. */
+  /** Replaces a live registration with the same id, as when restarting with a fixed id. Default: false. */
   readonly takeOver?: boolean
   /** Register again, under a new lease, when the registration was lost. Default true. */
   readonly reregister?: boolean
-  /** For the registration call itself. */
+  /** Aborts the call. */
   readonly signal?: AbortSignal
 }
 
@@ -86,19 +98,24 @@ export type InstanceUpdate = Partial<
   Pick<RegisterOptions, 'address' | 'zone' | 'version' | 'weight' | 'metadata'>
 >
 
-/** An own entry in the registry, kept alive until `deregister`. */
+/** This process's entry in the service registry, renewed automatically until `deregister()`. */
 export interface Registration {
   readonly service: string
   readonly id: string
   /** The entry as last written. */
   readonly instance: ServiceInstance
-  /** Computed at each reading: the entry is surely in the store now. False between a loss and the next registration. */
+  /**
+   * Whether the entry is certain to be in the registry now. False from a lost lease until re-registration.
+   */
   readonly isRegistered: boolean
   /** Fires with `lost` when the entry was lost and is not registered again: `reregister` is false, or another took the id over. */
   readonly lost: AbortSignal
-  /** Changes what is given. */
+  /** Updates the given fields of the registration, and keeps the others. */
   update(changes: InstanceUpdate): Promise<void>
-  /** A health result from elsewhere than the check function; counts like one run of it. */
+  /**
+   * Reports a health result, which counts as one run of the check.
+   * @throws `conflict` if the cluster checks this instance.
+   */
   reportHealth(ok: boolean, note?: string): Promise<void>
   /** Marks the instance as draining. Idempotent. */
   drain(): Promise<void>
@@ -111,43 +128,52 @@ export interface Registration {
 export interface LiveSetState {
   /** Ordered by id. */
   readonly instances: readonly ServiceInstance[]
-  /** The store has not been heard from for longer than `staleAfter`; this is the last that was known. */
+  /** True if the store has been unreachable for longer than `staleAfter`, so the data may be outdated. */
   readonly stale: boolean
   /** The store revision that the set reflects. */
   readonly revision: number
 }
 
 export interface WatchServiceOptions {
+  /** Stops watching when aborted. */
   readonly signal?: AbortSignal
-  /** Silence of the store after which the set is marked stale. Default 10 s. */
+  /** How long the store may be unreachable before the data is marked stale. Default: `'10s'`. */
   readonly staleAfter?: Duration
 }
 
-/** Follows a service until closed. Never forgets what it knows because the store cannot be reached. */
+/** A live list of a service's instances. It keeps its last state while the store is unreachable. */
 export interface LiveSet {
   readonly service: string
-  /** Before the first answer of the store: no instances, stale, revision 0. */
+  /** The latest known instances. Before the first load, the list is empty and stale, at revision 0. */
   readonly current: LiveSetState
   /** Resolves once the set has been read for the first time, from one replica if there is no quorum; rejects with `closed` when it is closed before. */
   readonly ready: Promise<void>
-  /** The state now, then each later one. A slow reader skips to the newest: nothing is queued. Ends on `close`. */
+  /**
+   * Yields the current state and then each change, until `close()`. A slow consumer skips to the latest
+   * state.
+   */
   readonly changes: AsyncIterable<LiveSetState>
-  /** Calls `listener` at once with the state and again with each later one, synchronously. Returns the way to stop. */
+  /**
+   * Calls `listener` synchronously with the current state, if any, and after each change. Returns a function
+   * that unsubscribes.
+   */
   subscribe(listener: (state: LiveSetState) => void): () => void
-  /** Idempotent. */
+  /** Stops watching the service. Safe to call more than once. */
   close(): void
 }
 
-/** What `new Discovery({ store, world })` gives. */
+/** Registers and finds service instances. `althing.discovery` implements this interface. */
 export interface ServiceDirectory {
+  /** Registers an instance, and renews it until it is deregistered. */
   register(options: RegisterOptions): Promise<Registration>
-  /** The instances now, read from the store, whatever their state and health. Ordered by id. */
+  /** Lists a service's instances by id, including draining and unhealthy ones. */
   instances(
     service: string,
     options?: { readonly signal?: AbortSignal },
   ): Promise<readonly ServiceInstance[] & MaybeStale>
-  /** Names of the services that have an instance. Sorted. */
+  /** Lists the names of all services that have an instance, sorted. */
   services(options?: { readonly signal?: AbortSignal }): Promise<readonly string[] & MaybeStale>
+  /** Returns a live list of a service's instances. Close it when you are done. */
   watch(service: string, options?: WatchServiceOptions): LiveSet
   /** Closes the live sets and deregisters all registrations made here. Idempotent. */
   close(): Promise<void>

@@ -235,7 +235,7 @@ describe('discovery', () => {
       await eventually(world, async () =>
         expect(await health()).toMatchObject({
           state: 'unhealthy',
-          results: [{ note: 'no result within 500 ms' }, {}, {}, {}, {}, {}, {}, {}],
+          results: [{ note: 'the health check gave no result within 500 ms' }, {}, {}, {}, {}, {}, {}, {}],
         }),
       )
     })

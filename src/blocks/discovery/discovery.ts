@@ -33,6 +33,7 @@ import { assertBalancerOptions, type BalancerOptions, ServiceBalancer } from './
 import { SharedLeases } from './shared-leases.ts'
 import { type MaybeStale, readOrLastKnown } from '../../core/block/last-known.ts'
 
+/** The guarantees that this block requires from the storage engine. */
 export const discoveryRequirements: Requirements = {
   recipe: 'discovery',
   needs: ['linearizable', 'lease-survives-failover', 'fencing', 'watch-resume'],
@@ -42,7 +43,9 @@ export const discoveryDefaults = { staleAfter: '10s' } as const
 
 export type DiscoveryOptions = ServiceOptions
 
-/** Who serves what, and where: a registry of instances under leases, and live copies of it that outlast an outage of the store. */
+/**
+ * Service discovery: a registry of leased instances, with live lists that stay usable during a store outage.
+ */
 export class Discovery extends Service implements ServiceDirectory {
   readonly #leases: SharedLeases
 
@@ -52,6 +55,17 @@ export class Discovery extends Service implements ServiceDirectory {
     this.#leases = new SharedLeases({ store, world, keeper })
   }
 
+  /**
+   * Registers an instance, and renews it until it is deregistered.
+   * @throws `conflict` if the id is in use and `takeOver` is not set, or `invalid-argument` for an invalid
+   * option.
+   *
+   * @example
+   * ```ts
+   * const registration = await althing.discovery.register({ service: 'orders', address: '10.0.0.5:8080' })
+   * await registration.deregister({ drainFor: '5s' })
+   * ```
+   */
   async register(options: RegisterOptions): Promise<Registration & { close(): Promise<void> }> {
     this.assertOpen()
     warnOfUnknownOptions(options, [
@@ -103,6 +117,7 @@ export class Discovery extends Service implements ServiceDirectory {
     return registration
   }
 
+  /** Lists a service's instances by id, including draining and unhealthy ones. */
   async instances(
     service: string,
     options: { readonly signal?: AbortSignal } = {},
@@ -118,6 +133,7 @@ export class Discovery extends Service implements ServiceDirectory {
     )
   }
 
+  /** Lists the names of all services that have an instance, sorted. */
   async services(options: { readonly signal?: AbortSignal } = {}): Promise<readonly string[] & MaybeStale> {
     const range = { ...prefixRange(servicesPrefix), keysOnly: true }
     this.assertOpen()
@@ -131,6 +147,15 @@ export class Discovery extends Service implements ServiceDirectory {
     )
   }
 
+  /**
+   * Returns a live list of a service's instances. Close it when you are done.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.discovery.watch('orders')
+   * orders.subscribe(({ instances }) => console.log(instances.map(({ address }) => address)))
+   * ```
+   */
   watch(service: string, options: WatchServiceOptions = {}): LiveSet & AsyncDisposable {
     this.assertOpen()
     const staleAfterMs = durationArgument(
@@ -157,8 +182,16 @@ export class Discovery extends Service implements ServiceDirectory {
   }
 
   /**
-   * Chooses among the instances of a service, by a live set of its own; close it when done. Resolves when the set has been read. Rejects with
-   * `invalid-argument` and `aborted`.
+   * Creates a client-side load balancer, and resolves once the instances have loaded. Close it when you are
+   * done.
+   * @throws `invalid-argument` for an invalid option, or `aborted` if the signal aborts.
+   *
+   * @example
+   * ```ts
+   * const balancer = await althing.discovery.balancer('orders')
+   * const picked = balancer.pick()
+   * await fetch(`http://${picked.instance.address}/orders`).then(() => picked.done(), () => picked.failed())
+   * ```
    */
   async balancer(
     service: string,

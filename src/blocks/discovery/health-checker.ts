@@ -50,7 +50,11 @@ async function runOnce(
   const { timeoutMs } = timing
   const limit = new WaitLimit()
     .endWith(signal)
-    .endAfter(world, timeoutMs, () => new AlthingError('timeout', `no result within ${timeoutMs} ms`))
+    .endAfter(
+      world,
+      timeoutMs,
+      () => new AlthingError('timeout', `the health check gave no result within ${timeoutMs} ms`),
+    )
   try {
     const running = (async () => await run(limit.signal))()
     const result = await untilAborted(running, limit.signal, (ended) => ended.reason)

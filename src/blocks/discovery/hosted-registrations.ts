@@ -16,7 +16,10 @@ import {
   instanceOf,
 } from './instance-entry.ts'
 
-/** Where an instance is registered that cannot hold a lease itself: a script, or a program in another language. */
+/**
+ * Identifies an instance that is registered through a node, such as by a script or a client in another
+ * language.
+ */
 export interface HostedPlace {
   readonly service: string
   readonly id: string
@@ -25,17 +28,20 @@ export interface HostedPlace {
 export interface HostOptions
   extends HostedPlace,
     Pick<RegisterOptions, 'address' | 'zone' | 'version' | 'weight' | 'metadata' | 'takeOver'> {
-  /** Without a renewal within this time the instance is gone. Absent: it stays until it is removed, and a check must say how it is. */
+  /**
+   * Removes the instance unless it is renewed within this time. If omitted, it never expires and `check` is
+   * required.
+   */
   readonly ttl?: Duration
-  /** Run by the cluster, whatever its `by` says. */
+  /** The health check. The cluster always runs it, regardless of `by`. */
   readonly check?: ActiveCheck
 }
 
 const attemptsMax = 5
 
 /**
- * The registrations that others make for themselves through a node: each renewed by its owner within its own ttl, or checked by the cluster, or both. Every call
- * stands for itself, on any node.
+ * Manages registrations for clients that cannot hold a lease. They renew within a TTL, are checked by the
+ * cluster, or both. Any node can serve any call.
  */
 export class HostedRegistrations {
   readonly #store: Store
@@ -47,8 +53,8 @@ export class HostedRegistrations {
   }
 
   /**
-   * Registers, or changes what it was registered with: the same call again renews. An instance that stays the same keeps its health. Rejects with `conflict` when a process holds
-   * the id itself and `takeOver` is not given.
+   * Registers or updates an instance. Repeating the call renews it and keeps its health.
+   * @throws `conflict` if a process has registered the id itself and `takeOver` is not set.
    */
   async register(options: HostOptions, call: CallOptions = {}): Promise<ServiceInstance> {
     const { ttl, check } = options
@@ -56,7 +62,7 @@ export class HostedRegistrations {
       throw invalidArgument(
         'ttl',
         ttl,
-        'given, unless a check is: nothing else would tell that the instance is gone',
+        'set unless there is a check, so that a dead instance can be detected',
       )
     }
     const ttlMs = ttl === undefined ? undefined : leaseTtlMs('ttl', ttl)
@@ -85,25 +91,35 @@ export class HostedRegistrations {
       const written = await this.#write(key, former?.kv, entry, lease, call)
       if (written !== undefined) return instanceOf(options.service, options.id, entry, written)
     }
-    throw new AlthingError('conflict', `${options.service}/${options.id} is being changed by others`, {
-      outcome: 'none',
-      retryable: true,
-    })
+    throw new AlthingError(
+      'conflict',
+      `${options.service}/${options.id} is being changed by another client; try again`,
+      {
+        outcome: 'none',
+        retryable: true,
+      },
+    )
   }
 
-  /** Starts the ttl anew. Rejects with `not-found` when the instance is not registered (any more): register it again. */
+  /**
+   * Restarts the instance's TTL.
+   * @throws `not-found` if it is no longer registered. Register it again.
+   */
   async renew(place: HostedPlace, call: CallOptions = {}): Promise<{ readonly ttlMs: number | undefined }> {
     const { kv } = await this.#own(place, call)
     if (kv.lease === 0) return { ttlMs: undefined }
     return { ttlMs: (await this.#store.keepLeaseAlive(kv.lease, call)).ttlMs }
   }
 
-  /** The owner's word on its own health, where the cluster does not check it: it counts at once. */
+  /**
+   * Sets the instance's health immediately.
+   * @throws `conflict` if the cluster checks this instance.
+   */
   async report(place: HostedPlace, ok: boolean, note?: string, call: CallOptions = {}): Promise<void> {
     const text = shortText('note', note, 256)
     await this.#change(place, call, (entry) => {
       if (entry.check !== undefined) {
-        throw refusal('conflict', 'the cluster checks this instance: its health is not for it to report')
+        throw refusal('conflict', 'the cluster checks this instance, so it cannot report its own health')
       }
       const result = { ok, atMs: this.#world.clock.wallMs(), note: text }
       const results = [result, ...entry.health.results].slice(0, 8)
@@ -111,11 +127,15 @@ export class HostedRegistrations {
     })
   }
 
+  /** Marks the instance as draining, so that it gets no new requests. */
   async drain(place: HostedPlace, call: CallOptions = {}): Promise<void> {
     await this.#change(place, call, (entry) => ({ ...entry, state: 'draining' }))
   }
 
-  /** Whether it was there. Rejects with `conflict` for an instance that a process holds itself. */
+  /**
+   * Removes the instance, and returns whether it was registered.
+   * @throws `conflict` if a process has registered it itself.
+   */
   async deregister(place: HostedPlace, call: CallOptions = {}): Promise<boolean> {
     const key = instanceKey(place.service, place.id)
     const former = await this.#find(key, call)
@@ -152,10 +172,14 @@ export class HostedRegistrations {
       )
       if (reply.succeeded) return
     }
-    throw new AlthingError('conflict', `${place.service}/${place.id} is being changed by others`, {
-      outcome: 'none',
-      retryable: true,
-    })
+    throw new AlthingError(
+      'conflict',
+      `${place.service}/${place.id} is being changed by another client; try again`,
+      {
+        outcome: 'none',
+        retryable: true,
+      },
+    )
   }
 
   async #own(place: HostedPlace, call: CallOptions): Promise<{ kv: KeyValue; entry: InstanceEntry }> {
@@ -181,10 +205,14 @@ export class HostedRegistrations {
     former: InstanceEntry | undefined,
   ): void {
     if (former === undefined || former.registrar === 'api' || takeOver) return
-    throw refusal('conflict', `${service}/${id} was registered by a process, which keeps it itself`, {
-      service,
-      id,
-    })
+    throw refusal(
+      'conflict',
+      `${service}/${id} was registered by a process, and only that process can change it`,
+      {
+        service,
+        id,
+      },
+    )
   }
 
   /** `undefined` when the entry has changed meanwhile. */
@@ -218,7 +246,7 @@ export class HostedRegistrations {
   #dropLease(lease: LeaseId): void {
     if (lease === 0) return
     this.#store.revokeLease(lease).catch((error: unknown) => {
-      this.#world.logger.log('debug', 'a lease that nobody wants ends by itself', {
+      this.#world.logger.log('debug', 'could not revoke an unused lease; it will expire', {
         lease,
         error: String(error),
       })

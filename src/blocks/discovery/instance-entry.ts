@@ -137,7 +137,7 @@ function checkMetadata(metadata: Readonly<Record<string, string>>): void {
   throw invalidArgument(
     'metadata',
     metadata,
-    `at most ${metadataEntriesMax} texts with ${metadataCharsMax} characters in all`,
+    `at most ${metadataEntriesMax} strings with ${metadataCharsMax} characters in total`,
   )
 }
 

@@ -51,7 +51,7 @@ export class InstanceList {
   #decode(kv: Parameters<typeof decodeInstance>[0]): ServiceInstance | undefined {
     const instance = decodeInstance(kv)
     if (instance === undefined) {
-      this.#logger.log('warn', 'an entry of the registry cannot be read', { key: kv.key })
+      this.#logger.log('warn', 'ignoring a malformed entry in the service registry', { key: kv.key })
     }
     return instance
   }

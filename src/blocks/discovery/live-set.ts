@@ -56,12 +56,19 @@ export class WatchedLiveSet implements LiveSet {
       onLastKnown: (state) => show(state, true),
     })
     following.then(
-      () => ready.reject(new AlthingError('closed', 'the live set was closed before it was read')),
+      () =>
+        ready.reject(
+          new AlthingError('closed', 'the service watch was closed before it had loaded the instances'),
+        ),
       (error: unknown) => {
-        options.world.logger.log('error', 'a live set cannot follow its service any more', {
-          service: options.service,
-          error: String(error),
-        })
+        options.world.logger.log(
+          'error',
+          'stopped watching a service after an error; its instance list is no longer updated',
+          {
+            service: options.service,
+            error: String(error),
+          },
+        )
         ready.reject(error)
         this.#markStale()
         if (isAlthingError(error, 'closed')) this.#states.end()

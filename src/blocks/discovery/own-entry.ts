@@ -67,7 +67,7 @@ export class OwnEntry {
       } catch (error) {
         const fields = { service, id, error: String(error) }
         if (failures++ === 0)
-          world.logger.log('warn', 'what changed of an instance could not be told yet', fields)
+          world.logger.log('warn', 'could not yet write an instance update to the service registry', fields)
         await pause(world, retryMs, signal)
       }
     }

@@ -118,7 +118,7 @@ export class RegistrationHandle implements Registration {
   async reportHealth(ok: boolean, note?: string): Promise<void> {
     this.#assertOpen()
     if (this.#entry.wanted.check?.by === 'cluster') {
-      throw refusal('conflict', 'the cluster checks this instance: its health is not for it to report')
+      throw refusal('conflict', 'the cluster checks this instance, so it cannot report its own health')
     }
     this.#recordHealth(ok, shortText('note', note, 256))
     await this.#entry.sync()
@@ -199,7 +199,7 @@ export class RegistrationHandle implements Registration {
         if (isAlthingError(error) && ['conflict', 'closed', 'invalid-argument'].includes(error.code)) {
           return this.#end(error)
         }
-        await loopFailed(world, this.#ending.signal, 'could not register again', error, {
+        await loopFailed(world, this.#ending.signal, 'could not re-register a service instance', error, {
           service: this.service,
         })
         // All instances lose the store at the same time, and must not all come back at the same time.

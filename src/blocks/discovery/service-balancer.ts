@@ -14,7 +14,7 @@ import { isEligible, type LiveSet, type ServiceInstance } from './discovery-type
 import { LatencyAverages } from './latency-averages.ts'
 import { OutlierEjection } from './outlier-ejection.ts'
 
-/** How the balancer of a service chooses, and what each is called among the policies that it shares with the gateway. */
+/** Maps each balancing policy to the gateway's name for the same algorithm. */
 const policies = {
   'round-robin': 'round-robin',
   weighted: 'round-robin',
@@ -27,35 +27,56 @@ const policies = {
 } as const satisfies Readonly<Record<string, BalancerName>>
 
 /**
- * `round-robin`: each in turn, whatever its weight. `weighted`: smooth weighted round robin, as in nginx. `random`: by weight. `least-connections`: the fewest picks under way
- * for its weight. `power-of-two`: the less loaded of two drawn at random. `consistent-hash`: by key, with bounded loads. `ip-hash`: the same, with the client's address as the key. `least-latency`: of two drawn at
- * random the one that should be done first, by how long its picks took of late and how many are under way.
+ * How a load balancer picks an instance:
+ * - `round-robin`: each in turn, ignoring weights.
+ * - `weighted`: smooth weighted round robin, as in nginx.
+ * - `random`: at random, by weight.
+ * - `least-connections`: the fewest calls in flight relative to weight.
+ * - `power-of-two`: the less loaded of two random instances.
+ * - `consistent-hash`: by key, with bounded loads.
+ * - `ip-hash`: the same, with the client's address as the key.
+ * - `least-latency`: the faster of two random instances, by recent latency and calls in flight.
  */
 export type BalancingPolicy = keyof typeof policies
 
 export interface BalancerOptions {
-  /** Default `'power-of-two'`. */
+  /** The load-balancing algorithm. Default: `'power-of-two'`. */
   readonly policy?: BalancingPolicy
-  /** Instances of this zone are preferred while enough of them can be used ({@link BalancerOptions.zoneShareMin}). Default: none is. */
+  /**
+   * Prefers instances in this zone while enough of them are usable (see `zoneShareMin`). Default: no
+   * preference.
+   */
   readonly zone?: string
-  /** Picks spill over to all zones when a smaller share of the zone's instances can be used: 0..1. Default 0.5. */
+  /**
+   * Traffic spills over to all zones when the usable fraction of the preferred zone falls below this.
+   * Default: 0.5.
+   */
   readonly zoneShareMin?: number
-  /** Only instances of this version, or of those for which the function says yes. Default: of any. */
+  /** Picks only instances whose version equals this string or passes this test. Default: any version. */
   readonly version?: string | ((version: string) => boolean)
-  /** Picks under way on one instance; past it the instance is no candidate. Default: no bound. */
+  /** The maximum number of calls in flight per instance. Full instances are skipped. Default: unlimited. */
   readonly picksPerInstanceMax?: number
-  /** `consistent-hash`: no instance has more than this multiple of its share of the picks under way (> 1). Default 1.25. */
+  /**
+   * With `consistent-hash`, caps an instance's load at this multiple of its fair share. Must exceed 1.
+   * Default: 1.25.
+   */
   readonly loadFactor?: number
-  /** Failures in a row after which an instance is left alone for a while; `failed` with `isRefused` does so at once. Default 5. */
+  /** The number of consecutive failures after which an instance is temporarily ejected. Default: 5. */
   readonly failuresMax?: number
 }
 
-/** One choice. Tell what came of it: load and ejection count on it. */
+/**
+ * A picked instance. Call `done()` or `failed()` afterwards, so that the balancer can track load and
+ * failures.
+ */
 export interface Picked {
   readonly instance: ServiceInstance
-  /** What was asked of the instance is over, and well. Idempotent; the first of `done` and `failed` counts. */
+  /** Reports that the call succeeded. Only the first `done()` or `failed()` counts. */
   done(): void
-  /** It has failed through the instance's fault. `isRefused`: it could not be reached at all. `isShed`: it is only overloaded, and is not ejected. */
+  /**
+   * Reports that the instance failed the call. `isRefused` (unreachable) ejects it at once; `isShed`
+   * (overloaded) does not eject it.
+   */
   failed(cause?: string, options?: { readonly isRefused?: boolean; readonly isShed?: boolean }): void
 }
 
@@ -69,8 +90,8 @@ interface Candidate extends WeightedCandidate {
 const ejectionDefaults = { failuresMax: 5, ejectMs: 5_000, ejectMsMax: 60_000, shareMax: 0.5 } as const
 
 /**
- * Chooses among the instances of a service, in the process that calls them. It goes on with the last set that is known while the store cannot be reached. Made by
- * `Discovery.balancer`.
+ * A client-side load balancer, created by `discovery.balancer()`. It uses the last known instances while the
+ * store is unreachable.
  */
 export class ServiceBalancer {
   readonly service: string
@@ -109,7 +130,7 @@ export class ServiceBalancer {
     liveSet.subscribe(({ instances }) => this.#take(instances))
   }
 
-  /** The set that is chosen from is the last known one, and the store has been silent. */
+  /** True if the store is unreachable, so the instance list may be outdated. */
   get isStale(): boolean {
     return this.#liveSet.current.stale
   }
@@ -120,8 +141,10 @@ export class ServiceBalancer {
   }
 
   /**
-   * An instance for new work; with `consistent-hash` and `ip-hash` the one of `key` (default: a random one). Throws `unavailable` (nothing was done) when none is there, or all are full: `details.instances` is
-   * how many the service has. `tried`: ids of instances that are picked only when there is no other, since they have just failed at this work.
+   * Picks an instance. The hash policies use `key` (default: random). Instances whose ids are in `tried` are
+   * a last resort.
+   * @throws `unavailable` if no instance is usable or all are full. `details.instances` is the number
+   * registered.
    */
   pick(key?: string, tried?: ReadonlySet<string>): Picked {
     if (this.#liveSet.isClosed === true)
@@ -138,7 +161,9 @@ export class ServiceBalancer {
     return this.#pickOf(chosen)
   }
 
-  /** Idempotent. Picks under way may still be ended. */
+  /**
+   * Stops watching the service. Calls in flight can still report their result. Safe to call more than once.
+   */
   close(): void {
     this.#liveSet.close()
   }
@@ -241,7 +266,7 @@ export class ServiceBalancer {
         ? 'it has none'
         : this.#all.length === 0
           ? 'none is up, healthy, of the version asked for and of a weight above 0'
-          : 'all have as many picks under way as they may (picksPerInstanceMax)'
+          : 'all are at their limit of calls in flight (picksPerInstanceMax)'
     return refusal('unavailable', `no instance of service "${this.service}" can be picked: ${why}`, {
       instances: instances.length,
       stale,

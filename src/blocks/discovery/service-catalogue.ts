@@ -62,7 +62,7 @@ export class ServiceCatalogue {
       },
     }).catch((error: unknown) => {
       if (this.#closing.signal.aborted) return
-      world.logger.log('error', 'the registry of services cannot be followed any more', {
+      world.logger.log('error', 'stopped watching the service registry after an error', {
         error: String(error),
       })
     })

@@ -72,12 +72,10 @@ export const service = z.object({ name: z.string(), instances: z.array(instance)
 export const knownService = service
   .extend({
     revision: whole,
-    stale: z
-      .boolean()
-      .describe('the node has no quorum, or has not heard from it: this is the last that it knew'),
+    stale: z.boolean().describe('true if the node cannot reach a quorum and returns its last known state'),
     ageMs: z
       .number()
-      .describe('since the node heard from the cluster last; 0 when the answer is of the cluster'),
+      .describe('milliseconds since the node last heard from the cluster; 0 if the response is current'),
   })
   .meta({ id: 'KnownService' })
 
@@ -96,19 +94,21 @@ export const filterFields = {
 const readFields = { ...filterFields, consistency: consistencyField, timeout: timeoutField }
 
 const place = {
-  name: z.string().min(1).describe('of the service'),
-  id: z.string().min(1).describe('of the instance, unique within the service'),
+  name: z.string().min(1).describe('name of the service'),
+  id: z.string().min(1).describe('id of the instance, unique within the service'),
 }
 
 const schedule = {
-  interval: durationField.optional().describe("default '5s'"),
-  timeout: durationField.optional().describe("default '2s'"),
-  unhealthyAfter: whole.optional().describe('failures in a row; default 3'),
-  healthyAfter: whole.optional().describe('successes in a row; default 2'),
+  interval: durationField.optional().describe("time between health checks (default '5s')"),
+  timeout: durationField.optional().describe("timeout of each health check (default '2s')"),
+  unhealthyAfter: whole
+    .optional()
+    .describe('consecutive failures that mark the instance unhealthy (default 3)'),
+  healthyAfter: whole.optional().describe('consecutive successes that mark the instance healthy (default 2)'),
   flap: z.strictObject({ changesMax: whole.optional(), window: durationField.optional() }).optional(),
   removeAfter: durationField
     .optional()
-    .describe('an instance that has been unhealthy for so long is removed'),
+    .describe('remove the instance after it has been unhealthy for this long'),
 }
 
 const checkBody = z
@@ -121,7 +121,7 @@ const checkBody = z
     z.strictObject({ tcp: z.string(), ...schedule }),
     z.strictObject({ script: z.tuple([z.string()], z.string()), ...schedule }),
   ])
-  .describe('run by one of the nodes, wherever the instance is')
+  .describe('health check that a cluster node runs against the instance')
 
 const registration = {
   ...place,
@@ -132,7 +132,7 @@ const registration = {
   metadata: z.record(z.string(), z.string()).optional(),
   ttl: durationField
     .optional()
-    .describe('without a renewal within this time the instance is gone; needed unless there is a check'),
+    .describe('remove the instance if it is not renewed within this time; required unless there is a check'),
   check: checkBody.optional(),
   takeOver: z.boolean().optional().describe('replace an instance that a process has registered itself'),
 }
@@ -156,7 +156,7 @@ export const operations = {
   list: read({
     http: 'GET /services',
     id: 'listServices',
-    summary: 'Every service that has instances',
+    summary: 'list all services that have instances',
     description:
       'When the node has no quorum it answers with what it knew last, and the header `X-Althing-Stale-Ms` says how long ago that was.',
     input: readFields,
@@ -172,7 +172,7 @@ export const operations = {
   get: read({
     http: 'GET /services/{name}',
     id: 'getService',
-    summary: 'The instances of a service that can be used now',
+    summary: 'list the usable instances of a service',
     description:
       'When the node has no quorum it answers with what it knew last: `stale` is true then, and `ageMs` says how long ago that was. `not-found` when the service has no instance at all.',
     input: { name: place.name, ...readFields },
@@ -189,15 +189,18 @@ export const operations = {
     ...ofInstance,
     http: 'PUT /services/{name}/{id}',
     id: 'registerInstance',
-    summary: 'Registers an instance, or changes it; the same request again renews it',
-    description: 'A check that runs a program is taken only by a node that was started with --checks all.',
+    summary: 'register or update an instance; repeating the request renews it',
+    description: 'Only a node started with --checks all accepts script checks.',
     input: registration,
     bytesMax: 32 * 1_024,
     answer: instance,
     show: (_, { name, id, address }) => textLines([`registered ${name}/${id} at ${address}`]),
     run: async ({ hosted, allowsScripts }, { name: service, ...given }, call) => {
       if (given.check !== undefined && 'script' in given.check && allowsScripts !== true)
-        throw refusal('permission-denied', 'this node runs no programs as checks (--checks all)')
+        throw refusal(
+          'permission-denied',
+          'script checks are disabled on this node; start it with --checks all',
+        )
       return await hosted.register({ ...given, service }, call)
     },
   }),
@@ -205,7 +208,7 @@ export const operations = {
     ...ofInstance,
     http: 'POST /services/{name}/{id}/renew',
     id: 'renewInstance',
-    summary: "Starts the instance's ttl anew; `not-found` when it has ended: register again",
+    summary: 'renew the TTL of an instance; if this fails with `not-found`, register it again',
     answer: z.object({ ttlMs: z.number().nullable() }),
     show: (_, { name, id }) => `renewed ${name}/${id}\n`,
     run: async ({ hosted }, { name: service, id }, call) => ({
@@ -216,7 +219,7 @@ export const operations = {
     ...ofInstance,
     http: 'POST /services/{name}/{id}/health',
     id: 'reportInstance',
-    summary: 'What the instance says of its own health; `conflict` where the cluster checks it',
+    summary: 'report the health of an instance; fails with `conflict` if the cluster checks it',
     input: { ...place, ok: flagField, note: z.string().max(256).optional() },
     bytesMax: 0,
     run: ({ hosted }, { name: service, id, ok, note }, call) =>
@@ -226,7 +229,7 @@ export const operations = {
     ...ofInstance,
     http: 'POST /services/{name}/{id}/drain',
     id: 'drainInstance',
-    summary: 'Marks the instance as draining: nothing new is sent to it; registering again ends it',
+    summary: 'stop sending new requests to an instance, until it registers again',
     show: (_, { name, id }) => `${name}/${id} is draining\n`,
     run: ({ hosted }, { name: service, id }, call) => hosted.drain({ service, id }, call).then(() => ({})),
   }),
@@ -234,7 +237,7 @@ export const operations = {
     ...ofInstance,
     http: 'DELETE /services/{name}/{id}',
     id: 'deregisterInstance',
-    summary: 'Removes an instance that was registered here',
+    summary: 'remove an instance that was registered through this API',
     answer: z.object({ removed: z.boolean() }),
     show: ({ removed }, { name, id }) =>
       removed ? `removed ${name}/${id}\n` : `${name}/${id} was not registered\n`,

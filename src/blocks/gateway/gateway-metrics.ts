@@ -4,12 +4,12 @@ import type { MoveCause } from './balancing/gateway-policy.ts'
 import { replyTimeBounds, type ReplyTimes } from './reply-times.ts'
 import { Histogram } from '../../core/metrics/histogram.ts'
 
-/** What a gateway has done since it started, and has open now. Plain JSON. */
+/** A gateway's counters since it started, and its current gauges, as plain JSON. */
 export interface GatewayMetrics {
   readonly requests: number
-  /** Those of them that fit no rule. */
+  /** The number of requests that matched no rule. */
   readonly unrouted: number
-  /** Replies passed on, by class of status; `1xx` are tunnels. */
+  /** Forwarded responses by status class. `1xx` counts WebSocket upgrades. */
   readonly replies: Readonly<Record<'1xx' | '2xx' | '3xx' | '4xx' | '5xx', number>>
   /** Refused by the gateway, by code. */
   readonly refusals: Readonly<Partial<Record<ErrorCode, number>>>
@@ -20,11 +20,11 @@ export interface GatewayMetrics {
   readonly retriesDenied: number
   /** Requests sent to a second instance because the first took long. */
   readonly hedges: number
-  /** Those that the second instance answered first, or alone. */
+  /** The number of hedged requests that the second instance answered first. */
   readonly hedgesWon: number
-  /** Instances broke off inside a reply. */
+  /** The number of responses that an instance aborted midway. */
   readonly broken: number
-  /** Clients went away before their reply was whole. */
+  /** The number of requests whose client disconnected before the response was complete. */
   readonly abandoned: number
   readonly ejections: number
   /** Sessions that were moved to another instance, by cause. */

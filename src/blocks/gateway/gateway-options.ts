@@ -21,74 +21,105 @@ import {
 import { parseTokenOptions, type TokenConfig, type TokenOptions } from './clients/token-identity.ts'
 import type { SessionTableOptions } from './balancing/session-table.ts'
 
-/** How requests are routed. All optional; the defaults stand in {@link gatewayDefaults}. */
+/** Options for load balancing, retries and limits. See {@link gatewayDefaults}. */
 export interface RoutingOptions {
+  /** The load-balancing algorithm. Default: `'consistent-hash'`. */
   readonly balancer?: BalancerName
   /**
-   * A client stays on the instance that it was given, while that lives. Default true with `consistent-hash` and `ip-hash`, which give
-   * the same instance in every gateway; with the others false, since each gateway would choose on its own.
+   * Keeps each client on the same instance while it is usable. Default: true with `consistent-hash` and
+   * `ip-hash`, otherwise false.
    */
   readonly sticky?: boolean
   /** `consistent-hash` and `ip-hash`: no instance is given more than this multiple of its share of the sessions (> 1). Default: no bound. */
   readonly loadFactor?: number
+  /** The lower-case header that identifies the user for sticky sessions. Default: `'x-user-id'`. */
   readonly userHeader?: string
+  /** The lower-case header that identifies the device if there is no user. Default: `'x-device-id'`. */
   readonly deviceHeader?: string
-  /** Finds the user's id where it can be believed, for instance in a verified token; asked before `userHeader`. Must not throw. */
+  /** Returns the verified user id of a request. Takes precedence over `userHeader`. Must not throw. */
   readonly userOf?: (request: ProxyRequest) => string | undefined
-  /** Addresses and networks of the proxies before this one whose `X-Forwarded-For` is believed. Default none. */
+  /** The addresses and CIDR ranges of proxies whose `X-Forwarded-For` is trusted. Default: none. */
   readonly trustedProxies?: readonly string[]
-  /** Attempts for one request, the first included: 1..10. */
+  /** The maximum number of attempts per request, including the first, from 1 to 10. Default: 3. */
   readonly attemptsMax?: number
-  /** Retries per request that came, over all requests. */
+  /**
+   * The retry budget: the allowed ratio of retries to requests, which keeps retries from worsening an outage.
+   * Default: 0.2.
+   */
   readonly retryRatio?: number
+  /** The number of retries per second that the retry budget always allows. Default: 5. */
   readonly retriesPerSecondMin?: number
+  /** The number of consecutive failures after which an instance is temporarily ejected. Default: 5. */
   readonly failuresMax?: number
+  /** How long a failing instance is first ejected. Default: `'5s'`. */
   readonly ejectFor?: Duration
+  /** The longest ejection of an instance that keeps failing. Default: `'60s'`. */
   readonly ejectForMax?: Duration
+  /** The largest fraction of instances that outlier detection ejects at once. Default: 0.5. */
   readonly ejectShareMax?: number
+  /** The maximum number of sticky sessions to track. Default: 200,000. */
   readonly sessionsMax?: number
+  /** How long an idle sticky session is remembered. Default: `'10m'`. */
   readonly sessionIdle?: Duration
-  /** Requests under way, over all instances; past it: 503 `overloaded`. */
+  /** The maximum number of requests in flight per service. Further ones get 503. Default: 10,000. */
   readonly requestsMax?: number
-  /** Requests under way to one instance; past it the instance is no candidate. */
+  /** The maximum number of requests in flight per instance. Full instances are skipped. Default: 2,000. */
   readonly requestsPerInstanceMax?: number
-  /** Open WebSocket connections; past it: 503 `overloaded`. */
+  /** The maximum number of open WebSockets per service. Further ones get 503. Default: 50,000. */
   readonly tunnelsMax?: number
   /**
-   * An instance that joined, or came back, is given a growing share of new sessions for so long; sessions that it has stay. Default 0: its full share at once. `30s` suits most programs, more
-   * those that warm up slowly.
+   * Ramps up new sessions on a new or recovered instance over this time, such as `'30s'`. Default: 0 (off).
    */
   readonly slowStart?: Duration
   /**
-   * An instance that leaves 5 requests in a row without a reply for so long is ejected, and a WebSocket that does not open within this time is tried elsewhere. Default: only `replyTimeoutMs`
-   * ends the wait. `2s` suits most programs, but not one where all requests wait for news (long polls).
+   * Ejects an instance that leaves 5 consecutive requests unanswered for this long, and retries slower
+   * WebSocket upgrades elsewhere. Try `'2s'`, unless all requests are long polls. Default: off.
    */
   readonly hangAfter?: Duration
   /**
-   * A GET, HEAD or OPTIONS without a body whose reply has not begun by then is sent to a second instance too, and the first reply counts. `p95`: when it takes longer than 95 % of the last
-   * requests. Each costs a retry of the budget. Default: never. Only for services whose instances all give the same answer.
+   * Also sends a bodiless GET, HEAD or OPTIONS to a second instance after this delay, and uses the first
+   * response. `'p95'` uses the recent 95th percentile. Hedges spend the retry budget, and need
+   * interchangeable instances. Default: off.
    */
   readonly hedgeAfter?: Duration
-  /** Of requests for which `priorityOf` and `priorityHeader` give none. Default `normal`. As the gateway or an instance fills up, `low` is refused first and `critical` last. */
+  /**
+   * The request priority unless `priorityOf` or `priorityHeader` gives one. Under load, `low` is shed first.
+   * Default: `'normal'`.
+   */
   readonly priority?: Priority
-  /** The field (lower case) that names a request's priority. Believed only from `trustedProxies`. Default: none. */
+  /**
+   * The lower-case header that carries a request's priority. Accepted only from `trustedProxies`. Default:
+   * none.
+   */
   readonly priorityHeader?: string
-  /** Must not throw. */
+  /** Returns the load-shedding priority of a request. Must not throw. */
   readonly priorityOf?: (request: ProxyRequest) => Priority | undefined
-  /** As replies begin later than this, requests are refused by priority. Give it a few times what a calm instance takes. Default: latency refuses none. */
+  /**
+   * Sheds requests by priority when latency exceeds this. Use a few times the normal latency. Default: off.
+   */
   readonly latencyTarget?: Duration
-  /** Requests of one client under way; past it: 429. Clients are told apart by a verified user id, else by address. Default: no bound, as for the next three. */
+  /**
+   * The maximum number of requests in flight per client (verified user, or else address). Further ones get
+   * 429. Default: unlimited.
+   */
   readonly clientRequestsMax?: number
+  /** The rate limit per client. Further requests get 429. Default: unlimited. */
   readonly clientRequestsPerSecond?: number
   /** Requests that one client may send at once after a pause. Default: those of one second. */
   readonly clientBurst?: number
-  /** Open WebSocket connections of one client; past it: 429. */
+  /** The maximum number of open WebSockets per client. Further ones get 429. Default: unlimited. */
   readonly clientTunnelsMax?: number
-  /** Clients that nothing else names are known by a signed cookie, which also tells every gateway their instance. Default: by their address. */
+  /**
+   * Identifies anonymous clients by a signed cookie, which also records their instance. Default: they are
+   * identified by address.
+   */
   readonly cookie?: StickyCookieOptions
-  /** Users are known by a signed token (JWT). Default: no token is looked at. */
+  /** Identifies users by a verified JWT. Default: tokens are ignored. */
   readonly token?: TokenOptions
-  /** `none`; `node`: replies name their instance in `x-althing-node`; `route`: and say why in `x-althing-route`. */
+  /**
+   * Diagnostic response headers. `'node'` (the default) names the instance in `x-althing-node`; `'route'`
+   * adds the reason in `x-althing-route`.
+   */
   readonly routeHeaders?: 'none' | 'node' | 'route'
 }
 

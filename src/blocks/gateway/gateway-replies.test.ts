@@ -341,7 +341,7 @@ describe('bounds', () => {
     })
     const text = await bed.exchange(gateway, ask())
     expect(text).toMatch(/^HTTP\/1\.1 502 /)
-    expect(text).toContain('the head of the reply is over 262144 bytes')
+    expect(text).toContain('the response headers exceed 262144 bytes')
     expect(asked).toBe(1)
     expect(gateway.metrics()).toMatchObject({ failures: { malformed: 0, 'too-large': 1 }, ejections: 0 })
     expect(gateway.instances()).toMatchObject([{ state: 'up' }])

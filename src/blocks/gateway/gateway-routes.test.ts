@@ -109,7 +109,7 @@ test('a request for which there is no rule gets 404, and why tells of it', async
   const gateway = await gatewayWith({ routes: [{ service: 'orders', path: '/orders' }] })
   const { status, body, fields } = await ask(gateway, '/cart?secret=1')
   expect({ status, ...body.error }).toMatchObject({ status: 404, code: 'not-found' })
-  expect(body.error.message).toBe(`no rule of the gateway fits ${gateway.address}/cart`)
+  expect(body.error.message).toBe(`no gateway rule matches ${gateway.address}/cart`)
   const requestId = fields.get('x-request-id') as string
   expect(gateway.why({ requestId })).toMatchObject({
     path: '/cart',

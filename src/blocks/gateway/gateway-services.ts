@@ -151,13 +151,13 @@ export class GatewayServices implements ProxyHandler {
 
   #refusal(kind: 'none' | 'ambiguous', { target, headers }: ProxyRequest): Refusal {
     if (kind === 'ambiguous') {
-      const allowed = 'a path, and a host, that can be read in one way only'
+      const allowed = 'an unambiguous path and host'
       return { status: 400, error: invalidArgument('request target', recordedPath(target), allowed) }
     }
     if (this.#plan === undefined)
       return { status: 503, error: refusal('unavailable', 'the gateway has not been given any rules yet') }
     const place = `${fieldText(headers, 'host') ?? ''}${recordedPath(target)}`
-    return { status: 404, error: refusal('not-found', `no rule of the gateway fits ${place}`) }
+    return { status: 404, error: refusal('not-found', `no gateway rule matches ${place}`) }
   }
 }
 

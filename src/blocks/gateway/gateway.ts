@@ -30,10 +30,14 @@ import { RequestIds } from './clients/request-ids.ts'
 
 export interface GatewayDependencies {
   readonly world: Pick<World, 'clock' | 'random' | 'logger'> & Partial<Pick<World, 'timers'>>
-  /** The data path: `NodeHttpProxyHost` in a real process. */
+  /** The HTTP transport. Use `new NodeHttpProxyHost()` outside the simulator. */
   readonly http: HttpProxyHost
+  /** The source of service instances, usually `althing.discovery`. */
   readonly directory: Pick<ServiceDirectory, 'watch'>
-  /** `althing.raw`: through it, gateways tell each other where sessions are that they could not find by themselves. Needs `world.timers`. Default: they do not. */
+  /**
+   * The store (`althing.raw`) through which gateways share session placement. Requires `world.timers`.
+   * Default: no sharing.
+   */
   readonly store?: Store
 }
 
@@ -41,16 +45,18 @@ export interface GatewayDependencies {
 export interface RuleSource {
   /** A promise for the first rules. `createGateway` waits up to 2 s for it. */
   readonly ready?: unknown
-  /** Calls `listener` with the rules as soon as they are known, and with each later state. Returns the way to stop. */
+  /** Calls `listener` with the first rules and after each change. Returns a function that unsubscribes. */
   subscribe(listener: (state: { readonly values: { readonly routes?: unknown } }) => void): () => void
 }
 
 export interface GatewayOptions extends RoutingOptions {
-  /** The service, as its instances registered it with discovery; their addresses are `host:port` of plain HTTP. */
+  /**
+   * The service to route to, by its name in discovery. Its instances must serve plain HTTP at `host:port`.
+   */
   readonly service: string
   /** `host:port`; port 0 takes a free one. */
   readonly listen: string
-  /** Bounds and times of the data path. */
+  /** Size limits and timeouts for connections, requests and responses. */
   readonly limits?: Omit<HttpProxyOptions, 'address' | 'tls'>
   /** Serves HTTPS, by HTTP/2 and HTTP/1.1. Default: plain HTTP/1.1. */
   readonly tls?: ServerTls
@@ -58,19 +64,20 @@ export interface GatewayOptions extends RoutingOptions {
   readonly recentRoutesMax?: number
 }
 
-/** For several services. The options count for all of them, where a rule does not say otherwise. */
+/** Options of a gateway for several services. They apply to all services unless a rule overrides them. */
 export interface RoutedGatewayOptions extends Omit<GatewayOptions, 'service'> {
+  /** The routing rules, or a source that updates them at run time. */
   readonly routes: readonly GatewayRule[] | RuleSource
 }
 
 /** One client and what the gateway would do with its next request. */
 export interface RouteExplanation {
-  /** Both absent: no rule fits, and `route.cause` is `no-rule`. */
+  /** The name of the matching rule. Absent, like `service`, if no rule matches. */
   readonly rule?: string
   readonly service?: string
   readonly identity: ClientIdentity
   readonly route: Route | { readonly kind: 'none'; readonly cause: 'no-rule' }
-  /** Of the service. */
+  /** The instances of the service. */
   readonly instances: readonly InstanceView[]
 }
 
@@ -78,50 +85,61 @@ export interface RouteExplanation {
 export interface GatewayServiceView {
   readonly service: string
   readonly metrics: GatewayMetrics
-  /** Ordered by id. */
+  /** The instances of the service. */
   readonly instances: readonly InstanceView[]
 }
 
 /**
- * A reverse proxy for HTTP and WebSocket before the instances of one service or several, which discovery names. A client (its user id, else
- * device id, else address) stays on one instance of a service while that lives; the death of an instance moves only its own clients.
+ * An HTTP and WebSocket reverse proxy for services in discovery. By default, each client sticks to one
+ * instance, and a failed instance moves only its own clients.
  */
 export interface Gateway extends AsyncDisposable {
-  /** `host:port` as bound. */
+  /** The `host:port` that the gateway is listening on. */
   readonly address: string
+  /** Returns the gateway's current metrics. */
   metrics(): GatewayMetrics
-  /** Of all services, ordered by service and id. */
+  /** Lists the instances of all services, sorted by service and id. */
   instances(): readonly InstanceView[]
-  /** Ordered by name. */
+  /** Lists the services with their metrics and instances, sorted by name. */
   services(): readonly GatewayServiceView[]
-  /** The way of one request, by its `x-request-id`. `undefined`: it is not remembered. */
+  /**
+   * Explains how a request was routed, given its `x-request-id`. Returns `undefined` if it is no longer
+   * remembered.
+   */
   why(request: { readonly requestId: string }): RequestExplanation | undefined
   /** Where the next request of this client would go, and why. Changes nothing. */
   why(client: WhyQuestion): RouteExplanation
   /** The routes that the last requests took, newest first. */
   recentRoutes(): readonly RouteRecord[]
   /**
-   * New requests go by these rules; requests and WebSockets under way go on as they began. Throws `invalid-argument`, and changes nothing then.
+   * Replaces the routing rules. Requests in flight and open WebSockets are unaffected.
+   * @throws `invalid-argument` if a rule is invalid. The old rules then stay.
    */
   setRoutes(routes: readonly GatewayRule[]): void
-  /** Takes no new connections and waits for what is under way; after `within` (default 30 s) the rest is cut. Idempotent. */
+  /**
+   * Stops accepting connections, and waits for requests in flight. Closes what remains after `within`
+   * (default: `'30s'`).
+   */
   drain(options?: { readonly within?: Duration }): Promise<void>
-  /** Cuts everything. Idempotent. */
+  /** Closes all connections immediately. Safe to call more than once. */
   close(): Promise<void>
 }
 
-/** Of `userId`, `deviceId` and `address`, the first that is given counts. */
+/**
+ * A hypothetical request to explain. The first of `userId`, `deviceId` and `address` that is set identifies
+ * the client.
+ */
 export interface WhyQuestion {
   readonly userId?: string
   readonly deviceId?: string
   readonly address?: string
   readonly isUpgrade?: boolean
-  /** Default `GET`. */
+  /** The HTTP method. Default: `'GET'`. */
   readonly method?: string
   readonly host?: string
-  /** Default `/`. */
+  /** The request path. Default: `'/'`. */
   readonly path?: string
-  /** Other fields that rules look at, by lower-case name. */
+  /** Request headers for rules to match, by lower-case name. */
   readonly headers?: Readonly<Record<string, string>>
 }
 
@@ -142,7 +160,20 @@ const optionNames = [
   ...serviceOptionNames,
 ]
 
-/** Rejects with `invalid-argument`, or `unavailable` when the address to listen on is taken. Until discovery has answered, requests wait, for 2 s at most; then they get 503. */
+/**
+ * Starts a gateway. Until discovery has loaded, requests wait for up to 2 s and then get 503.
+ * @throws `invalid-argument` for an invalid option, or `unavailable` if the listen address is in use.
+ *
+ * @example
+ * ```ts
+ * import { createGateway, NodeHttpProxyHost } from 'althing/traffic'
+ *
+ * const gateway = await createGateway(
+ *   { world, http: new NodeHttpProxyHost(), directory: althing.discovery },
+ *   { service: 'shop', listen: '127.0.0.1:8080' },
+ * )
+ * ```
+ */
 export async function createGateway(
   dependencies: GatewayDependencies,
   options: GatewayOptions | RoutedGatewayOptions,
@@ -152,7 +183,7 @@ export async function createGateway(
   const config = parseRoutingOptions(options)
   const { service, routes } = options as Partial<GatewayOptions & RoutedGatewayOptions>
   if ((service === undefined) === (routes === undefined))
-    throw invalidArgument('service', service, 'given, or routes in its place')
+    throw invalidArgument('service', service, 'set if routes is not, and omitted otherwise')
   const rules = isSource(routes)
     ? undefined
     : (routes ?? [{ service: registryName('service', service ?? '') }])
@@ -160,7 +191,7 @@ export async function createGateway(
   const { clock, random, logger, timers } = dependencies.world
   const { store, directory } = dependencies
   if (store !== undefined && timers === undefined)
-    throw invalidArgument('world.timers', timers, 'given where a store is')
+    throw invalidArgument('world.timers', timers, 'provided when store is set')
   const sharing = store && timers && { store, world: { clock, random, logger, timers } }
   const ids = new RequestIds(random, config.identity.trustedProxies)
   const recent = new RecentRoutes(recentRoutesMax)
@@ -268,7 +299,7 @@ class RunningGateway implements Gateway {
       try {
         this.setRoutes(routes as readonly GatewayRule[])
       } catch (error) {
-        logger.log('error', 'new rules of the gateway are not used; the last good ones stay', {
+        logger.log('error', 'the new gateway rules are invalid; keeping the last valid ones', {
           error: errorText(error),
         })
       }

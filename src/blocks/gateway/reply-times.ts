@@ -1,6 +1,6 @@
-/** How long replies took until their head came. */
+/** A histogram of the time until response headers arrived. */
 export interface ReplyTimes {
-  /** Replies that took at most so many seconds, and longer than the bound before. */
+  /** Non-cumulative histogram buckets, each with its upper bound in seconds. */
   readonly buckets: readonly { readonly seconds: number; readonly count: number }[]
   readonly count: number
   readonly secondsTotal: number

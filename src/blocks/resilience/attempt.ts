@@ -3,13 +3,13 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import type { Clock, World } from '../../core/contracts/world.ts'
 
-/** What the work of a call is told. */
+/** The context passed to each attempt of a protected call. */
 export interface CallContext {
-  /** Fires when the work is no longer wanted: its time is up, its caller has left, or a second attempt was faster. */
+  /** Aborts when the attempt times out, the caller aborts, or a hedged attempt finishes first. */
   readonly signal: AbortSignal
-  /** 1 for the first. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
-  /** Until the whole call must be over; `Infinity` when it has no deadline. Pass it on to those who are asked in turn. */
+  /** Milliseconds until the call's deadline, or `Infinity` if it has none. Pass it to downstream calls. */
   readonly leftMs: number
 }
 

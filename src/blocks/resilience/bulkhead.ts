@@ -4,11 +4,13 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { AdaptiveLimit, type ConcurrencyLimit } from './adaptive-limit.ts'
 
-/** How many calls may be under way at the same time. */
+/** Limits the number of concurrent calls. */
 export interface BulkheadRules {
-  /** `adaptive` finds the number by itself: fewer when the dependency slows down. */
+  /**
+   * The concurrency limit. `'adaptive'` adjusts it automatically, lowering it when the dependency slows down.
+   */
   readonly calls: number | 'adaptive'
-  /** Calls that wait for their turn; beyond it they are refused. Default 0. */
+  /** How many calls may wait for a free slot. Further ones fail with `overloaded`. Default: 0. */
   readonly queue?: number
   /** Longest wait in the queue. Default '1s'. */
   readonly wait?: Duration

@@ -2,13 +2,13 @@ import type { World } from '../../core/contracts/world.ts'
 import type { PolicyLimit } from './rate-limit.ts'
 
 export interface Allowance {
-  /** 0: the call may be made. Else milliseconds until it is worth trying again. */
+  /** Milliseconds to wait before trying again, or 0 if the call is allowed. */
   readonly waitMs: number
-  /** Further calls that would fit now, as far as this instance knows. */
+  /** How many more calls the limit allows now, as far as this process knows. */
   readonly left: number
 }
 
-/** A rate limit by itself, for calls that others make: of the clients of a server, say. */
+/** A standalone rate limiter, such as for a server's incoming requests. */
 export class CallLimit {
   readonly #world: Pick<World, 'clock'>
   readonly #limit: PolicyLimit
@@ -18,7 +18,10 @@ export class CallLimit {
     this.#limit = limit
   }
 
-  /** Takes a call if there is one. Each key has a limit of its own. Rejects with `invalid-argument` where a shared limit cannot store the key. */
+  /**
+   * Consumes one call from the limit if it is available. Each key has its own limit.
+   * @throws `invalid-argument` if a shared limit cannot store the key.
+   */
   async take(key?: string): Promise<Allowance> {
     const { clock } = this.#world
     const tokens = this.#limit.of(key)
@@ -30,7 +33,10 @@ export class CallLimit {
     }
   }
 
-  /** Answers at once: 0 if the call was taken, else the milliseconds to wait. A shared limit refuses until it has read the key once, and then runs up to `aloneShare` ahead of the store. */
+  /**
+   * Synchronous version of `take`. Returns 0 if the call is allowed, or else the milliseconds to wait. A
+   * shared limit rejects a key until it has loaded it, and may then overshoot by `aloneShare`.
+   */
   tryTake(key?: string): number {
     const nowMs = this.#world.clock.monotonicMs()
     const tokens = this.#limit.of(key)

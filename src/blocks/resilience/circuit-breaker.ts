@@ -7,29 +7,41 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { RollingCounts } from './rolling-counts.ts'
 
-/** When calls to a failing dependency stop, and when they are tried again. */
+/** Configures a circuit breaker, which stops calls to a failing dependency and later probes for recovery. */
 export interface BreakerRules {
-  /** Opens after so many failures in a row. Default: off. */
+  /** Opens the circuit breaker after this many consecutive failures. Default: off. */
   readonly failures?: number
   /** Opens when this share of the calls in the window failed. Default 0.5. */
   readonly failureRate?: number
-  /** A call that takes longer is slow. Default: none is. */
+  /** Calls that take longer than this count towards `slowRate`. Default: off. */
   readonly slowerThan?: Duration
   /** Opens when this share of the calls in the window was slow. Default 0.8. */
   readonly slowRate?: number
-  /** Shares count from so many calls on. Default 10. */
+  /** The minimum number of calls in the window before `failureRate` and `slowRate` apply. Default: 10. */
   readonly callsMin?: number
-  /** Default '10s'. */
+  /** The period over which failures and slow calls are counted. Default: `'10s'`. */
   readonly window?: Duration
-  /** Pause before a call is tried again; twice as long after each trial that fails. Default '5s'. */
+  /**
+   * How long the circuit breaker stays open before a trial call. Doubles after each failed trial. Default:
+   * `'5s'`.
+   */
   readonly openFor?: Duration
-  /** Default '1m'. */
+  /** The upper limit to which `openFor` grows. Default: `'1m'`. */
   readonly openForMax?: Duration
-  /** Trials at the same time, all of which must succeed. Default 1. */
+  /**
+   * The number of trial calls allowed while half-open. All must succeed to close the circuit breaker.
+   * Default: 1.
+   */
   readonly trials?: number
-  /** Opens for all instances once enough of them see failure. Only for policies of a service (`althing.resilience`). */
+  /**
+   * Opens the circuit breaker on all instances once a `quorum` of them sees failures. Requires
+   * `althing.resilience`. Default: false.
+   */
   readonly shared?: boolean
-  /** So large a part of the instances that call the dependency must see failure, and never fewer than two. Default 0.3. */
+  /**
+   * The fraction of calling instances, and at least two, that must see failures to open a shared circuit
+   * breaker. Default: 0.3.
+   */
   readonly quorum?: number
 }
 
@@ -61,7 +73,7 @@ export type BreakerState = 'closed' | 'open' | 'half-open'
 
 export type CallOutcome = 'success' | 'failure'
 
-/** Who hears what calls have made of a breaker. */
+/** Receives the state changes of a circuit breaker. */
 export interface BreakerListener {
   opened(): void
   closed(): void
@@ -75,13 +87,8 @@ const readmittedMin = 0.1
 const heldRetryMs = 100
 
 /**
- * Decides whether a call may be made. Pure: time and randomness are given.
- *
- *     closed --- too many fail or are slow ---> open --- after a pause ---> half-open (some trials)
- *        ^------------------- all succeed -------------------------------------|  |
- *                                              ^--------- one fails --------------|
- *
- * One that is shared is held open by what all instances have agreed on, and readmits calls little by little.
+ * A circuit breaker's state machine. It opens when too many calls fail or are slow, and turns half-open after
+ * a delay. It closes if all trial calls succeed, and reopens if one fails.
  */
 export class CircuitBreaker {
   readonly bounds: BreakerBounds
@@ -113,13 +120,13 @@ export class CircuitBreaker {
     return this.#state === 'open' && nowMs >= this.#openUntilMs ? 'half-open' : this.#state
   }
 
-  /** Any call in the window. */
+  /** Whether any call in the current window succeeded. */
   hasSucceeded(nowMs: number): boolean {
     const { calls, failures } = this.#counts.totals(nowMs)
     return calls > failures
   }
 
-  /** Calls in the window. */
+  /** Returns the number of calls in the current window. */
   calls(nowMs: number): number {
     return this.#counts.totals(nowMs).calls
   }
@@ -128,12 +135,18 @@ export class CircuitBreaker {
     return this.#state === 'closed'
   }
 
-  /** Changes when it opens, closes or is held. A call belongs to the phase in which it was admitted, and says nothing about later ones. */
+  /**
+   * A counter that changes with the breaker's state. Results of calls admitted in an earlier phase are
+   * ignored.
+   */
   get phase(): number {
     return this.#phase
   }
 
-  /** 0: the call may be made, and its end is to be told to {@link record} or {@link withdraw}. Else milliseconds until the next trial. */
+  /**
+   * Returns 0 if a call is allowed, or else the milliseconds until the next trial. Follow an allowed call
+   * with {@link record} or {@link withdraw}.
+   */
   admit(nowMs: number): number {
     if (this.#state === 'closed') return 0
     if (this.#state === 'readmitting') return this.#readmit(nowMs)
@@ -165,7 +178,7 @@ export class CircuitBreaker {
     if ((outcome === 'failure' || isSlow) && this.#isTooMuch(nowMs)) this.#open(nowMs)
   }
 
-  /** A call that was admitted and says nothing about the dependency: it was never made, or its caller left. */
+  /** Releases an admitted call without recording a result, because it was aborted or never made. */
   withdraw(phase: number): void {
     if (phase === this.#phase && this.#state === 'half-open' && this.#trialsBegun > 0) this.#trialsBegun -= 1
   }
@@ -189,14 +202,14 @@ export class CircuitBreaker {
     this.#counts.clear()
   }
 
-  /** Lets no call through, until another method says so. From `dueMs` on, callers are told that a trial is wanted. */
+  /** Holds the circuit breaker open. From `dueMs` on, rejected calls trigger the listener's `trialWanted`. */
   hold(dueMs: number): void {
     this.#state = 'held'
     this.#nextPhase()
     this.#openUntilMs = dueMs
   }
 
-  /** Closes little by little: a dependency that has just come back is not flooded. */
+  /** Readmits calls gradually over `overMs`, so that a recovered dependency is not flooded. */
   readmit(nowMs: number, overMs: number): void {
     this.close()
     this.#state = 'readmitting'
@@ -210,7 +223,7 @@ export class CircuitBreaker {
     this.#trialsUntilMs = nowMs + this.bounds.openForMs
   }
 
-  /** As {@link hold}, but the trials under way still count. */
+  /** Like {@link hold}, but the results of trial calls in flight still count. */
   suspendTrials(dueMs: number): void {
     this.#state = 'held'
     this.#openUntilMs = dueMs

@@ -28,7 +28,16 @@ export type { ApiOperation, CallAnswer, CallInput, OpenApi, ServiceApi } from '.
 export type { CallOptions, InstanceContext, ServiceClient, ServiceRequest } from './calls/service-client.ts'
 
 /**
- * A policy for a program without a store. Operators cannot change its rules, and it shares nothing with other instances. Throws `invalid-argument`.
+ * Creates a local resilience policy that needs no store. It shares no state, and operators cannot change it.
+ * @throws `invalid-argument` if a rule is invalid.
+ *
+ * @example
+ * ```ts
+ * import { createPolicy } from 'althing/resilience'
+ *
+ * const policy = createPolicy('rates', { timeout: '2s', retry: { attempts: 3 } })
+ * const response = await policy.run(({ signal }) => fetch('https://example.com/rates', { signal }))
+ * ```
  */
 export function createPolicy(name: string, rules: PolicyRules = {}, options: PolicyOptions = {}): Policy {
   const clock = new NodeClock()

@@ -14,7 +14,7 @@ import { isTimeUp } from './scope-headers.ts'
 
 export type Refuser = 'breaker' | 'limit' | 'bulkhead' | 'level' | 'operator'
 
-/** `open`: no call is made. `closed`: calls are made, whatever the breaker says. */
+/** An operator's override of a circuit breaker: `open` rejects all calls, and `closed` lets them through. */
 export type ForcedState = 'open' | 'closed'
 
 /** Errors of the caller. */
@@ -136,10 +136,13 @@ export class PolicyCall {
   #admit(): number {
     const { name, forced, level } = this.#policy
     const { breaker, offFrom } = this.#rules
-    if (this.#leftMs() <= 0) throw refusal('timeout', `the time for a call to ${name} was up before it began`)
+    if (this.#leftMs() <= 0)
+      throw refusal('timeout', `the deadline of a call to ${name} passed before it began`)
     if (forced === 'open') throw this.#refusal('operator', `an operator has switched off calls to ${name}`)
     if (forced === undefined && level >= offFrom)
-      throw this.#refusal('level', `calls to ${name} are switched off at level ${level}`, { level })
+      throw this.#refusal('level', `calls to ${name} are switched off at degradation level ${level}`, {
+        level,
+      })
     if (breaker?.isClosed === true) return breaker.phase
     // Nothing is learned from calls that an open breaker would not have let through.
     if (breaker === undefined || forced === 'closed') return noPhase
@@ -173,7 +176,7 @@ export class PolicyCall {
     const waitMs = Math.min(bulkhead.waitMs, this.#leftMs())
     if (leave !== undefined) await settledWithin(world, untilAborted(room, this.#signal), waitMs)
     if (leave?.() === false) return
-    const message = `${bulkhead.underWay} calls to ${name} are under way, as many as may be`
+    const message = `the concurrency limit of ${name} is reached: ${bulkhead.underWay} calls are in flight`
     throw this.#withdraw('bulkhead', message, bulkhead.waitMs)
   }
 

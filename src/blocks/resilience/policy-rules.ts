@@ -9,22 +9,30 @@ import { type CreateSharedLimit, type LimitRules, parseLimit, type PolicyLimit }
 import { parseRetry, type RetryPlan, type RetryRules } from './retry-plan.ts'
 
 /**
- * How calls to one dependency are protected. Plain data. What is absent is off. From the outside in:
- *
- *     deadline ( retry ( breaker ( limit ( bulkhead ( timeout and hedge ( the call ) ) ) ) ) )
+ * The rules that protect calls to one dependency. Omitted rules are off. From outermost to innermost, they
+ * apply as: deadline, retry, breaker, limit, bulkhead, then timeout and hedge.
  */
 export interface PolicyRules {
-  /** For the whole call: attempts, pauses and waits. */
+  /** The time limit for the whole call, including retries and waits. Default: none. */
   readonly deadline?: Duration
-  /** For each attempt. */
+  /** The time limit for each attempt. Default: none. */
   readonly timeout?: Duration
+  /** Retries failed calls, with exponential backoff and a retry budget. */
   readonly retry?: RetryRules
+  /**
+   * Configures a circuit breaker, which stops calls to a failing dependency and later probes for recovery.
+   */
   readonly breaker?: BreakerRules
+  /** Limits the number of calls per period. */
   readonly limit?: LimitRules
+  /** Limits the number of concurrent calls. */
   readonly bulkhead?: BulkheadRules
-  /** An attempt that takes longer gets company: a second one begins, and the first answer counts. Only for calls that may be made twice. */
+  /**
+   * Starts a second attempt after this delay, and uses the first result. Only for idempotent calls. Default:
+   * off.
+   */
   readonly hedge?: Duration
-  /** From this level of degradation on, 1..9, the calls are not made. Default: always made. */
+  /** Rejects all calls at this degradation level (1 to 9) or higher. Default: never. */
   readonly offFrom?: number
 }
 
@@ -55,7 +63,7 @@ const ruleNames: ReadonlySet<string> = new Set<keyof PolicyRules>([
   'offFrom',
 ])
 
-/** What rules with `shared` need: policies of a service have it. */
+/** Connects a policy's `shared` rules to the store. Provided by `althing.resilience`. */
 export interface Sharing {
   readonly limit: CreateSharedLimit
   /** The breaker that this policy has from now on. */
@@ -85,7 +93,11 @@ export function parseRules(rules: PolicyRules, { world, sharing, before }: Rules
   }
   const { breaker, bulkhead, offFrom } = rules
   if (breaker?.shared === true && sharing === undefined)
-    throw invalidArgument('breaker.shared', true, 'left out: only policies of `althing.resilience` share')
+    throw invalidArgument(
+      'breaker.shared',
+      true,
+      'omitted: only policies of `althing.resilience` can be shared',
+    )
   const deciders = {
     deadlineMs: milliseconds('deadline', rules.deadline),
     timeoutMs: milliseconds('timeout', rules.timeout),

@@ -13,23 +13,30 @@ import {
 import { parseRules, type PolicyRules, type Sharing } from './policy-rules.ts'
 
 export interface PolicyOptions {
-  /** Whether an error speaks against the dependency. Default: all do, except errors of the caller (`invalid-argument`, `not-found`, …). */
+  /**
+   * Decides whether an error counts as a failure of the dependency. Default: all but caller errors, such as
+   * `invalid-argument` and `not-found`.
+   */
   readonly isFailure?: (error: unknown) => boolean
   /** Whether an answer is a failure, such as a response with status 503. It is tried again like an error; the last one is returned as it is. */
   readonly isBadAnswer?: (answer: unknown) => boolean
 }
 
 export interface RunOptions<T> {
-  /** The work must not be done twice: it is repeated only after an error that says that nothing was done (`outcome: 'none'`), and gets no company. Default false. */
+  /**
+   * Marks the call as non-idempotent. It is never hedged, and is retried only after errors with
+   * `outcome: 'none'`. Default: false.
+   */
   readonly once?: boolean
+  /** Aborts the call. */
   readonly signal?: AbortSignal
-  /** The rate limit counts the calls of each key by themselves: of each user, say. */
+  /** The rate-limit key, such as a user id. Each key has its own limit. */
   readonly key?: string
-  /** Gives the answer when the call has failed or may not be made. */
+  /** Supplies the result if the call fails or the policy rejects it. */
   readonly fallback?: (error: unknown) => Promise<T> | T
 }
 
-/** What a policy has done since it was made, and how it stands. Plain JSON. */
+/** The policy's current state and its counters since creation, as plain JSON. */
 export interface PolicyView {
   readonly name: string
   readonly state: BreakerState
@@ -39,11 +46,12 @@ export interface PolicyView {
   readonly retries: number
   readonly hedges: number
   readonly fallbacks: number
-  /** Attempts that were not made, by what forbade them. */
+  /** The number of rejected attempts, by the rule that rejected them. */
   readonly refused: Readonly<Record<Refuser, number>>
+  /** The number of calls in flight. */
   readonly underWay: number
   readonly waiting: number
-  /** What the last failure said. */
+  /** The error message of the last failure. */
   readonly problem?: string
 }
 
@@ -56,7 +64,10 @@ export class Policy {
   readonly #sharing: Sharing | undefined
   #given: PolicyRules
 
-  /** Throws `invalid-argument`. `sharing`: for rules that act for the whole cluster. */
+  /**
+   * Creates a policy. Rules with `shared` require `sharing`.
+   * @throws `invalid-argument` if a rule is invalid.
+   */
   constructor(
     world: PolicyWorld,
     name: string,
@@ -82,14 +93,27 @@ export class Policy {
     }
   }
 
-  /** Does the work under the rules. Rejects as the work does, or with `timeout`, `unavailable` (the breaker is open) or `overloaded` (a limit is reached). */
+  /**
+   * Runs `work` under the policy's rules, and returns its result or rethrows its error.
+   * @throws `timeout` if time runs out, `unavailable` if the circuit breaker is open, or `overloaded` at a
+   * limit.
+   *
+   * @example
+   * ```ts
+   * const policy = althing.resilience.policy('news', { timeout: '500ms' })
+   * const news = await policy.run(
+   *   async ({ signal }) => (await fetch('https://example.com/news', { signal })).text(),
+   *   { fallback: () => '' },
+   * )
+   * ```
+   */
   run<T>(work: Work<T>, options: RunOptions<T> = {}): Promise<T> {
     const { signal, key, fallback } = options
     const result = new PolicyCall(this.#state, signal, options.once === true).run(work, key)
     return fallback === undefined ? result : this.#orElse(fallback, result, signal)
   }
 
-  /** A function that does the same under the rules. */
+  /** Wraps a function, so that every call to it runs under this policy. */
   wrap<Args extends unknown[], T>(work: (...args: Args) => Promise<T> | T): (...args: Args) => Promise<T> {
     const run = (bound: Work<T>): Promise<T> => this.run(bound)
     return function (this: unknown, ...args) {
@@ -97,7 +121,10 @@ export class Policy {
     }
   }
 
-  /** Other rules from the next call on. Throws `invalid-argument`; the old rules stay then. */
+  /**
+   * Replaces the rules for later calls.
+   * @throws `invalid-argument` if a rule is invalid. The old rules then stay.
+   */
   reconfigure(rules: PolicyRules): void {
     const before = { rules: this.#given, deciders: this.#state.rules }
     this.#state.rules = parseRules(rules, { world: this.#state.world, sharing: this.#sharing, before })
@@ -109,11 +136,15 @@ export class Policy {
     this.#state.level = level
   }
 
-  /** An operator's word counts for more than the breaker's, and than the level. `undefined`: no longer. */
+  /**
+   * Forces calls on or off, overriding the circuit breaker and the degradation level. `undefined` ends the
+   * override.
+   */
   set forced(state: ForcedState | undefined) {
     this.#state.forced = state
   }
 
+  /** The policy's current state and its counters since creation, as plain JSON. */
   get view(): PolicyView {
     const { rules, world, forced, counts, refused, problem } = this.#state
     const { breaker, bulkhead } = rules

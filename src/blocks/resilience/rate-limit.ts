@@ -6,19 +6,22 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { RollingCounts } from './rolling-counts.ts'
 
-/** How many calls may be made in a length of time. */
+/** Limits the number of calls per period. */
 export interface LimitRules {
+  /** The number of calls allowed in each period. */
   readonly calls: number
-  /** Default '1s'. */
+  /** The period of the rate limit. Default: `'1s'`. */
   readonly every?: Duration
   /**
-   * `token-bucket` (default): `calls` may come at once, and then as many as trickle in; so a length of time may see up to twice as many. `sliding-window`: never more
-   * than `calls` in any length of time.
+   * The algorithm. `'token-bucket'` (the default) allows a burst plus the refill, so up to twice `calls` in
+   * one period. `'sliding-window'` never exceeds `calls`.
    */
   readonly kind?: 'token-bucket' | 'sliding-window'
-  /** A call waits for so long rather than to be refused. Default 0. */
+  /** How long a call may wait for capacity before it is rejected. Default: 0. */
   readonly wait?: Duration
-  /** All instances share the limit. Only for policies of a service (`althing.resilience`), and as a token bucket. */
+  /**
+   * Shares the limit among all instances. Requires `althing.resilience` and a token bucket. Default: false.
+   */
   readonly shared?: boolean
   /** While the store does not answer, each instance may make this share of `calls`. 0: none. Default 0.1. */
   readonly aloneShare?: number
@@ -26,15 +29,15 @@ export interface LimitRules {
   readonly failOpen?: boolean
 }
 
-/** Decides whether a call fits the limit. Pure: time is given. */
+/** A rate-limiting algorithm. The caller supplies the current time. */
 export interface RateLimit {
-  /** 0: taken. Else milliseconds until it is worth trying again; nothing was taken. */
+  /** Consumes capacity and returns 0, or consumes nothing and returns the milliseconds to wait. */
   take(nowMs: number, calls?: number): number
-  /** Calls that would fit now. */
+  /** How many more calls the limit allows now, as far as this process knows. */
   left(nowMs: number): number
-  /** Where more is to be had than {@link take} knows of. Never rejects. `undefined`: not now. */
+  /** Requests more capacity from the store. Returns `undefined` if it cannot ask now. Never rejects. */
   ask?(nowMs: number): Promise<void> | undefined
-  /** For a caller that cannot wait for {@link ask}. True: taken. */
+  /** Takes one call on credit, without waiting for {@link ask}. Returns whether that was allowed. */
   borrow?(nowMs: number): boolean
 }
 
@@ -129,7 +132,11 @@ export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): Policy
     return new PolicyLimit(create, waitMs)
   }
   if (share === undefined)
-    throw invalidArgument('limit.shared', shared, 'left out: only policies of `althing.resilience` share')
+    throw invalidArgument(
+      'limit.shared',
+      shared,
+      'omitted: only policies of `althing.resilience` can be shared',
+    )
   if (kind !== 'token-bucket') throw invalidArgument('limit.kind', kind, 'token-bucket for a shared limit')
   if (everyMs < sharedEveryMsMin) throw invalidArgument('limit.every', every, '1s or more for a shared limit')
   if (!(aloneShare >= 0 && aloneShare <= 1))

@@ -18,7 +18,9 @@ export const about = 'see which calls are refused and why; open circuit breakers
 const refuser = z.enum(['breaker', 'limit', 'bulkhead', 'level', 'operator'])
 
 const forced = z.object({
-  state: z.enum(['open', 'closed']).describe('open: no call is made; closed: all are'),
+  state: z
+    .enum(['open', 'closed'])
+    .describe('state of the circuit breaker: open rejects all calls, closed allows them'),
   untilMs: z.number(),
   by: z.string(),
   reason: z.string().optional(),
@@ -28,15 +30,15 @@ export const policySummary = z
   .object({
     name: z.string(),
     instances: whole,
-    open: whole.describe('instances that make no calls, or only trials'),
+    open: whole.describe('instances whose circuit breaker is open or half-open'),
     refusing: z
       .array(z.object({ by: refuser, instances: whole, sinceMs: z.number() }))
-      .describe('what refuses calls now'),
+      .describe('the rules that are rejecting calls now'),
     seenBy: z
       .array(z.string())
       .describe('programs that saw the dependency fail, while its circuit breaker is open'),
-    alone: z.array(z.string()).describe('programs that cannot reach it while others can'),
-    problem: z.string().optional().describe('what the last failure said'),
+    alone: z.array(z.string()).describe('processes that cannot reach the dependency while others can'),
+    problem: z.string().optional().describe('error message of the last failure'),
     calls: whole,
     failures: whole,
     timeouts: whole,
@@ -46,16 +48,16 @@ export const policySummary = z
     limit: z
       .object({ calls: whole, every: z.union([z.string(), z.number()]), isShared: z.boolean() })
       .optional(),
-    forced: forced.optional().describe("an operator's order"),
+    forced: forced.optional().describe('circuit breaker state forced by an operator'),
   })
   .meta({ id: 'Policy' })
 
 export const state = z.object({
-  level: whole.describe('of degradation'),
+  level: whole.describe('degradation level, from 0 (normal) to 9'),
   policies: z.array(policySummary),
 })
 
-const name = text(128).describe('of the policy')
+const name = text(128).describe('name of the policy')
 const signature = {
   by: text(128).describe('your name, shown to others'),
   reason: text(512).optional().describe('the reason, shown to others'),
@@ -91,8 +93,10 @@ export const operations = {
     summary: 'open a circuit breaker for all instances, or keep it closed, for a while',
     input: {
       name,
-      state: z.enum(['open', 'closed']).describe('open: no call is made; closed: all are'),
-      for: text(32).default('10m').describe('how long, at most a day'),
+      state: z
+        .enum(['open', 'closed'])
+        .describe('state of the circuit breaker: open rejects all calls, closed allows them'),
+      for: text(32).default('10m').describe('duration of the override, at most a day'),
       ...signature,
     },
     commandDefaults,
@@ -105,7 +109,7 @@ export const operations = {
       textLines([`${name} is ${state} for ${formatDurationMs(untilMs - nowMs)}`]),
   }),
   release: change({
-    summary: 'let the circuit breakers decide again',
+    summary: 'end a forced state, and return the circuit breakers to automatic control',
     input: { name, ...signature },
     commandDefaults,
     answer: done,
@@ -116,11 +120,11 @@ export const operations = {
     show: ({ name }) => textLines([`the breakers of ${name} decide again`]),
   }),
   limit: change({
-    summary: 'change a rate limit for all instances; 0 calls: as the programs say',
+    summary: 'change a rate limit for all instances; 0 calls restores the limit set in code',
     input: {
       name,
       calls: wholeFrom(0, 1_000_000_000),
-      every: text(32).optional().describe('the length of time. Default: as it is'),
+      every: text(32).optional().describe('period of the rate limit (default: unchanged)'),
       ...signature,
     },
     commandDefaults,
@@ -134,7 +138,7 @@ export const operations = {
   }),
   level: change({
     http: 'PUT /resilience/level',
-    summary: 'set the level of degradation: policies whose `offFrom` it reaches make no calls',
+    summary: 'set the degradation level; policies with `offFrom` at or below it reject all calls',
     input: { level: wholeFrom(0, 9), ...signature },
     commandDefaults,
     answer: z.object({ level: whole }),

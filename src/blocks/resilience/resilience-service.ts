@@ -29,6 +29,7 @@ import { PolicyWatch } from './cluster/policy-watch.ts'
 import { type BreakerChange, SharedBreaker } from './cluster/shared-breaker.ts'
 import { SharedLimit } from './cluster/shared-limit.ts'
 
+/** The guarantees that this block requires from the storage engine. */
 export const resilienceRequirements: Requirements = { recipe: 'resilience', needs: [] }
 
 /** Name of the diagnostics channel on which each change of a breaker is published: a {@link BreakerEvent}. */
@@ -39,7 +40,7 @@ export interface BreakerEvent extends BreakerChange {
 }
 
 export interface ResilienceServiceOptions extends ConfigServiceOptions {
-  /** Shown to operators. */
+  /** The application name that operators see in the console and the CLI. */
   readonly program?: string
 }
 
@@ -59,8 +60,8 @@ const limitsPrefix = '/althing/resilience/limits/'
 const breakerEvents = channel(breakersChannel)
 
 /**
- * Policies by name. What a program gives as rules are defaults: the configuration `resilience` can change them for all instances while they run, under the name of
- * the policy, and its key `level` switches off what can be done without. Rules with `shared` act for all instances together.
+ * Named policies for timeouts, retries, circuit breakers and rate limits. Operators can override their rules
+ * at run time in the `resilience` configuration, whose `level` key sets the degradation level.
  */
 export class ResilienceService extends Service {
   readonly #program: string
@@ -85,7 +86,16 @@ export class ResilienceService extends Service {
     this.held.set(this.#config, () => this.#config.close())
   }
 
-  /** The policy of this name. Make each once in a process. Throws `invalid-argument`, and `conflict` when there is one already. */
+  /**
+   * Creates a named policy. Create each name once per process.
+   * @throws `conflict` if the name is in use, or `invalid-argument` if a rule is invalid.
+   *
+   * @example
+   * ```ts
+   * const payments = althing.resilience.policy('payments', { timeout: '2s', breaker: { failures: 5 } })
+   * await payments.run(({ signal }) => fetch('https://example.com/status', { signal }))
+   * ```
+   */
   policy(name: string, rules: PolicyRules = {}, options: SharedPolicyOptions = {}): Policy {
     this.assertOpen()
     keySegment('name', name)
@@ -104,12 +114,23 @@ export class ResilienceService extends Service {
     return policy
   }
 
-  /** A rate limit without the rest of a policy: `shared` ones are those of all instances with this name. Throws `invalid-argument`. */
+  /**
+   * Creates a standalone rate limiter. With `shared`, all instances that use this name share one limit.
+   * @throws `invalid-argument` if a rule is invalid.
+   *
+   * @example
+   * ```ts
+   * const logins = althing.resilience.limit('logins', { calls: 5, every: '1m', shared: true })
+   * const { waitMs } = await logins.take('ada')
+   * if (waitMs > 0) console.log(`Try again in ${waitMs} ms`)
+   * ```
+   */
   limit(name: string, rules: LimitRules): CallLimit {
     this.assertOpen()
     return new CallLimit(this.world, parseLimit(rules, this.#createLimit(name)))
   }
 
+  /** The state and counters of each policy in this process. */
   get views(): readonly PolicyView[] {
     return [...this.#policies.values()].map(({ policy }) => policy.view)
   }
@@ -165,10 +186,10 @@ export class ResilienceService extends Service {
     watch?.changed(change)
     const message =
       state === 'closed'
-        ? 'calls to a dependency are made again'
+        ? 'a circuit breaker closed; calls to the dependency resume'
         : isAlone
           ? 'only this instance cannot reach a dependency'
-          : 'a dependency is failing, so it is not called'
+          : 'a circuit breaker opened because a dependency is failing'
     this.world.logger.log(state === 'open' ? 'warn' : 'info', message, { policy, by, programs })
     const event: BreakerEvent = { policy, ...change }
     breakerEvents.publish(event)
@@ -181,7 +202,7 @@ export class ResilienceService extends Service {
       program: this.#program,
       policies: [...this.#policies.values()].map(({ watch, limit }) => watch.look(limit)),
     })
-    const what = 'how policies do'
+    const what = 'the statistics of resilience policies'
     const reporter = new ProcessReporter({ store, world, keeper, prefix: reportsPrefix, what, report })
     this.held.set(reporter, () => reporter.close())
     return reporter
@@ -218,10 +239,14 @@ export class ResilienceService extends Service {
       opened.policy.reconfigure(rules)
       this.#policies.set(name, { ...opened, limit: rules.limit })
     } catch (error) {
-      this.world.logger.log('error', 'rules of a policy are not allowed; the old ones stay', {
-        policy: name,
-        problem: errorText(error),
-      })
+      this.world.logger.log(
+        'error',
+        'the new rules of a resilience policy are invalid; keeping the old ones',
+        {
+          policy: name,
+          problem: errorText(error),
+        },
+      )
     }
   }
 }

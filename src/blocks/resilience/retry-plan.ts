@@ -8,17 +8,23 @@ import { isShed, retryAfterMsOf } from '../../core/contracts/retry-after.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { RetryBudget } from './retry-budget.ts'
 
-/** How often and when a failed call is made again. */
+/** Retries failed calls, with exponential backoff and a retry budget. */
 export interface RetryRules {
-  /** The first included. Default 3. */
+  /** The maximum number of attempts, including the first. Default: 3. */
   readonly attempts?: number
-  /** The first pause is at most so long, each later one at most twice the one before. Each is random below that. Default '100ms'. */
+  /**
+   * The initial backoff, which doubles with each retry. Each actual delay is random, up to the backoff.
+   * Default: `'100ms'`.
+   */
   readonly pause?: Duration
-  /** Default '10s'. */
+  /** The maximum backoff between attempts. Default: `'10s'`. */
   readonly pauseMax?: Duration
-  /** Retries for each call that came, over all calls: an outage is not made worse by being asked again. Default 0.2. */
+  /**
+   * The retry budget: the allowed ratio of retries to requests, which keeps retries from worsening an outage.
+   * Default: 0.2.
+   */
   readonly budget?: number
-  /** Retries for each second that are always allowed. Default 5. */
+  /** The number of retries per second that the retry budget always allows. Default: 5. */
   readonly budgetPerSecond?: number
 }
 

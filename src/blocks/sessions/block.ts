@@ -5,7 +5,7 @@ import { sessionRequirements, SessionService } from './session-service.ts'
 
 export const sessions = {
   services: {
-    /** WebSocket sessions that go on when their worker ends. */
+    /** WebSocket sessions that survive reconnects and move between workers. */
     sessions: {
       needs: () => sessionRequirements,
       create: (parts) => new SessionService(parts),

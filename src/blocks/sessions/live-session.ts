@@ -112,7 +112,7 @@ export class LiveSession<State> implements Session<State> {
   }
 
   send(data: unknown): void {
-    if (!this.isHere) throw refusal('closed', 'the session is not here any more', { session: this.id })
+    if (!this.isHere) throw refusal('closed', 'the session is no longer on this worker', { session: this.id })
     this.#kept.add(data)
     if (this.#keeper.isDurable) this.change()
     else this.#release(this.#kept.last)
@@ -165,7 +165,9 @@ export class LiveSession<State> implements Session<State> {
 
   /** It is here no more. Its client is still connected. */
   leave(reason: string): void {
-    this.#gone.abort(refusal('closed', `the session is not here any more: ${reason}`, { session: this.id }))
+    this.#gone.abort(
+      refusal('closed', `the session is no longer on this worker: ${reason}`, { session: this.id }),
+    )
   }
 
   /** After {@link leave}. */
@@ -258,7 +260,11 @@ export class LiveSession<State> implements Session<State> {
       const place = { name, session: this.id, number, opener: this.#link?.opener }
       await detached(() => receiveTraced(place, () => this.#keeper.receive(this, data)))
     } catch (error) {
-      logUserError(world, 'error', 'a message of a session failed', error, { name, session: this.id, number })
+      logUserError(world, 'error', 'the receive handler of a session threw', error, {
+        name,
+        session: this.id,
+        number,
+      })
     }
     this.#waiting.shift()
     this.#waitingCharacters -= message.characters

@@ -12,7 +12,7 @@ import {
 export const about = 'show which worker has which WebSocket session, and move them'
 
 const sessionCount = z
-  .object({ name: z.string(), sessions: whole.describe('that workers have now') })
+  .object({ name: z.string(), sessions: whole.describe('number of sessions that workers hold now') })
   .meta({ id: 'SessionCount' }) satisfies Describes<SessionCount>
 
 const shownSession = z
@@ -20,16 +20,20 @@ const shownSession = z
     id: z.string(),
     user: z.string().nullable(),
     worker: z.string(),
-    program: z.string().describe('that the worker is'),
-    sinceMs: z.number().describe('when the worker got it'),
+    program: z.string().describe('process that runs the worker'),
+    sinceMs: z.number().describe('when the worker took ownership of the session'),
   })
   .meta({ id: 'Session' }) satisfies Describes<ShownSession>
 
 const sessionWorker = z
-  .object({ worker: z.string(), program: z.string().describe('that the worker is'), sessions: whole })
+  .object({
+    worker: z.string(),
+    program: z.string().describe('process that runs the worker'),
+    sessions: whole,
+  })
   .meta({ id: 'SessionWorker' }) satisfies Describes<SessionWorker>
 
-const name = text(256).describe('of the sessions')
+const name = text(256).describe('name under which the application opened the sessions')
 const { read, change } = operationsOn(({ store }) => new SessionOverview(store))
 
 export const operations = {
@@ -47,8 +51,8 @@ export const operations = {
     summary: 'show sessions with their users and workers',
     input: {
       name,
-      limit: wholeFrom(1, 1_000).default(100).describe('show at most this many'),
-      after: text(64).optional().describe('go on after the session with this id'),
+      limit: wholeFrom(1, 1_000).default(100).describe('maximum number of sessions to show'),
+      after: text(64).optional().describe('continue the list after this session id'),
     },
     answer: z.array(shownSession),
     run: (sessions, { name, limit, after }, call) => sessions.sessions(name, { limit, after }, call),
@@ -60,8 +64,8 @@ export const operations = {
   }),
   move: change({
     http: 'POST /sessions/{name}/{id}/move',
-    summary: 'hand a session over to the worker that its client reaches next',
-    input: { name, id: text(64).describe('of the session') },
+    summary: 'move a session to whichever worker its client reconnects to',
+    input: { name, id: text(64).describe('id of the session') },
     answer: shownSession,
     run: (sessions, { name, id }, call) => sessions.move(name, id, call),
   }),
@@ -79,8 +83,8 @@ export const operations = {
   }),
   moveAll: change({
     http: 'POST /sessions/{name}/workers/{worker}/move',
-    summary: 'hand all sessions of a worker over, within 10 s, to the workers that their clients reach next',
-    input: { name, worker: text(64).describe('as `workers` names it') },
+    summary: 'move all sessions off a worker within 10 s, by making their clients reconnect',
+    input: { name, worker: text(64).describe('id of the worker, as listed by `althing sessions workers`') },
     answer: sessionWorker,
     run: (sessions, { name, worker }, call) => sessions.moveAll(name, worker, call),
   }),

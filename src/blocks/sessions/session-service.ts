@@ -10,9 +10,9 @@ import { WorkerSessions } from './worker-sessions.ts'
 export const sessionRequirements: Requirements = { recipe: 'sessions', needs: ['linearizable', 'fencing'] }
 
 export interface SessionServiceOptions extends ServiceOptions {
-  /** Shown to operators. */
+  /** The application name that operators see in the console and the CLI. */
   readonly program?: string
-  /** After the death of a worker its sessions are free within this time. Default '10s'. */
+  /** If a worker dies, others can take over its sessions within this time. Default '10s'. */
   readonly ttl?: Duration
 }
 
@@ -28,7 +28,19 @@ export class SessionService extends Service {
     this.#ttlMs = leaseTtlMs('ttl', ttl)
   }
 
-  /** The sessions of one name, as far as they are in this process. Open each name once in a process, with the same options everywhere. */
+  /**
+   * Starts hosting sessions under a name. Open each name once per process, with the same options everywhere.
+   * Pass each new WebSocket to `accept()` on the result.
+   * @throws `invalid-argument` for an invalid option.
+   *
+   * @example
+   * ```ts
+   * const chat = althing.sessions.open<{ count: number }>('chat', {
+   *   state: () => ({ count: 0 }),
+   *   receive: (session, data) => session.send({ echo: data, count: ++session.state.count }),
+   * })
+   * ```
+   */
   open<State>(name: string, options: SessionsOptions<State>): Sessions<State> {
     this.assertOpen()
     const { store, world, keeper } = this
@@ -39,7 +51,7 @@ export class SessionService extends Service {
     return sessions
   }
 
-  /** All sessions of the store, for operators and for pages of your own. */
+  /** Lists and moves the sessions of all workers, for admin tools. */
   get overview(): SessionOverview {
     this.assertOpen()
     return new SessionOverview(this.store)

@@ -1,4 +1,5 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -20,7 +21,8 @@ export interface SessionSettings {
 }
 
 /** Throws `invalid-argument`. */
-export function sessionSettings<State>(options: SessionsOptions<State>): SessionSettings {
+export function sessionSettings<State>(aliased: SessionsOptions<State>): SessionSettings {
+  const options = resolveAliases(aliased, { maxPending: 'unreceivedMax', maxSessions: 'sessionsMax' })
   assertKnownOptions(options, [...Object.keys(sessionDefaults), 'state', 'receive', 'arrive'])
   const { state, receive, arrive } = options
   const given = withDefaults(sessionDefaults, options)

@@ -83,7 +83,8 @@ export class SessionStore {
   async begin(id: string, user: string | undefined, record: SessionRecord | undefined): Promise<Ownership> {
     const writes = record === undefined ? [] : [await this.#put(id, recordBytes(record))]
     const owned = await this.#own(id, user, [], writes)
-    if (owned === undefined) throw refusal('conflict', 'there is a session with this id', { session: id })
+    if (owned === undefined)
+      throw refusal('conflict', 'a session with this id already exists', { session: id })
     return owned
   }
 

@@ -1,81 +1,100 @@
 import type { HttpHeaders } from '../../core/contracts/http.ts'
 import type { Duration } from '../../core/base/duration.ts'
 
-/** The part of a WebSocket that is needed: those of `ws`, Deno, Bun and browsers have it. */
+/**
+ * The subset of the WebSocket API that sessions use. The sockets of `ws`, Deno, Bun and browsers provide it.
+ */
 export interface WorkerSocket {
   send(text: string): void
   close(code?: number, reason?: string): void
   addEventListener(type: 'message', listener: (event: { readonly data: unknown }) => void): void
   addEventListener(type: 'close', listener: (event: { readonly code: number }) => void): void
   addEventListener(type: 'error', listener: () => void): void
-  /** Ends a connection that does not answer any more, where there is such a way. */
+  /** Forcibly closes an unresponsive connection, if the implementation supports that. */
   terminate?(): void
 }
 
 /** A conversation with one client, over any number of connections and workers. */
 export interface Session<State = unknown> {
-  /** Fit for logs and operators: the client proves itself by a secret that cannot be had from it. */
+  /** The session's id. It is safe to log, because resuming requires a separate secret. */
   readonly id: string
-  /** As `accept` was told. */
+  /** The user that was passed to `accept()`. */
   readonly user: string | undefined
-  /** Yours to change, or to replace: JSON. It moves with the session. */
+  /** Your JSON state, which you may mutate or replace. It moves with the session between workers. */
   state: State
-  /** Fencing token: each worker that has the session has a greater one. Send it along with effects elsewhere, which can then refuse a former owner's. */
+  /**
+   * A fencing token that increases with each new owner. Pass it to external systems, so that they can reject
+   * a former owner's writes.
+   */
   readonly epoch: number
+  /** Whether the underlying WebSocket is connected now. */
   readonly isConnected: boolean
-  /** Fires when the session is here no more: it has ended, has moved, or was lost. */
+  /** Aborts when the session ends, moves to another worker, or is lost. */
   readonly signal: AbortSignal
   /**
-   * Sends JSON. It is kept until the client has it. Throws `overloaded` when the client is that far behind, `closed` when the session is here no more, and `invalid-argument` or `too-large` for
-   * what is no message.
+   * Sends a JSON value, and buffers it until the client acknowledges it.
+   * @throws `overloaded` if the buffer is full, `closed` if the session has left this worker, or
+   * `invalid-argument` or `too-large` for a bad message.
    */
   send(data: unknown): void
-  /** Ends it for the client as well, which sees its socket close. */
+  /** Ends the session, and closes the client's socket. */
   end(): void
 }
 
 export interface SessionsOptions<State> {
-  /** What a new session begins with. */
+  /** Returns the initial state of a new session. */
   readonly state: (user: string | undefined) => State
   /**
-   * Gets the messages of a session one after the other. `data` is JSON from a stranger: check it. A message counts as received when this has returned, or has thrown, which is logged.
+   * Handles a session's messages, one at a time. Validate `data`, which is untrusted JSON. A message is
+   * acknowledged when the handler returns or throws; errors are logged.
    */
   readonly receive: (session: Session<State>, data: unknown) => unknown
-  /** A session is here from now on: a new one, or one that another worker had. */
+  /** Called when a session starts on this worker or moves here. */
   readonly arrive?: (session: Session<State>) => void
   /**
-   * State and messages are stored before the client is told that its message was received. They then survive the death of the worker too, at the price of a write for each batch of
-   * messages. Default false: after a crash the session begins anew, and the client is told.
+   * Stores state and messages before acknowledging them, so that they survive a worker crash. Costs one write
+   * per batch. Default: false, so a crash restarts the session and notifies the client.
    */
   readonly durable?: boolean
-  /** So long a session waits for its client to come back. Default '2m'. */
+  /** How long a session waits for its client to reconnect. Default: `'2m'`. */
   readonly keepFor?: Duration
-  /** Messages that a client has not received yet, for each session. Default 1,000, and 262,144 characters in all. */
+  /** Unacknowledged messages to buffer per session, within 262,144 characters in total. Default: 1,000. */
+  readonly maxPending?: number
+  /** Older name of `maxPending`. */
   readonly unreceivedMax?: number
-  /** Sessions of this worker. Beyond, clients are told to try later. Default 100,000. */
+  /** The maximum number of sessions on this worker. Further clients retry later. Default: 100,000. */
+  readonly maxSessions?: number
+  /** Older name of `maxSessions`. */
   readonly sessionsMax?: number
 }
 
 export interface AcceptOptions {
-  /** Who the client has shown to be. A session can be resumed by the same user only. */
+  /** The authenticated user. Only the same user can resume the session. */
   readonly user?: string
-  /** That opened the connection: traces of messages have a link to its trace. Default: the one under way. */
+  /** The upgrade request, whose trace is linked from message traces. Default: the current request. */
   readonly request?: { readonly headers: HttpHeaders }
 }
 
 export interface DrainOptions {
-  /** The sessions leave one after the other over this time, so that their clients do not come back all at once. Default '10s'. */
+  /** Spreads the handover over this time, so that clients do not all reconnect at once. Default: `'10s'`. */
   readonly over?: Duration
 }
 
-/** Sessions of one kind, as far as this worker has them. */
+/** The sessions with one name that this worker holds. */
 export interface Sessions<State = unknown> extends Iterable<Session<State>>, AsyncDisposable {
   readonly name: string
+  /** The number of sessions on this worker. */
   readonly size: number
-  /** Call it as soon as the WebSocket is open, before its first message can come. */
+  /**
+   * Starts or resumes a session on a WebSocket. Call it as soon as the socket opens, before any message can
+   * arrive.
+   */
   accept(socket: WorkerSocket, options?: AcceptOptions): void
-  /** Gives all sessions to the next owners, and takes no more. Resolves with how many were lost, as their messages took too long or the store could not be reached. */
+  /**
+   * Stops accepting sessions, and hands the current ones to other workers. Returns how many moved, and how
+   * many were lost to slow handlers or an unreachable store.
+   */
   drain(options?: DrainOptions): Promise<{ readonly moved: number; readonly lost: number }>
-  /** As `drain`, at once. Idempotent. */
+  /** Like `drain()`, but hands over all sessions at once. Safe to call more than once. */
   close(): Promise<void>
 }

@@ -237,7 +237,7 @@ describe('sessions', () => {
 
   test('keep a bounded number of messages for a client that does not take them', async () => {
     const { sessions } = await openStore()
-    const worker = sessions.open('chat', { ...counting, unreceivedMax: 3 })
+    const worker = sessions.open('chat', { ...counting, maxPending: 3 })
     const entrance = await Entrance.open(worker)
     const { secret, socket } = await entrance.openPlainly()
     const [session] = worker as Iterable<Session<Count>>
@@ -287,7 +287,7 @@ describe('limits', () => {
     const { sessions } = await openStore()
     const entrance = await Entrance.open(sessions.open('chat', counting))
     const foreign = await entrance.openPlainly()
-    entrance.worker = sessions.open('chat', { ...counting, sessionsMax: 1 })
+    entrance.worker = sessions.open('chat', { ...counting, maxSessions: 1 })
     const own = await entrance.openPlainly()
     for (const session of [undefined, foreign.secret]) {
       const { socket, frames, closed } = await entrance.connectPlainly()

@@ -270,7 +270,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     this.#guard(session)
     callListener(
       () => this.#options.arrive?.(session),
-      (error) => this.#warn('`arrive` failed', error, id),
+      (error) => this.#warn('the `arrive` handler of a session threw', error, id),
     )
     return session
   }
@@ -305,7 +305,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       session.ownership = ownership
       this.#guard(session)
     } catch (error) {
-      this.#warn('a session goes on, and cannot be told to the store for now', error, session.id)
+      this.#warn('could not record a session in the store; the session continues', error, session.id)
     }
   }
 
@@ -327,7 +327,9 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
           if (session !== undefined) void this.#handOver(session)
         }
       },
-    }).catch((error: unknown) => this.#warn('sessions cannot be asked for any more', error))
+    }).catch((error: unknown) =>
+      this.#warn('stopped watching for session handover requests after an error', error),
+    )
   }
 
   /** True when the next owner can have it. */
@@ -344,7 +346,11 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   async #release(session: LiveSession<State>): Promise<boolean> {
     const { id } = session
     if (!(await session.hold(patienceMs))) {
-      this.#warn('a session stays, as a message of it is still at work', undefined, id)
+      this.#warn(
+        'could not hand over a session, because one of its messages is still being handled',
+        undefined,
+        id,
+      )
       return false
     }
     const isRegained = () => !this.#lapsed.has(session)

@@ -407,7 +407,7 @@ describe('coordination over HTTP', () => {
     expect(gateway).toMatchObject({
       id: 'g',
       stats: null,
-      problem: 'it has registered no admin address of this machine',
+      problem: 'the gateway has registered no admin address on this machine',
     })
     await discovery.close()
     await store.close()

@@ -47,6 +47,6 @@ export interface ConformanceOptions {
 export function lacksAbility(ability: ConformanceAbility): AlthingError {
   return new AlthingError(
     'invalid-argument',
-    `the bed was said to have the ability '${ability}', but has not`,
+    `the fixture declares the ability '${ability}', but does not implement it`,
   )
 }

@@ -98,7 +98,7 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
   async #inTime(body: () => Promise<void>): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       const timer = this.world.timers.after(caseMsMax, () => {
-        reject(new Error(`the case is not done after ${caseMsMax} ms`))
+        reject(new Error(`the conformance case did not finish within ${caseMsMax} ms`))
       })
       body()
         .finally(() => timer.cancel())

@@ -64,7 +64,7 @@ function expectDurable(id: NodeId, message: PbftMessage, disk: DiskView): void {
   if (isDurable(message, disk)) return
   throw new InvariantViolation(
     'durable-before-said',
-    `node ${id} sends a ${message.kind} that its disk does not bear out`,
+    `node ${id} sends a ${message.kind} before the state behind it is on disk`,
   )
 }
 

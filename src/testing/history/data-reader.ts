@@ -74,7 +74,7 @@ export class DataReader {
   }
 
   #value(token: string | undefined, depth: number): JsonValue {
-    if (token === undefined || /^[\])}]/.test(token)) throw this.#wrong(token, 'a value must stand there')
+    if (token === undefined || /^[\])}]/.test(token)) throw this.#wrong(token, 'a value is expected')
     if (token === '"') return this.#string()
     if (Object.hasOwn(closings, token)) return this.#collection(token, depth + 1)
     if (this.#options.notation === 'EDN' && /^#[a-z]/i.test(token)) {
@@ -105,7 +105,7 @@ export class DataReader {
       const isExact = integer.test(token) ? Number.isSafeInteger(number) : Number.isFinite(number)
       return isExact ? number : digits
     }
-    if (this.#options.notation === 'JSON') throw this.#wrong(token, 'a value must stand there')
+    if (this.#options.notation === 'JSON') throw this.#wrong(token, 'a value is expected')
     return /^[:\\]./.test(token) ? token.slice(1) : token
   }
 
@@ -133,7 +133,7 @@ export class DataReader {
       while (this.#take(patterns[notation].space) !== undefined);
       if (this.#at === this.#text.length) return undefined
       const token = this.#take(patterns[notation].token)
-      if (token === undefined) throw this.#wrong(this.#text[this.#at], 'a value must stand there')
+      if (token === undefined) throw this.#wrong(this.#text[this.#at], 'a value is expected')
       if (token !== '#_' || notation === 'JSON') return token
       this.#value(this.#next(depth + 1), depth + 1)
     }

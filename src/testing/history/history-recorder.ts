@@ -62,7 +62,7 @@ export class HistoryRecorder {
 
   call(process: string, op: string, args: CallArguments = {}): RecordedCall {
     if (this.#calls >= this.#callsMax) {
-      throw refusal('overloaded', `the history holds ${this.#calls} calls, its bound`)
+      throw refusal('overloaded', `the history has reached its limit of ${this.#calls} calls; raise callsMax`)
     }
     assert(!this.#open.has(process), 'a process has one call open at a time', { process, op })
     this.#calls += 1

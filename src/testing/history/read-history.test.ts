@@ -67,7 +67,7 @@ test.each([
   [`[${maps[0]}\n${maps[2]}`, 'line 2: is not EDN: it ends here, but ] must first close the [ of line 1'],
   ['{:process 0\n :type}', 'line 2: is not EDN: it has }, but the last key of the map must have a value'],
   ['{:value "open\n\n', 'line 1: is not EDN: it has ", but no second " closes this text'],
-  ['[{"type": invoke}]', 'line 1: is not JSON: it has invoke, but a value must stand there'],
+  ['[{"type": invoke}]', 'line 1: is not JSON: it has invoke, but a value is expected'],
   [`${maps[0]}\n7`, 'line 2: has 7, but an operation must be a map with process, type, f and value'],
   ['\n{:process 0 :type :done :f :read}', 'line 2: field type is "done", but must be "invoke" or "ok" or'],
   [`${columns[0]}\n0 :okay :write 1`, 'line 2: field type is "okay"'],

@@ -5,7 +5,7 @@ import { firstViolation, type InvariantViolation } from './violation.ts'
 
 /** What an observer of an election was told. */
 export interface ObservedLeader {
-  /** Of this life of its process. */
+  /** Identifies the observer, within one run of its process. */
   readonly observer: string
   readonly election: string
   /** 0: nobody leads. */

@@ -19,7 +19,7 @@ const replace = replacements.replace.bind(replacements)
 /** Runs `work` with the globals replaced. Simulations may overlap: the last to end puts the real ones back. */
 export async function withSimulatedGlobals<Result>(work: () => Promise<Result>): Promise<Result> {
   if ('clock' in setImmediate || 'clock' in setTimeout)
-    throw refusal('invalid-argument', 'simulate has its own clock: switch the fake timers off before it')
+    throw refusal('invalid-argument', 'simulate has its own clock: turn off fake timers before calling it')
   try {
     if (userCount++ === 0) install()
     return await work()

@@ -131,7 +131,9 @@ class SeedRun implements Stage {
       sleep,
       until: async (condition, within = '1m') => {
         const withinMs = durationArgument('within', within)
-        const late = new Error(`not true within ${formatDurationMs(withinMs)}: ${String(condition)}`)
+        const late = new Error(
+          `the condition was not true within ${formatDurationMs(withinMs)}: ${String(condition)}`,
+        )
         for (const endMs = simulation.nowMs + withinMs; !(await condition()); await sleep(100))
           if (simulation.nowMs >= endMs) throw late
       },

@@ -85,7 +85,7 @@ export class ProbePort implements Probes {
         stop()
       }
       const onAbort = (): void =>
-        end(() => reject(new AlthingError('aborted', `${what}: given up by the caller`)))
+        end(() => reject(new AlthingError('aborted', `${what}: aborted by the caller`)))
       const cancel = this.#loop.simulation.after(timeoutMs, () => {
         this.#loop.dispatch('probe', this, 'timeout', () => {
           end(() => reject(new AlthingError('timeout', `${what}: no answer within ${timeoutMs} ms`)))

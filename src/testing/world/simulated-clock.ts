@@ -66,7 +66,7 @@ export class SimulatedClock implements Clock {
     if (nowUs !== this.#readAtUs) this.#readings = 0
     this.#readAtUs = nowUs
     if (++this.#readings <= readingsMax) return
-    const message = `the clock was read ${readingsMax} times at one moment: a loop that lets go of nothing`
+    const message = `the clock was read ${readingsMax} times without time advancing; look for a loop that never yields`
     this.#stuck(message)
     throw new Error(message)
   }

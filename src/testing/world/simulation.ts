@@ -169,7 +169,11 @@ export class Simulation {
       if (this.#failure !== undefined || predicate()) return false
       if (this.#runNext(endUs)) return true
       const isIdle = this.#time.isOver
-      this.fail(isIdle ? 'nothing is left to happen' : `the condition did not come true within ${limitMs} ms`)
+      this.fail(
+        isIdle
+          ? 'the simulation is stuck: nothing is left to happen'
+          : `the condition did not come true within ${limitMs} ms`,
+      )
       return false
     }
   }
@@ -180,7 +184,10 @@ export class Simulation {
     if (action === undefined) return false
     this.#turn++
     this.#current = undefined
-    if (this.#turn > this.#eventsMax) this.fail(`more than ${this.#eventsMax} events`)
+    if (this.#turn > this.#eventsMax)
+      this.fail(
+        `the simulation ran more than ${this.#eventsMax} events; look for an endless loop, or raise eventsMax`,
+      )
     else this.#perform(action)
     return true
   }
@@ -194,7 +201,7 @@ export class Simulation {
   }
 
   #uncaught(error: unknown): void {
-    if (this.#current === undefined) this.fail('an error outside of every process', error)
+    if (this.#current === undefined) this.fail('an error was thrown outside of every process', error)
     else this.#current.uncaught(error)
   }
 }

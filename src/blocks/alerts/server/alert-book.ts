@@ -143,7 +143,10 @@ export class AlertBook {
     const nowMs = this.#world.clock.wallMs()
     const ended = kvs.filter(({ value }) => (objectFromBytes<Silence>(value)?.untilMs ?? 0) <= nowMs)
     if (kvs.length - ended.length >= silencesMax)
-      throw refusal('overloaded', `there are ${silencesMax} silences: end some that are not needed`)
+      throw refusal(
+        'overloaded',
+        `the limit of ${silencesMax} silences is reached; remove one that you no longer need`,
+      )
     const gone = ended.slice(0, changesMax).map(({ key }): Operation => ({ op: 'delete', key }))
     if (gone.length > 0) await this.#store.txn({ then: gone }, options)
   }

@@ -15,23 +15,30 @@ import { AlertBook, isSilenced, type Silence } from './alert-book.ts'
 import { type AlertSettings, readAlertSettings } from './alert-settings.ts'
 import { runbookOf } from './ready-rules.ts'
 
-export const about = 'show what is wrong, and silence what is known'
+export const about = 'list alerts and alert rules, and silence known alerts'
 
 const silenceMsMax = 30 * 86_400_000
 
 const alert = z
   .object({
     rule: z.string(),
-    labels: z.record(z.string(), z.string()).describe('what it is about: a node, a queue'),
+    labels: z
+      .record(z.string(), z.string())
+      .describe('labels that identify the subject, such as a node or a queue'),
     severity: z.enum(['page', 'ticket']),
     summary: z.string(),
     advice: z.string().optional(),
-    runbook: z.string().optional().describe('for built-in rules: a path in the package'),
-    state: z.enum(['pending', 'firing', 'ended']).describe('pending: not for long enough yet'),
+    runbook: z
+      .string()
+      .optional()
+      .describe('location of the runbook; for built-in rules, a path in the package'),
+    state: z
+      .enum(['pending', 'firing', 'ended'])
+      .describe('state of the alert; pending means that its condition has not held long enough to fire'),
     value: z.number().optional(),
     sinceMs: z.number(),
     endedMs: z.number().optional(),
-    told: z.enum(['firing', 'ended']).optional().describe('the last that the webhook was told'),
+    told: z.enum(['firing', 'ended']).optional().describe('last state sent to the webhook'),
     isSilenced: z.boolean(),
   })
   .meta({ id: 'Alert' }) satisfies Describes<
@@ -41,7 +48,7 @@ const alert = z
 const silence = z
   .object({
     id: z.string(),
-    rule: z.string().describe('*: every rule'),
+    rule: z.string().describe('name of the alert rule, or * for all rules'),
     labels: z.record(z.string(), z.string()),
     untilMs: z.number(),
     reason: z.string(),
@@ -52,7 +59,9 @@ const silence = z
 const overview = z.object({
   alerts: z.array(alert).describe('firing first, then pending, then those that ended in the last week'),
   silences: z.array(silence),
-  problems: z.array(z.string()).describe('parts of the configuration that are not used'),
+  problems: z
+    .array(z.string())
+    .describe('problems that cause parts of the alert configuration to be ignored'),
 })
 
 type Overview = Sent<z.output<typeof overview>>
@@ -113,13 +122,13 @@ const { read, change } = operationsOn((desk) => new AlertDesk(desk))
 
 export const operations = {
   list: read({
-    summary: 'show what fires, what has ended, and what is silenced',
+    summary: 'list firing, resolved and silenced alerts',
     answer: overview,
     run: (desk, _, call) => desk.list(call),
     show: (answer, _, nowMs) => formatOverview(answer, nowMs),
   }),
   rules: read({
-    summary: 'show the rules that are judged by: ready-made ones and your own',
+    summary: 'list the built-in and custom alert rules',
     answer: z.array(alertRuleForm.meta({ id: 'AlertRule' })),
     run: async (desk, _, call) => (await desk.settings(call)).plans.map(({ rule }) => rule),
     show: (rules) =>
@@ -129,11 +138,11 @@ export const operations = {
       ]),
   }),
   silence: change({
-    summary: 'tell nobody of the alerts of a rule for a while',
+    summary: 'mute the notifications of an alert rule for a while',
     input: {
-      name: text(64).describe('of the rule; *: every one'),
-      reason: text(512).describe('shown to others'),
-      for: text(32).default('1h').describe('how long, at most 30 days'),
+      name: text(64).describe('name of the alert rule, or * for all rules'),
+      reason: text(512).describe('reason for the silence, shown to other operators'),
+      for: text(32).default('1h').describe('duration of the silence, at most 30 days'),
       labels: text(1_024).optional().describe('only alerts with these labels: queue=mails,node=2'),
       by: text(128).describe('your name, shown to others'),
     },
@@ -149,8 +158,8 @@ export const operations = {
   }),
   unsilence: change({
     http: 'DELETE /alerts/silences/{id}',
-    summary: 'end a silence before its time',
-    input: { id: text(64).describe('of the silence') },
+    summary: 'end a silence early',
+    input: { id: text(64).describe('id of the silence') },
     answer: z.object({ id: z.string() }),
     run: async (desk, { id }, call) => {
       await desk.book.unsilence(id, call)
@@ -172,7 +181,7 @@ export function formatOverview({ alerts, silences, problems }: Overview, nowMs: 
   const firing = alerts.filter(({ state }) => state === 'firing')
   const runbooks = new Set(firing.flatMap(({ runbook }) => runbook ?? []))
   return [
-    firing.length === 0 ? 'no alert fires\n' : '',
+    firing.length === 0 ? 'no alerts are firing\n' : '',
     alerts.length === 0
       ? ''
       : formatTable([

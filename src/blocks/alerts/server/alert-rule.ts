@@ -10,22 +10,37 @@ const severities = ['page', 'ticket'] as const
 /** The form of a rule; {@link planRule} checks the rest. */
 export const alertRuleForm = z.strictObject({
   name: z.string().regex(/^[A-Za-z][\w-]{0,63}$/, '1 to 64 letters, digits, _ and -, a letter first'),
-  severity: z.enum(severities).optional().describe("'page' is worth a person's night. Default 'ticket'"),
-  summary: z.string().min(1).max(512).describe('{LABEL} and {value} are filled in'),
+  severity: z
+    .enum(severities)
+    .optional()
+    .describe("severity: 'page' needs attention at once, 'ticket' (default) can wait"),
+  summary: z
+    .string()
+    .min(1)
+    .max(512)
+    .describe('text of the alert; {LABEL} and {value} are replaced with their values'),
   advice: z.string().max(1_024).optional(),
   metric: z.string().regex(/^[A-Za-z_:][\w:]{0,127}$/, 'the name of a metric'),
   where: z.record(label, z.string().max(256)).optional().describe('only series with these labels'),
-  by: z.array(label).max(8).optional().describe('an alert for each value of these labels'),
+  by: z.array(label).max(8).optional().describe('raise a separate alert for each value of these labels'),
   measure: z.enum(['value', 'age', 'increase', 'perSecond']).optional(),
-  over: duration.optional().describe('the time in which a counter grows. Default 5m'),
+  over: duration.optional().describe('window over which the increase of a counter is measured (default 5m)'),
   combine: z.enum(['max', 'min', 'sum']).optional(),
   above: z.number().optional(),
   below: z.number().optional(),
   absent: z.literal(true).optional(),
-  unusual: z.enum(['high', 'low', 'either']).optional().describe('for the hour of the day'),
-  recovers: z.number().optional().describe('the alert ends only when the value is back to this'),
-  for: duration.optional().describe('how long it must be so. Default 0'),
-  quiet: duration.optional().describe('how long it must be over. Default 1m'),
+  unusual: z
+    .enum(['high', 'low', 'either'])
+    .optional()
+    .describe('fire when the value is unusually high or low for the hour of the day'),
+  recovers: z
+    .number()
+    .optional()
+    .describe('threshold that the value must return to before the alert resolves'),
+  for: duration.optional().describe('how long the condition must hold before the alert fires (default 0)'),
+  quiet: duration
+    .optional()
+    .describe('how long the condition must be false before the alert resolves (default 1m)'),
 })
 
 /** When to raise an alert. One of `above`, `below`, `absent` and `unusual` says what is wrong. */
@@ -55,7 +70,7 @@ export function planRule(rule: AlertRule): RulePlan {
   if (given.length !== 1)
     throw invalidArgument(name, given.join(' and ') || 'no condition', `one of ${conditions.join(', ')}`)
   if (rule.absent === true && by.length > 0)
-    throw invalidArgument(`${name}.by`, by, 'nothing, since what is absent has no labels')
+    throw invalidArgument(`${name}.by`, by, 'omitted, because an absent metric has no labels')
   const isBackwards =
     recovers !== undefined &&
     (above !== undefined ? recovers > above : below !== undefined ? recovers < below : true)

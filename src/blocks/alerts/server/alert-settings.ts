@@ -14,10 +14,13 @@ const rulesMax = 200
 
 const form = z
   .object({
-    rules: z.array(alertRuleForm).max(rulesMax).describe('a rule replaces the ready-made one of its name'),
+    rules: z
+      .array(alertRuleForm)
+      .max(rulesMax)
+      .describe('custom alert rules; each replaces any built-in rule with the same name'),
     off: z.array(z.string().max(64)).max(rulesMax).describe('names of rules that are switched off'),
-    webhook: z.string().max(1_024).describe('URL that is told of alerts'),
-    secret: z.string().min(16).max(256).describe('signs what the webhook is told'),
+    webhook: z.string().max(1_024).describe('webhook URL that receives alert notifications'),
+    secret: z.string().min(16).max(256).describe('secret for signing webhook requests'),
   })
   .partial()
 
@@ -58,7 +61,7 @@ export function alertSettingsFrom({
   sealed,
 }: Pick<ConfigState, 'values' | 'version' | 'sealed'>): AlertSettings {
   const problems = sealed.map(
-    (key) => `this node has no key for ${key}: what the webhook is told is not signed`,
+    (key) => `this node has no key to decrypt ${key}, so webhook requests are not signed`,
   )
   const {
     rules = [],

@@ -62,7 +62,7 @@ export class AlertWatch {
     this.#timer = every(options.world.timers, options.everyMs ?? everyMsDefault, () =>
       this.#round().catch((error: unknown) => {
         if (this.#closing.signal.aborted || isAlthingError(error, 'closed')) return
-        options.world.logger.log('warn', 'alerts could not be judged', { error: errorText(error) })
+        options.world.logger.log('warn', 'could not evaluate the alert rules', { error: errorText(error) })
       }),
     )
   }
@@ -136,7 +136,9 @@ export class AlertWatch {
     } catch (error) {
       const { next } = this.#pause
       this.#pause = { rounds: next - 1, next: Math.min(pausesMax, next * 2) }
-      world.logger.log('warn', 'the webhook for alerts fails; it is tried again', { error: errorText(error) })
+      world.logger.log('warn', 'could not deliver an alert to the webhook; retrying', {
+        error: errorText(error),
+      })
       return
     }
     await this.#markTold([...told, ...(news.get('pass') ?? [])], stored, call)
@@ -158,16 +160,22 @@ export class AlertWatch {
     if (schema !== undefined) return
     const signed = { author: 'althing', message: 'the form of rules' }
     await this.#config.setSchema(alertsConfig, alertSettings, signed).catch((error: unknown) => {
-      this.#options.world.logger.log('warn', 'rules of alerts are not checked when they are written', {
-        error: errorText(error),
-      })
+      this.#options.world.logger.log(
+        'warn',
+        'could not store the schema for alert rules; changes to them will not be validated on write',
+        {
+          error: errorText(error),
+        },
+      )
     })
   }
 
   #report(problems: readonly string[]): void {
     const text = problems.join('; ')
     if (text !== this.#problems && text !== '')
-      this.#options.world.logger.log('warn', 'some rules of alerts are not used', { problems: text })
+      this.#options.world.logger.log('warn', 'ignoring some alert rules; check the alert configuration', {
+        problems: text,
+      })
     this.#problems = text
   }
 }

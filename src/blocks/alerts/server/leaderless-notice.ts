@@ -57,7 +57,9 @@ export class LeaderlessNotice {
       })
       this.#told = isOver ? undefined : news
     } catch (error) {
-      world.logger.log('warn', 'the webhook for alerts fails; it is tried again', { error: errorText(error) })
+      world.logger.log('warn', 'could not deliver an alert to the webhook; retrying', {
+        error: errorText(error),
+      })
     }
   }
 

@@ -17,7 +17,7 @@ export const readyRules: readonly AlertRule[] = [
     name: 'AlthingTwoLeaders',
     severity: 'page',
     ...found('elections', 'problem'),
-    summary: 'Two nodes lead in one term',
+    summary: 'Two nodes are leader in the same term',
     advice:
       'This must never happen. Stop all writers, take a backup of each node, and compare them: althing doctor names the nodes.',
   },
@@ -109,7 +109,7 @@ export const readyRules: readonly AlertRule[] = [
     ...found('lag', 'warning'),
     for: '5m',
     summary: 'A node is far behind the leader',
-    advice: 'If that grows, its disk or network is too slow for this load. althing doctor names it.',
+    advice: 'If the lag grows, its disk or network is too slow for this load. althing doctor names the node.',
   },
   {
     name: 'AlthingClockOff',
@@ -196,7 +196,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0.2,
     recovers: 0.1,
     for: '5m',
-    summary: 'The event loop of node {node} runs late',
+    summary: 'The event loop of node {node} is lagging',
     advice:
       'Give the machine more CPU, or run less beside the node. A loop that is blocked for the election timeout causes an election.',
   },
@@ -288,7 +288,7 @@ export const readyRules: readonly AlertRule[] = [
     by: ['node'],
     above: 0,
     summary: 'Node {node} cannot write its audit log',
-    advice: 'What operators do is refused there until it can. Look at its disk.',
+    advice: 'The node rejects administrative operations until it can. Check its disk.',
   },
   {
     name: 'AlthingWorkerStrained',
@@ -305,7 +305,7 @@ export const readyRules: readonly AlertRule[] = [
     by: ['service'],
     above: 0,
     for: '5m',
-    summary: '{value} instances of service {service} do not run',
+    summary: '{value} instances of service {service} are not running',
     advice: 'althing compute status shows why they wait.',
   },
   {
@@ -334,7 +334,7 @@ export const readyRules: readonly AlertRule[] = [
     by: ['queue'],
     above: 900,
     for: '2m',
-    summary: 'A job of queue {queue} is due for a quarter of an hour and has not ended',
+    summary: 'A job in queue {queue} was due 15 minutes ago and has not finished',
     advice:
       'althing queues list shows whether the queue is paused, has no workers, or gets more jobs than it can do.',
   },

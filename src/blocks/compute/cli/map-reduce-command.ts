@@ -18,20 +18,20 @@ import { untilStopped } from '../../../cli/until-stopped.ts'
 import { coresIn } from './work-command.ts'
 
 const takes = {
-  '<job>': "its name in the workers' module",
+  '<job>': "name of the job, as exported by the workers' task module",
   '<files...>': 'files or folders that the workers see at the same path',
   '--stored': 'the paths are those of `althing fs`; tasks run where the blocks are stored',
-  '--format <name>': 'what map gets: lines (default), jsonl, csv or tsv',
-  '--encoding <name>': 'of the files, such as windows-1252 or gbk (default utf-8)',
-  '--delimiter <character>': 'between cells (default: the one that the file uses)',
+  '--format <name>': 'format of the input files: lines (default), jsonl, csv or tsv',
+  '--encoding <name>': 'text encoding of the files, such as windows-1252 or gbk (default utf-8)',
+  '--delimiter <character>': 'CSV field delimiter (default: detected from the file)',
   '--skip-lines <number>': 'lines to ignore at the top of each file',
   '--input <json>': 'other options of the input, such as {"header":false}',
   '--save <path>': 'write the results to this path of `althing fs` instead',
-  '--params <json>': 'for map and reduce',
-  '--partitions <number>': 'how many reduce tasks',
-  '--cpu <cores>': 'for each task (default 1)',
-  '--memory <size>': 'for each task (default 512MiB)',
-  '--compress': 'deflate the data that travel',
+  '--params <json>': 'JSON parameters passed to map and reduce',
+  '--partitions <number>': 'number of reduce tasks',
+  '--cpu <cores>': 'CPU cores for each task (default 1)',
+  '--memory <size>': 'memory for each task (default 512MiB)',
+  '--compress': 'compress the data sent between workers',
 } as const
 
 type FormatFlags = Partial<

@@ -41,11 +41,15 @@ export class DataSet<K extends Key = string, Value = unknown> {
     this.#run = run
   }
 
+  /** The progress of the job's map and reduce stages. */
   get stages(): readonly StageProgress[] {
     return this.#run.stages
   }
 
-  /** All pairs, a few thousand at a time. Faster than one by one, and faster still with `sorted: false`, which gives up the order of the keys. */
+  /**
+   * Yields the key-value pairs in batches of a few thousand. Pass `sorted: false` for more speed if key order
+   * does not matter.
+   */
   async *batches(options: { readonly sorted?: boolean } = {}): AsyncGenerator<[K, Value][]> {
     warnOfUnknownOptions(options, ['sorted'])
     for await (const chunk of options?.sorted === false ? this.#run.chunks() : this.#run.pairs()) {
@@ -58,6 +62,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
     for await (const batch of this.batches()) yield* batch
   }
 
+  /** Loads all key-value pairs into an array. */
   async toArray(): Promise<[K, Value][]> {
     const all: [K, Value][][] = []
     for await (const batch of this.batches()) all.push(batch)
@@ -74,7 +79,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
       yield batch.map((pair) => `${exactJson(pair, 'store')}\n`).join('')
   }
 
-  /** Frees its room on the workers. Data sets made from it stay usable. Idempotent. */
+  /** Frees the data on the workers. Data sets derived from it stay usable. Safe to call more than once. */
   async close(): Promise<void> {
     await this.#run.close()
   }

@@ -9,19 +9,30 @@ export interface FileFormat {
    * by the header.
    */
   readonly format?: 'lines' | 'jsonl' | 'csv' | 'tsv'
-  /** Of files without a byte-order mark, as `TextDecoder` names it: `'windows-1252'`, `'gbk'`. Default: UTF-8. */
+  /**
+   * The encoding of files without a byte-order mark, as a `TextDecoder` label such as `'gbk'`. Default:
+   * UTF-8.
+   */
   readonly encoding?: string
-  /** What bytes that are no text in that encoding do. `'replace'` makes U+FFFD of them, so different keys may become one. Default `'fail'`. */
+  /**
+   * How to handle bytes that are invalid in the encoding. `'replace'` substitutes U+FFFD, which can merge
+   * distinct keys. Default: `'fail'`.
+   */
   readonly invalidBytes?: 'fail' | 'replace'
   /** Lines to ignore at the top of each file, such as a title. Default 0. */
   readonly skipLines?: number
-  /** Between cells. Default for CSV: the comma, semicolon, tab or bar that the file uses. */
+  /** The field delimiter. Default for CSV: detected from the file (comma, semicolon, tab or bar). */
   readonly delimiter?: string
-  /** False: the first row is data, and `map` gets each row as an array. Default true. */
+  /**
+   * Whether the first row names the columns. If false, `map` receives each row as an array. Default: true.
+   */
   readonly header?: boolean
   /** The character around cells, or false if quotes are ordinary text. Default `'"'`. */
   readonly quote?: string | false
-  /** False: no cell has a line break, so several tasks can share a file. A cell that has one is refused. Default true. */
+  /**
+   * Whether cells may contain line breaks. If false, several tasks can share one file, and such a cell is an
+   * error. Default: true.
+   */
   readonly multiline?: boolean
 }
 

@@ -1,10 +1,10 @@
-/** Numbers sort before texts; texts sort by UTF-16 code unit. */
+/** A map-reduce key. Numbers sort before strings, and strings sort by UTF-16 code unit. */
 export type Key = string | number
 
 export interface MapContext<Params = unknown> {
-  /** As given to `mapReduce`. */
+  /** The `params` option that was passed to `mapReduce`. */
   readonly params: Params
-  /** Which of the job's inputs the record is from. */
+  /** The index of the job input that this record came from. */
   readonly input: number
 }
 
@@ -13,13 +13,19 @@ export interface MapContext<Params = unknown> {
  * are computed again.
  */
 export interface MapReduceJob<Item = string, K extends Key = string, Value = unknown, Params = unknown> {
-  /** An item is a line or record of a file, an element of an iterable, or `[key, value]` of a data set. */
+  /**
+   * Emits key-value pairs for one item: a line or record of a file, an element of an iterable, or a data
+   * set's `[key, value]`.
+   */
   map(item: Item, emit: (key: K, value: Value) => void, context: MapContext<Params>): void
-  /** Merges two values of a key before they travel. Must be associative. */
+  /** Merges two values of a key before they are sent to the reducer. Must be associative. */
   combine?(a: Value, b: Value): Value
-  /** A whole number below `partitions`. Default: by a hash of the key. */
+  /** Returns the partition of a key, from 0 to `partitions - 1`. Default: a hash of the key. */
   partition?(key: K, partitions: number): number
-  /** Gets the values of a key in the order of the inputs, or the one that `combine` has left. Default: emits each. */
+  /**
+   * Emits the results for one key. Receives its values in input order, or the single value left by `combine`.
+   * Default: emits each value.
+   */
   reduce?(key: K, values: readonly Value[], emit: (result: unknown) => void, params: Params): void
   /** In place of `reduce`, for keys whose values do not fit in memory. They are fetched as the loop asks for them. Slower for small keys. */
   reduceStream?(

@@ -8,7 +8,10 @@ import { snapshot } from './snapshot.ts'
 import { type Split, withFormat } from './step.ts'
 import { splitBlocks, storedBlocks, type StoredSplit } from './stored-files.ts'
 
-/** Text files or folders, which all workers see at the same path. Or files and directories of `althing.files`. Or JSON values, which the caller hands to the workers. */
+/**
+ * The input of a job: `files` that all workers see at the same path, `stored` paths in `althing.files`, or an
+ * iterable of JSON values.
+ */
 export type JobInput =
   | ({ readonly files: string | readonly string[] } & FileFormat)
   | ({ readonly stored: string | readonly string[] } & FileFormat)

@@ -27,31 +27,37 @@ import { Shelf } from './shelf.ts'
 import { bytesOf, reducePieces } from './skew.ts'
 import { type Split, type StepResult, type StepWork, withFormat } from './step.ts'
 
-/** The options of tasks hold for each map and reduce task. `memory` is 512 MiB by default, and `speculate` is on. */
+/**
+ * Options of a map-reduce job. Task options apply to each map and reduce task. By default, `memory` is 512
+ * MiB and `speculate` is on.
+ */
 export interface MapReduceOptions extends Omit<TaskOptions, 'near' | 'keepFor'> {
+  /** The data to process. Set either this or `inputs`. */
   readonly input?: JobInput
-  /** In place of `input`: several, as for a join. */
+  /** Several inputs, as for a join. Use instead of `input`. */
   readonly inputs?: readonly JobInput[]
   /** JSON for `map` and `reduce`, up to 64 KiB. */
   readonly params?: unknown
-  /** Reduce tasks. Default: half as many as map tasks, and at most 64. */
+  /** The number of reduce tasks. Default: half the number of map tasks, at most 64. */
   readonly partitions?: number
-  /** Input for one map task. Default: up to 64 MiB. */
+  /** The amount of input for each map task. Default: up to 64 MiB. */
   readonly splitSize?: ByteSize
   /** Keeps the result in the workers' memory instead of on their disks. Default false. */
   readonly cache?: boolean
-  /** Deflates what travels. Worth it on a slow network. Default false. */
+  /** Compresses the data sent between workers, which helps on a slow network. Default: false. */
   readonly compress?: boolean
   /** `HOST:PORT` at which workers on other machines fetch an iterable's values from this process. The default is as for a worker. */
   readonly address?: string
+  /** Receives the progress of each stage while the job runs. */
   readonly onProgress?: (stages: readonly StageProgress[]) => void
+  /** Aborts the job. */
   readonly signal?: AbortSignal
 }
 
 export interface JobRunParts extends PresenceParts {
   readonly openMachine: OpenMachine
   files(): FileService
-  /** See `Service.held`. */
+  /** The service's open resources, each with the function that closes it. */
   readonly held: Map<object, () => unknown>
 }
 

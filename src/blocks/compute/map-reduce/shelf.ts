@@ -75,7 +75,8 @@ export class Shelf {
     return async (chunk, isKept) => {
       this.#closing.signal.throwIfAborted()
       made ??= await this.#newFile()
-      if (stored.chunks.length > 0 && !this.#files.has(made.file)) throw new Error('its job is gone')
+      if (stored.chunks.length > 0 && !this.#files.has(made.file))
+        throw new Error('the map-reduce job that owns this data has ended')
       this.#files.set(made.file, stored)
       stored.peerKey ??= this.#peerKeyOf(made)
       if (stored.peerKey !== undefined) this.#peerKeys.set(stored.peerKey.id, stored.peerKey)

@@ -32,7 +32,7 @@ export class SortBuffer {
     const combine = job.combine?.bind(job)
     const append = (key: Key, value: unknown): number => {
       if (typeof key !== 'string' && !Number.isFinite(key))
-        throw invalidArgument('key', key, 'a text or a finite number')
+        throw invalidArgument('key', key, 'a string or a finite number')
       values.push(snapshot(value))
       return keys.push(key) - 1
     }

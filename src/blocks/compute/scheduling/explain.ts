@@ -19,7 +19,7 @@ export interface Obstacle {
     readonly needed: number
     readonly free: number
   }[]
-  /** Room is being saved here for this task. */
+  /** The id of another task for which this worker is reserving capacity. */
   readonly savedFor?: string
 }
 

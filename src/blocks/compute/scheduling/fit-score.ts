@@ -4,7 +4,7 @@ import type { Resources } from '../resources.ts'
 /** A worker that has room for a task. */
 export interface Candidate {
   readonly worker: WorkerRecord
-  /** What is not promised to other tasks. */
+  /** The resources that other tasks have not reserved. */
   readonly free: Resources
   /** Measured use of its processors, from 0 to 1. */
   readonly load: number

@@ -156,7 +156,7 @@ describe('placement', () => {
   })
 
   test('saves no room for a task that could never fit', () => {
-    const bench = new Bench({ patience: 0 })
+    const bench = new Bench({ reserveAfter: 0 })
       .worker('w', 4)
       .task('service', {}, { service: { name: 's', version: '', index: 0 } })
       .task('a')
@@ -203,6 +203,7 @@ describe('policies', () => {
     [{ tenants: { b: { weight: 4 } } }, [2, 8]],
     [{ policy: 'capacity', tenants: { b: { guaranteed: 0.3 } } }, [7, 3]],
     [{ policy: 'fifo', tenants: { a: { most: 0.4 } } }, [4, 6]],
+    [{ policy: 'fifo', tenants: { a: { max: 0.4 } } }, [4, 6]],
   ]
 
   test.each(cases)('%j divides ten cores as %j', (options, shares) => {

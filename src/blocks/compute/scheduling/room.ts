@@ -3,7 +3,7 @@ import { plus, type ResourceName, resourceNames, type Resources, shortOf } from 
 import type { Candidate } from './fit-score.ts'
 import type { Run } from './pool.ts'
 
-/** Why a worker takes no task of a kind, however much room it has. */
+/** Reasons other than capacity why a worker cannot run a task. */
 export const mismatches = ['unknown-task', 'labels', 'draining', 'event-loop', 'heap'] as const
 
 export type Mismatch = (typeof mismatches)[number]

@@ -149,7 +149,13 @@ class SchedulerTerm {
         return score(needs, candidate)
       } catch (error) {
         if (!this.#hasScoreFailed)
-          logUserError(world, 'error', 'the fit score failed; spread is used', error, { needs })
+          logUserError(
+            world,
+            'error',
+            'the custom score function threw; using spread placement instead',
+            error,
+            { needs },
+          )
         this.#hasScoreFailed = true
         return spread(needs, candidate)
       }

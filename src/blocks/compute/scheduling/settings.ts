@@ -1,5 +1,6 @@
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { checkedName } from '../../../core/block/names.ts'
@@ -12,26 +13,35 @@ export interface TenantRules {
   readonly weight?: number
   /** With policy `capacity`: below this share of the pool, its tasks go first. Default 0. */
   readonly guaranteed?: number
-  /** With any policy: it never gets more than this share. Default 1. */
+  /** The largest share of the pool that the tenant may use, from 0 to 1. Default: 1. */
+  readonly max?: number
+  /** Older name of `max`. */
   readonly most?: number
 }
 
-/** What is left out stays as it is. */
+/** Changes to the scheduler's settings. Omitted options keep their current values. */
 export interface SchedulerOptions {
-  /** Who goes first among tasks of one priority. Default `'fair'`. */
+  /**
+   * How tasks of equal priority are ordered: by weighted fair share, guaranteed capacity, or arrival.
+   * Default: `'fair'`.
+   */
   readonly policy?: (typeof policies)[number]
-  /** Default `'spread'`. */
+  /** Whether tasks go to the emptiest worker (`'spread'`, the default) or the fullest (`'pack'`). */
   readonly placement?: (typeof placements)[number]
   /** Stops tasks to make room for a higher priority, or for a tenant below its share. Default false. */
   readonly preempt?: boolean
-  /** Smaller tasks may overtake a large one for this long. Then room is saved for it. Default `'30s'`. */
+  /** How long smaller tasks may overtake a large one before capacity is reserved for it. Default: `'30s'`. */
+  readonly reserveAfter?: Duration
+  /** Older name of `reserveAfter`. */
   readonly patience?: Duration
   /** How long a task waits for the worker, and then for the zone, that it wants to be `near`. Default `'3s'`. */
   readonly localityWait?: Duration
+  /** Scheduling rules by tenant name. Each entry replaces that tenant's rules. */
   readonly tenants?: Readonly<Record<string, TenantRules>>
 }
 
-export interface SchedulerSettings extends Required<Omit<SchedulerOptions, 'patience' | 'localityWait'>> {
+export interface SchedulerSettings
+  extends Required<Omit<SchedulerOptions, 'reserveAfter' | 'patience' | 'localityWait'>> {
   readonly patienceMs: number
   readonly localityWaitMs: number
 }
@@ -46,15 +56,19 @@ export const defaultSettings: SchedulerSettings = {
 }
 
 /** Throws `invalid-argument`. */
-export function changedSettings(before: SchedulerSettings, options: SchedulerOptions): SchedulerSettings {
+export function changedSettings(before: SchedulerSettings, given: SchedulerOptions): SchedulerSettings {
+  const options = resolveAliases(given, { reserveAfter: 'patience' })
   assertKnownOptions(options, ['policy', 'placement', 'preempt', 'patience', 'localityWait', 'tenants'])
   const { policy = before.policy, placement = before.placement, preempt = before.preempt } = options
   if (!policies.includes(policy)) throw invalidArgument('policy', policy, "'fair', 'capacity' or 'fifo'")
   if (!placements.includes(placement)) throw invalidArgument('placement', placement, "'spread' or 'pack'")
   if (typeof preempt !== 'boolean') throw invalidArgument('preempt', preempt, 'true or false')
-  for (const rules of Object.values(options.tenants ?? {}))
+  const changed = Object.entries(options.tenants ?? {}).map(
+    ([name, rules]) => [name, resolveAliases(rules, { max: 'most' })] as const,
+  )
+  for (const [, rules] of changed)
     if (rules instanceof Object) assertKnownOptions(rules, ['weight', 'guaranteed', 'most'])
-  const tenants = { ...before.tenants, ...options.tenants }
+  const tenants = { ...before.tenants, ...Object.fromEntries(changed) }
   for (const [name, rules] of Object.entries(tenants))
     checkRules(`tenants.${checkedName('tenant', name)}`, rules)
   const promised = Object.values(tenants).reduce((sum, { guaranteed = 0 }) => sum + guaranteed, 0)

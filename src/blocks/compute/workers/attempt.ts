@@ -101,7 +101,9 @@ export class Attempt {
     const { signal } = this.#stop
     const expire = (afterMs: number) =>
       world.timers.after(afterMs, () =>
-        this.#stop.abort(new AlthingError('timeout', `it took longer than ${formatDurationMs(afterMs)}`)),
+        this.#stop.abort(
+          new AlthingError('timeout', `the task took longer than ${formatDurationMs(afterMs)}`),
+        ),
       )
     const timer = timeoutMs === undefined ? undefined : expire(timeoutMs)
     const services: TaskServices = {

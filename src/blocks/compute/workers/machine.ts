@@ -6,7 +6,7 @@ import type { ReadFileOptions } from '../../files/file-types.ts'
 import type { Measured, TaskFailure, TaskRecord } from '../records.ts'
 import type { ResourceOptions, Resources } from '../resources.ts'
 
-/** Resources that are left out are those of the machine. */
+/** Configures where a worker runs tasks. Omitted resources default to the machine's capacity. */
 export interface MachineOptions extends ResourceOptions {
   /**
    * The module that exports the tasks, as a path or URL. Or an object of functions: these run on the worker's own event loop, and their limits are not enforced.
@@ -29,13 +29,16 @@ export interface Machine {
   readonly capacity: Resources
   /** The names of its tasks and map-reduce jobs. */
   readonly functions: readonly string[]
-  /** For intermediate data. */
+  /** The network over which intermediate map-reduce data is exchanged. */
   readonly network: Network
   readonly disk: Disk
   readonly files: InputFiles
-  /** Rates count from the last call. */
+  /** Measures resource usage. Rates cover the time since the previous call. */
   measure(): Measured
-  /** Never rejects. Once the signal fires, the work has {@link graceMs} to end by itself. */
+  /**
+   * Runs one attempt, and never rejects. After an abort, the task has {@link graceMs} to stop before it is
+   * killed.
+   */
   run(call: TaskCall, services: TaskServices, signal: AbortSignal): Promise<TaskOutcome>
   close(): Promise<void>
 }
@@ -47,20 +50,20 @@ export interface InputFiles {
   list(path: string): Promise<readonly { readonly path: string; readonly bytes: number }[]>
   /** The file from `offset` on, in pieces. */
   read(path: string, offset: number): AsyncIterable<Uint8Array>
-  /** Absent: a file is unpacked at once, in memory. A simulated machine must not wait for the threads of zlib. */
+  /** Decompresses a gzip stream. If absent, as in the simulator, files are decompressed whole in memory. */
   readonly gunzip?: (pieces: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
 }
 
-/** One attempt. Structured-cloneable. */
+/** Describes one attempt of a task. Can be passed to `structuredClone`. */
 export interface TaskCall {
-  /** As it stands in keys. */
+  /** The task id, in the escaped form used in store keys. */
   readonly id: string
   readonly task: TaskRecord
   readonly worker: string
-  /** Of the worker's address. */
+  /** The host part of the worker's address. */
   readonly host: string
   readonly token: number
-  /** JSON. */
+  /** The task's input, encoded as JSON. */
   readonly input: Uint8Array
   readonly saved: Uint8Array | undefined
   readonly compatibility?: Compatibility | undefined
@@ -75,21 +78,21 @@ export type TaskOutcome =
     }
   | { readonly failure: TaskFailure }
 
-/** Where the chunks of one attempt lie. */
+/** The location of the intermediate data that one attempt wrote. */
 export interface ShelfFile {
   readonly address: string
   readonly file: string
-  /** The key that its chunks are sealed with, in base64. */
+  /** The key that encrypts the file's chunks, in base64. */
   readonly secret: string
 }
 
-/** What an attempt may ask of its worker, also from another process. */
+/** The worker functions that a running task can call, even from a child process. */
 export interface TaskServices {
   save(state: Uint8Array): Promise<void>
   /** Appends a chunk to the attempt's own file. */
   shelve(chunk: Uint8Array, isKept: boolean): Promise<ShelfFile>
-  /** `undefined`: the chunk is lost. */
+  /** Fetches a chunk of intermediate data. Resolves to `undefined` if it is lost. */
   fetch(file: ShelfFile, index: number): Promise<Uint8Array | undefined>
-  /** From `althing.files`. */
+  /** Reads a file from `althing.files`. */
   read(path: string, options: Omit<ReadFileOptions, 'signal'>): Promise<Uint8Array>
 }

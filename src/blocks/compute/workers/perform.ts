@@ -16,14 +16,16 @@ import { graceMs, type InputFiles, type TaskCall, type TaskOutcome, type TaskSer
 
 /** The second argument of a task's function. */
 export interface TaskContext<State = unknown> {
+  /** The id of the task. */
   readonly id: string
-  /** 1 at first, and one more after each failure. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
   readonly worker: string
   /** Fires when the task is cancelled, preempted or out of time. It is killed two seconds later. */
   readonly signal: AbortSignal
-  /** Its token grows from attempt to attempt. */
+  /** Fences out writes of earlier attempts. Its token increases with each attempt. */
   readonly fence: Fence
+  /** Saves progress, so that a later attempt can resume from it. */
   readonly checkpoint: Checkpoint<State>
   /** Writes to the store together with the result: exactly once, however many attempts there are. If a condition does not hold, the attempt fails. */
   atEnd(operations: EndWrites): void
@@ -61,7 +63,7 @@ export async function perform(
   try {
     const input = jsonIn(call.input)
     if (task.job !== undefined) {
-      if (!isJob(exported)) throw new Error(`${task.name} is no map-reduce job: it has no function map`)
+      if (!isJob(exported)) throw new Error(`${task.name} is not a map-reduce job: it has no map function`)
       const parts = {
         job: exported,
         services,
@@ -74,7 +76,7 @@ export async function perform(
       return { result: boundedResult('result', await performStep(input as StepInput, parts)), writes }
     }
     if (typeof exported !== 'function')
-      throw new Error(`${task.name} is no function; start a map-reduce job with mapReduce()`)
+      throw new Error(`${task.name} is not a function; start a map-reduce job with mapReduce()`)
     const compare: Compare[] = []
     const checks: (Promise<void> | undefined)[] = []
     const context: TaskContext = {
@@ -108,7 +110,9 @@ export async function withinGrace(
   const done = new AbortController()
   const overdue = untilFired(signal).then(() => pause(world, graceMs, done.signal, true))
   try {
-    return (await Promise.race([work, overdue])) ?? failed('it ignored its signal')
+    return (
+      (await Promise.race([work, overdue])) ?? failed('the task did not stop when its signal was aborted')
+    )
   } finally {
     done.abort()
   }

@@ -29,17 +29,19 @@ import { Attempt, type AttemptParts } from './attempt.ts'
 import { graceMs, type Machine, type MachineOptions } from './machine.ts'
 
 export interface ComputeWorkerOptions extends MachineOptions {
-  /** Default: the machine's name. */
+  /** The worker's name. Default: the host name. */
   readonly name?: string
+  /** The worker's zone, such as a rack or data centre, matched by a task's `near` option. */
   readonly zone?: string
+  /** Labels that tasks can require with their `labels` option. */
   readonly labels?: Labels
   /** The programs that tasks may start here, with any arguments. Default: none. */
   readonly commands?: readonly string[]
   /** `HOST:PORT` at which other workers fetch map-reduce data. Its host tells which blocks of files are near. Default: a free port on the address through which it reaches the store. */
   readonly address?: string
-  /** After its death, its tasks go to others within this time. Default `'10s'`. */
+  /** If the worker dies, its tasks are reassigned within this time. Default: `'10s'`. */
   readonly ttl?: Duration
-  /** False: it never becomes the scheduler. At least one worker must. Default true. */
+  /** Whether this worker can be elected as the scheduler. At least one must allow it. Default: true. */
   readonly schedules?: boolean
   /** Replaces `placement` while this worker is the scheduler. Give all workers the same. */
   readonly score?: FitScore
@@ -62,9 +64,9 @@ const keptShare = 0.25
 
 /** Runs the tasks that the scheduler gives it. After losing its lease it stops them all, and joins again under a new id. */
 export class ComputeWorker {
-  /** Resolves when the store first lists it. */
+  /** Resolves when the worker has first registered in the store. */
   readonly joined: Promise<void>
-  /** Never rejects. */
+  /** Resolves when the worker has closed. Never rejects. */
   readonly closed: Promise<void>
   readonly #parts: WorkerParts
   readonly #facts: Omit<WorkerRecord, 'isDraining' | 'measured'>
@@ -100,7 +102,9 @@ export class ComputeWorker {
       .then(() => this.#shelf.close())
       .then(() => machine.close())
       .catch((error: unknown) =>
-        world.logger.log('warn', 'a worker could not clean up', { error: String(error) }),
+        world.logger.log('warn', 'a compute worker could not release its resources', {
+          error: String(error),
+        }),
       )
   }
 

@@ -16,17 +16,21 @@ import { readJsonInput } from '../../../cli/read-input.ts'
 import { type TargetOptions, withStore } from '../../../cli/target.ts'
 import { noteIfStale } from '../../../cli/stale-notice.ts'
 
-const scope = { '<scope>': "the service, or '*' for what all services share" } as const
-const read = { '--keys <file>': 'keys for secrets (or $ALTHING_CONFIG_KEYS_FILE)' } as const
+const scope = {
+  '<scope>': "name of the service, or '*' for the global layer that all services share",
+} as const
+const read = {
+  '--keys <file>': 'file with the master keys that encrypt secrets (or $ALTHING_CONFIG_KEYS_FILE)',
+} as const
 const signed = {
   ...read,
   '--author <name>': 'your name (default: the user of this machine)',
-  '--message <text>': 'the reason',
-  '--expect <version>': 'only if this is the newest version',
+  '--message <text>': 'reason for the change, recorded in the history',
+  '--expect <version>': 'apply the change only if this is still the latest version',
 } as const
 const released = {
   ...signed,
-  '--share <percent>': 'release it to this share of the instances first',
+  '--share <percent>': 'release the version to this percentage of the instances first',
   '--match <label...>': 'release it to instances with these labels first, NAME=VALUE',
 } as const
 const written = { ...released, '--instance <id>': 'set values for this instance only' } as const
@@ -62,7 +66,7 @@ function registerReads(config: Command): void {
   addCommand(config, 'get', {
     onlyReads: true,
     about: 'show a configuration; --reveal shows secrets if you have their key',
-    takes: { ...scope, '[key]': 'this value only', ...read, '--reveal': 'show secrets' },
+    takes: { ...scope, '[key]': 'show only this key', ...read, '--reveal': 'show secrets' },
     run: ({ scope, key, reveal = false, ...options }) =>
       key === undefined
         ? run(options, (service) => service.get(scope, { reveal }), formatDocument)
@@ -84,8 +88,8 @@ function registerReads(config: Command): void {
     about: 'show the differences between two versions',
     takes: {
       ...scope,
-      '<from>': 'a version; 0 is the empty one',
-      '<to>': 'a version',
+      '<from>': 'version to compare from; 0 is the empty configuration',
+      '<to>': 'version to compare to',
       ...read,
       '--reveal': 'show secrets',
     },
@@ -149,7 +153,7 @@ function registerRollbackAndSchema(config: Command): void {
       ...scope,
       '<version>': 'the version to restore',
       ...written,
-      '--instance <id>': 'refused: a version holds the values of all instances',
+      '--instance <id>': 'not supported: a rollback restores the values of all instances',
     },
     run: ({ scope, version, instance, ...options }) => {
       if (instance !== undefined)
@@ -180,8 +184,12 @@ function registerRollbackAndSchema(config: Command): void {
 
 function registerReleases(config: Command): void {
   addCommand(config, 'release', {
-    about: 'give the staged version to more instances (--share, --match)',
-    takes: { ...scope, ...written, '--instance <id>': 'refused: choose instances with --share or --match' },
+    about: 'release the staged version to more instances (--share, --match)',
+    takes: {
+      ...scope,
+      ...written,
+      '--instance <id>': 'not supported: choose instances with --share or --match',
+    },
     run: ({ scope, instance, ...options }) => {
       if (instance !== undefined)
         throw invalidArgument('--instance', instance, 'absent: choose instances with --share or --match')
@@ -190,7 +198,7 @@ function registerReleases(config: Command): void {
     },
   })
   addCommand(config, 'promote', {
-    about: 'give the staged version to all instances',
+    about: 'release the staged version to all instances',
     takes: { ...scope, ...signed },
     run: ({ scope, ...options }) =>
       runOperation(operations.promote, { scope, ...writeOf(options) }, deskOf(options)),
@@ -216,8 +224,8 @@ function registerKeys(config: Command): void {
   })
   config
     .command('new-key')
-    .argument('<id>', 'its name')
-    .description('print a new key for secrets, as a line for the file of keys')
+    .argument('<id>', 'id of the new key')
+    .description('generate a master key for secrets, and print it as a line for the key file')
     .action((id: string) => print(false, null, `${newMasterKey(id, new NodeRandom())}\n`))
 }
 

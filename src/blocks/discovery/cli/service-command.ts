@@ -6,29 +6,29 @@ import { runOperation } from '../../../cli/command-desk.ts'
 import { addCommand, required, type Typed } from '../../../cli/command-form.ts'
 
 const registration = {
-  '<name>': 'of the service',
-  '<id>': 'of the instance',
+  '<name>': 'name of the service',
+  '<id>': 'id of the instance',
   '--address <address>': ['HOST:PORT', required],
   '--zone <zone>': '',
   '--service-version <version>': '',
-  '--weight <number>': 'from 0 (gets no work) to 10000 (default: 100)',
+  '--weight <number>': 'load-balancing weight, from 0 (no traffic) to 10000 (default: 100)',
   '--meta <entry...>': 'NAME=VALUE',
-  '--ttl <duration>': 'remove it if it is not renewed within this time',
-  '--check-http <url>': 'a node requests this URL',
-  '--check-tcp <address>': 'a node connects to this address',
-  '--check-script <argv...>': 'a node runs this program',
+  '--ttl <duration>': 'remove the instance if it is not renewed within this time',
+  '--check-http <url>': 'check health by requesting this URL from a node',
+  '--check-tcp <address>': 'check health by connecting to this address from a node',
+  '--check-script <argv...>': 'check health by running this program on a node',
   '--interval <duration>': 'time between two checks (default: 5s)',
   '--timeout <duration>': 'time limit of a check (default: 2s)',
-  '--remove-after <duration>': 'remove it after it was unhealthy for this time',
+  '--remove-after <duration>': 'remove the instance after it has been unhealthy for this long',
   '--take-over': 'replace an instance that a process registered itself',
 } as const
 
 type RegisterOptions = Typed<typeof registration>
 
 const instanceCommands = [
-  ['renew', 'renew its registration'],
-  ['drain', 'send it no new work'],
-  ['deregister', 'remove it'],
+  ['renew', 'renew the registration of an instance'],
+  ['drain', 'stop sending new requests to an instance'],
+  ['deregister', 'remove an instance from the registry'],
 ] as const
 
 const help = `

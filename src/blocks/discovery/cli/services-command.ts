@@ -11,7 +11,7 @@ import { operations } from '../service-operations.ts'
 import { noteIfStale, noteStale } from '../../../cli/stale-notice.ts'
 
 const takes = {
-  '[name]': 'this service only',
+  '[name]': 'show only this service',
   '--watch': 'show each change of the service until Ctrl-C',
 } as const
 

@@ -101,7 +101,9 @@ export class NodeServices {
       const duty = this.#duty
       this.#duty = undefined
       duty.close().catch((error: unknown) => {
-        world.logger.log('debug', 'the duty of checks was not handed over', { error: String(error) })
+        world.logger.log('debug', 'could not hand over health checking to another node', {
+          error: String(error),
+        })
       })
     }
   }

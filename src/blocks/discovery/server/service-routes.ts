@@ -20,8 +20,8 @@ export function watchRoute(http: HttpContext): Route {
     tag: 'coordination',
     summary: 'The instances of a service, now and after each change, as server-sent events',
     description: [
-      'Events `state` carry the whole set, as `getService` does; the id of an event is its revision. States that follow each other faster than they are read are passed over. A silence of the cluster is told',
-      'as a state that is `stale`, and its end as one that is not. The set is told anew after a reconnect.',
+      'Each `state` event carries all instances, as `getService` does; its id is the revision. A slow reader skips intermediate states. While the cluster is unreachable,',
+      'the state is marked `stale`. The full state is sent again after a reconnect.',
     ].join(' '),
     params: nameParam,
     query: z.object(filterFields),

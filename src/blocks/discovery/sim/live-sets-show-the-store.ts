@@ -2,19 +2,19 @@ import type { KeyRange } from '../../../core/contracts/store.ts'
 import type { EventLog } from '../../../testing/checkers/event-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
-/** What the holder of a live set was told. */
+/** An instance list that a service watcher received. */
 export interface ObservedSet {
-  /** Of this life of its process. */
+  /** Identifies the observer, within one run of its process. */
   readonly observer: string
   readonly service: string
-  /** 0: nothing is known yet. */
+  /** The store revision of the list, or 0 before the first load. */
   readonly revision: number
   readonly entries: readonly { readonly id: string; readonly revision: number }[]
 }
 
 /**
- * A live set is what the store had at the revision that it names, and its revisions never go back: so neither a partition nor a restart of the store ever empties it or brings a dead
- * instance back. Netflix, "Eureka": self-preservation; here by the order of the store.
+ * Checks that each observed instance list equals the store's at its revision, and that revisions never
+ * decrease.
  */
 export function checkLiveSets(
   observed: readonly ObservedSet[],

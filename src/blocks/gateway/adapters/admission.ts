@@ -103,7 +103,11 @@ function lastHop(request: MutableRequest): Verdict | undefined {
     return undefined
   }
   if (method === 'OPTIONS') return { status: 200 }
-  const error = invalidArgument('method', 'TRACE', 'another: the gateway does not echo requests')
+  const error = invalidArgument(
+    'method',
+    'TRACE',
+    'a method other than TRACE, which the gateway does not support',
+  )
   return { status: 405, error, headers: { allow: 'GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS' } }
 }
 

@@ -267,6 +267,6 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
 }
 
 function textOf({ method, path, headers }: AttemptHead): string {
-  if (!wordPattern.test(path)) throw new UnfitHeadError('its target is not fit for HTTP/1.1')
+  if (!wordPattern.test(path)) throw new UnfitHeadError('the request target is not valid in HTTP/1.1')
   return `${headText(`${method} ${path} HTTP/1.1`, headers)}\r\n`
 }

@@ -102,7 +102,7 @@ export class RequestBody {
       }
       const onClose = (): void => {
         stop()
-        reject(new Error('the client broke off inside the body'))
+        reject(new Error('the client disconnected while sending the request body'))
       }
       request.on('data', onData).on('end', onEnd).on('close', onClose)
       awaitMore()
@@ -165,7 +165,7 @@ export class RequestBody {
   #awaitClient(onSilent: (error: Error) => void): void {
     const { requestTimeoutMs } = this.#bounds
     this.#patience.start(requestTimeoutMs, () =>
-      onSilent(new ClientSilentError(`nothing of the request's body came for ${requestTimeoutMs} ms`)),
+      onSilent(new ClientSilentError(`the client sent no request body data for ${requestTimeoutMs} ms`)),
     )
   }
 }

@@ -11,7 +11,7 @@ export function headText(firstLine: string, fields: readonly string[]): string {
   let text = `${firstLine}\r\n`
   for (let i = 0; i < fields.length; i += 2) text += `${fields[i]}: ${fields[i + 1]}\r\n`
   if (!linesPattern.test(text) || !hasLines(text, 1 + fields.length / 2))
-    throw new UnfitHeadError('its target or one of its fields is not fit for HTTP/1.1')
+    throw new UnfitHeadError('the request target or a header is not valid in HTTP/1.1')
   return text
 }
 

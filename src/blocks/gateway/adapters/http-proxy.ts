@@ -40,7 +40,7 @@ const replyHeadBytesMax = 256 * 1024
 /** For a request that is on its way on a kept connection while the server drains. */
 const momentMs = 1_000
 
-/** The data path between Node's own HTTP servers and a client of its own; a WebSocket's bytes over bare sockets. */
+/** The gateway's HTTP and WebSocket transport on Node.js. Pass it to `createGateway` as `http`. */
 export class NodeHttpProxyHost implements HttpProxyHost {
   readonly #timers: Timers
   readonly #logger: Logger

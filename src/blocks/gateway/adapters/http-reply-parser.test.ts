@@ -80,7 +80,7 @@ describe('a parser refuses', () => {
     ['an endless head', `${head}X: ${'x'.repeat(1_000)}`],
     ['a head over the bound', `${head}X: ${'x'.repeat(1_000)}\r\n\r\n`],
   ])('%s', (_what, text) => {
-    expect(() => readingOf([text])).toThrow(/reply/)
-    expect(() => readingOf([...text])).toThrow(/reply/)
+    expect(() => readingOf([text])).toThrow(/response/)
+    expect(() => readingOf([...text])).toThrow(/response/)
   })
 })

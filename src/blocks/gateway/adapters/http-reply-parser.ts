@@ -161,25 +161,28 @@ export class ReplyParser {
     if (text.length > this.#headBytesMax) throw this.#overflow()
     const start = 'HTTP/'
     if (!text.startsWith(start.slice(0, text.length)))
-      throw new ReplyError('HPE_INVALID_CONSTANT', 'the reply is not HTTP')
+      throw new ReplyError('HPE_INVALID_CONSTANT', 'the response is not HTTP')
     for (let at = text.indexOf('\n', this.#begun.length); at >= 0; at = text.indexOf('\n', at + 1))
       if (text[at - 1] !== '\r')
-        throw new ReplyError('HPE_CR_EXPECTED', 'a line of the reply ends without CR')
+        throw new ReplyError('HPE_CR_EXPECTED', 'a line of the response ends without CR')
     this.#begun = text
   }
 
   #overflow(): ReplyError {
-    return new ReplyError('HPE_HEADER_OVERFLOW', `the head of the reply is over ${this.#headBytesMax} bytes`)
+    return new ReplyError('HPE_HEADER_OVERFLOW', `the response headers exceed ${this.#headBytesMax} bytes`)
   }
 
   #takeHead(text: string): void {
     if (text.length > this.#headBytesMax) throw this.#overflow()
     if (forbiddenPattern.test(text))
-      throw new ReplyError('HPE_INVALID_HEADER_TOKEN', 'the head of the reply has a control character')
+      throw new ReplyError('HPE_INVALID_HEADER_TOKEN', 'the response headers contain a control character')
     const lineEnd = text.indexOf('\r\n')
     const line = lineEnd < 0 ? text : text.slice(0, lineEnd)
     if (!statusLinePattern.test(line))
-      throw new ReplyError('HPE_INVALID_STATUS', `the reply begins with ${JSON.stringify(line.slice(0, 80))}`)
+      throw new ReplyError(
+        'HPE_INVALID_STATUS',
+        `the response has an invalid status line: ${JSON.stringify(line.slice(0, 80))}`,
+      )
     const rawHeaders = lineEnd < 0 ? [] : fieldsOf(text, lineEnd + 2)
     this.#frame(!line.startsWith('HTTP/1.0'), Number(line.slice(9, 12)), line.slice(13), rawHeaders)
   }
@@ -205,7 +208,10 @@ export class ReplyParser {
     const persists = !framing.closes && (persistsByItself || framing.keeps)
     if (statusCode < 200) {
       if (!persists)
-        throw new ReplyError('HPE_CLOSED_CONNECTION', `after status ${statusCode} no reply can follow`)
+        throw new ReplyError(
+          'HPE_CLOSED_CONNECTION',
+          `the interim response ${statusCode} closes the connection before the final response`,
+        )
       this.#listener?.informed(head)
       return
     }
@@ -242,14 +248,14 @@ export class ReplyParser {
     const max = this.#state === 'trailers' ? this.#headBytesMax - this.#trailerBytes : chunkLineBytesMax
     const line = this.#begun + bytes.toString('latin1', at, Math.min(end, at + max + 1))
     if (line.length > max)
-      throw new ReplyError('HPE_HEADER_OVERFLOW', `a line inside the reply is over ${max} bytes`)
+      throw new ReplyError('HPE_HEADER_OVERFLOW', `a line inside the response is over ${max} bytes`)
     if (newline < 0) {
       this.#begun = line
       return end
     }
     this.#begun = ''
     if (!line.endsWith('\r\n') || forbiddenPattern.test(line))
-      throw new ReplyError('HPE_CR_EXPECTED', 'a line inside the reply has a control character')
+      throw new ReplyError('HPE_CR_EXPECTED', 'a line inside the response has a control character')
     this.#takeLine(line.slice(0, -2), line)
     return end
   }
@@ -261,19 +267,25 @@ export class ReplyParser {
         this.#trailerBytes += whole.length
         const fields = fieldsOf(line, 0)
         if (framingPattern.test(fields[0] as string))
-          throw new ReplyError('HPE_UNEXPECTED_CONTENT_LENGTH', 'the reply says how long it is after its end')
+          throw new ReplyError(
+            'HPE_UNEXPECTED_CONTENT_LENGTH',
+            'the response declares its length in a trailer',
+          )
         this.#trailers.push(...fields)
       }
       return
     }
     if (this.#state === 'chunk-end') {
-      if (line !== '') throw new ReplyError('HPE_STRICT', 'a chunk of the reply is longer than it says')
+      if (line !== '') throw new ReplyError('HPE_STRICT', 'a response chunk is longer than its declared size')
       this.#state = 'chunk-size'
       return
     }
     const size = chunkSizePattern.exec(line)?.[1]
     if (size === undefined)
-      throw new ReplyError('HPE_INVALID_CHUNK_SIZE', `a chunk of the reply has the size ${line.slice(0, 80)}`)
+      throw new ReplyError(
+        'HPE_INVALID_CHUNK_SIZE',
+        `the response has an invalid chunk size: ${line.slice(0, 80)}`,
+      )
     this.#left = Number.parseInt(size, 16)
     this.#state = this.#left === 0 ? 'trailers' : 'chunk'
     this.#trailers = []
@@ -299,7 +311,7 @@ function fieldsOf(text: string, at: number): string[] {
     if (colon < 0 || colon > end || !tokenPattern.test(name))
       throw new ReplyError(
         'HPE_INVALID_HEADER_TOKEN',
-        `the reply has the field ${JSON.stringify(text.slice(start, Math.min(end, start + 80)))}`,
+        `the response has an invalid header: ${JSON.stringify(text.slice(start, Math.min(end, start + 80)))}`,
       )
     fields.push(name, trimmed(text, colon + 1, end))
     start = end + 2
@@ -360,7 +372,10 @@ function framingOf(fields: readonly string[]): Framing {
     }
   }
   if (framing.isChunked && framing.length !== undefined)
-    throw new ReplyError('HPE_INVALID_TRANSFER_ENCODING', 'the reply has a length and chunks')
+    throw new ReplyError(
+      'HPE_INVALID_TRANSFER_ENCODING',
+      'the response has both Content-Length and Transfer-Encoding',
+    )
   framing.upgrades &&= offersUpgrade
   return framing
 }
@@ -380,9 +395,12 @@ function readConnection(name: string, value: string, framing: Framing): void {
 
 function lengthFrom(value: string, earlier: number | undefined): number {
   if (earlier !== undefined)
-    throw new ReplyError('HPE_UNEXPECTED_CONTENT_LENGTH', 'the reply has two lengths')
+    throw new ReplyError('HPE_UNEXPECTED_CONTENT_LENGTH', 'the response has more than one Content-Length')
   if (!/^\d{1,15}$/.test(value))
-    throw new ReplyError('HPE_INVALID_CONTENT_LENGTH', `the reply has the length ${value.slice(0, 80)}`)
+    throw new ReplyError(
+      'HPE_INVALID_CONTENT_LENGTH',
+      `the response has an invalid Content-Length: ${value.slice(0, 80)}`,
+    )
   return Number(value)
 }
 
@@ -390,6 +408,6 @@ function isChunked(value: string): true {
   if (value.toLowerCase() === 'chunked') return true
   throw new ReplyError(
     'HPE_INVALID_TRANSFER_ENCODING',
-    `the reply has the transfer coding ${value.slice(0, 80)}, not chunked`,
+    `the response has the transfer coding ${value.slice(0, 80)}, not chunked`,
   )
 }

@@ -196,18 +196,26 @@ export class Http1Clients implements SimpleClientOwner {
     if (code === 'HPE_CHUNK_EXTENSIONS_OVERFLOW')
       return refuse(413, 'too-large', `the request's chunk extensions are over ${requestHeadBytesMax} bytes`)
     if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
-      return refuse(408, 'timeout', `the request's head did not come within ${this.server.headersTimeout} ms`)
+      return refuse(
+        408,
+        'timeout',
+        `the request headers did not arrive within ${this.server.headersTimeout} ms`,
+      )
     const reason = 'reason' in error && typeof error.reason === 'string' ? error.reason : message
     return refuse(400, 'invalid-argument', `the request is not valid HTTP/1.1: ${reason}`)
   }
 }
 
 export function headTooLarge(): AlthingError {
-  return refusal('too-large', `the request's head is over ${requestHeadBytesMax} bytes`)
+  return refusal('too-large', `the request headers are over ${requestHeadBytesMax} bytes`)
 }
 
 export function noForwardProxy(): AlthingError {
-  return invalidArgument('method', 'CONNECT', 'another: this is no forward proxy')
+  return invalidArgument(
+    'method',
+    'CONNECT',
+    'a method other than CONNECT: the gateway is not a forward proxy',
+  )
 }
 
 function originOf({ socket }: IncomingMessage): Origin {

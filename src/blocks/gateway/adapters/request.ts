@@ -185,7 +185,7 @@ export class PlainRequest implements HedgeOwner {
 
   switched(_reply: ReplyHead, socket: Socket): void {
     socket.destroy()
-    this.failed(new AttemptError('HPE_UPGRADE', 'the reply switches to another protocol, unasked'))
+    this.failed(new AttemptError('HPE_UPGRADE', 'the instance switched protocols without an upgrade request'))
   }
 
   failed(error: Error): void {
@@ -272,7 +272,11 @@ export class PlainRequest implements HedgeOwner {
       this.#attempt = this.#attemptAt(step, this)
     } catch (error) {
       if (error instanceof UnfitHeadError) {
-        this.#refuse(400, invalidArgument('request', error.message, 'one that can be passed on'), {})
+        this.#refuse(
+          400,
+          invalidArgument('request', error.message, 'a valid HTTP/1.1 request that the gateway can forward'),
+          {},
+        )
         return
       }
       this.#exchange.failed(attemptFailure(error as Error, undefined, true))
@@ -312,7 +316,7 @@ export class PlainRequest implements HedgeOwner {
     const { bodyTimeoutMs } = this.#context.bounds
     this.#silence.start(bodyTimeoutMs, () => {
       this.#attempt?.abort()
-      this.failed(new AttemptError('ETIMEDOUT', `the reply fell silent for ${bodyTimeoutMs} ms`))
+      this.failed(new AttemptError('ETIMEDOUT', `the instance sent no response data for ${bodyTimeoutMs} ms`))
     })
   }
 

@@ -47,7 +47,7 @@ function freshOf(given: ServerCertificate, field: string, logger: Logger): Fresh
       logger,
     )
   const fields = Object.keys(given ?? {}).join(', ')
-  throw invalidArgument(field, fields, 'the paths certFile and keyFile, or the texts cert and key')
+  throw invalidArgument(field, fields, 'the paths certFile and keyFile, or the PEM strings cert and key')
 }
 
 function isText(value: unknown): value is string {

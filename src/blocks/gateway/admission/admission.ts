@@ -35,7 +35,7 @@ export type Admission =
     }
 
 const clientBounds: Readonly<Record<ClientRefusal['cause'], string>> = {
-  'client-requests': 'requests under way',
+  'client-requests': 'requests in flight',
   'client-rate': 'requests per second',
   'client-tunnels': 'open WebSocket connections',
 }
@@ -98,9 +98,9 @@ export class AdmissionControl {
     const { requestsMax, tunnelsMax, latencyTargetMs } = this.#options
     const room = roomOf[priority]
     if (open.requests >= Math.max(1, Math.round(requestsMax * room)))
-      return overloaded('requests', `at its bound of ${requestsMax} requests under way`, requestsMax)
+      return overloaded('requests', `at its limit of ${requestsMax} requests in flight`, requestsMax)
     if (isTunnel && open.tunnels >= Math.round(tunnelsMax * room))
-      return overloaded('tunnels', `at its bound of ${tunnelsMax} open WebSocket connections`, tunnelsMax)
+      return overloaded('tunnels', `at its limit of ${tunnelsMax} open WebSocket connections`, tunnelsMax)
     if (latencyTargetMs === undefined || !this.latency.refuses(priority, clientKey, latencyTargetMs, nowMs))
       return undefined
     const delayMs = Math.round(this.latency.delayMs(nowMs))

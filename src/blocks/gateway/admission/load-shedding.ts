@@ -1,6 +1,6 @@
 import type { KeyHash } from '../../../protocols/ring/key-hash.ts'
 
-/** From the first to be refused to the last. */
+/** Request priorities, in the order in which they are shed under load. */
 export const priorities = ['low', 'normal', 'high', 'critical'] as const
 export type Priority = (typeof priorities)[number]
 

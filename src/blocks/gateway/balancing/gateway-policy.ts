@@ -27,12 +27,17 @@ import { TokenIdentity } from '../clients/token-identity.ts'
 /** Loads are bounded by their own means; so few points that ten thousand instances fit. */
 const ringPoints = 150
 
-/** Why a session is not where it was. */
+/** Why a sticky session moved to another instance. */
 export type MoveCause = 'gone' | 'ejected' | 'draining' | 'unhealthy' | 'full' | 'failed'
 
 /**
- * `session`: the client's session is there. `cookie`: its cookie says so. `shared`: another gateway told so. `balanced`: chosen for a new session, or sessions are off. `moved`: the session's instance could not be used.
- * `panic`: all instances are ejected or unhealthy, so neither is looked at: the checks may be wrong, and a poor instance is better than none.
+ * Why the gateway chose an instance:
+ * - `session`: it has the client's sticky session.
+ * - `cookie`: the client's cookie names it.
+ * - `shared`: another gateway placed the session there.
+ * - `balanced`: the load balancer picked it.
+ * - `moved`: the session's previous instance was unusable.
+ * - `panic`: all instances are ejected or unhealthy, so health was ignored.
  */
 export type RouteReason = 'session' | 'cookie' | 'shared' | 'balanced' | 'moved' | 'panic'
 
@@ -69,7 +74,7 @@ export interface InstanceView {
   readonly sessions: number
   readonly ejectedForMs?: number
   readonly ejectionCause?: string
-  /** While it starts slowly: the share of its new sessions that it is given, 0..1. */
+  /** During slow start, the fraction of its normal share of new sessions that the instance gets. */
   readonly startShare?: number
 }
 

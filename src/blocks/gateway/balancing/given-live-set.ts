@@ -34,7 +34,7 @@ export class GivenLiveSet implements LiveSet {
   }
 
   get changes(): AsyncIterable<LiveSetState> {
-    throw new Error('not followed this way')
+    throw new Error('this instance list cannot be iterated; use subscribe()')
   }
 
   subscribe(listener: (state: LiveSetState) => void): () => void {

@@ -60,7 +60,7 @@ export class SessionSharing {
     const range = prefixRange(this.#prefix)
     followRange({ store, world, range, signal, onState: (state) => this.#hear(state) }).catch(
       (error: unknown) => {
-        this.#report('the gateway cannot follow the sessions of others', error)
+        this.#report('could not watch the sticky sessions of other gateways', error)
         this.#ready.resolve()
       },
     )
@@ -82,7 +82,7 @@ export class SessionSharing {
     for (const { key, value } of news.sort((a, b) => a.modRevision - b.modRevision)) {
       if (known.has(key)) continue
       const places = decodePlaces(value)
-      if (places === undefined) this.#report('a message of another gateway cannot be read', key)
+      if (places === undefined) this.#report('ignoring a malformed message from another gateway', key)
       else this.#policy?.learn(this.places.hear(key, places, nowMs), nowMs)
     }
     this.#ready.resolve()
@@ -119,7 +119,7 @@ export class SessionSharing {
       this.#lease = undefined
       this.places.failed(key)
       if (!signal.aborted && !this.#isTroubled)
-        this.#report('other gateways cannot be told of moved sessions for now', error)
+        this.#report('could not notify other gateways of moved sessions', error)
       this.#isTroubled = true
       return false
     }

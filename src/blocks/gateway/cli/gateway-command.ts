@@ -18,24 +18,24 @@ import { leaveRoomForBuffers } from '../../../world/heap-room.ts'
 
 const takes = {
   '--url <url>':
-    'URL of the store that has the discovery (or $ALTHING_URL; default: the store that runs in this project)',
-  '--service <name>': 'the service, by its name in discovery',
-  '--routes <file>': 'in place of --service: JSON with rules for several services',
-  '--config <name>': 'in place of --service: the configuration that has the rules, followed as it changes',
-  '--listen <address>': ['address for clients', '127.0.0.1:7480'],
+    'URL of the store that holds the service registry (or $ALTHING_URL; default: the store that runs in this project)',
+  '--service <name>': 'name of the service to route requests to',
+  '--routes <file>': 'JSON file with routing rules for several services (instead of --service)',
+  '--config <name>': 'configuration that holds the routing rules, reloaded on change (instead of --service)',
+  '--listen <address>': ['address to listen on for requests', '127.0.0.1:7480'],
   '--cert <files...>': 'certificates for HTTPS and HTTP/2 (PEM), read again when they change',
-  '--key <files...>': 'their keys, in the same order',
+  '--key <files...>': 'private keys of the certificates, in the same order',
   '--insecure': 'accept other machines without TLS, for example behind a proxy that adds it',
   '--admin <address>': ['address on this machine for /metrics', '127.0.0.1:0'],
-  '--data <folder>': 'keep the last rules and instances there, to start while the store (althing://) is away',
+  '--data <folder>':
+    'folder that caches rules and instances, so that the gateway can start while the store (althing://) is down',
   '--traces': 'trace requests, for the console',
   '--head-sampling <share>': 'trace only this share of requests (0..1), which costs far less than --traces',
-  '--trusted-proxies <networks...>':
-    'proxies before the gateway whose X-Forwarded-For and X-Request-Id count',
+  '--trusted-proxies <networks...>': 'proxies whose X-Forwarded-For and X-Request-Id headers are trusted',
   '--balancer <name>': [`how to choose an instance: ${balancerNames.join(', ')}`, 'consistent-hash'],
   '--cookie-secrets <file>':
-    'keep clients on their instance by a signed cookie: a secret in each line, the first signs',
-  '--token-keys <file>': 'tell users apart by their token (JWT): its public keys, a JWK set or PEM',
+    'file with secrets for sticky-session cookies, one per line; the first one signs',
+  '--token-keys <file>': "file with the public keys (JWK set or PEM) that verify users' JWTs",
 } as const
 
 const more = `
@@ -79,10 +79,7 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
   const { listen, service, routes, config, admin, data, trustedProxies, cookieSecrets, tokenKeys } = options
   const sources = [service, routes, config].filter((each) => each !== undefined)
   if (sources.length !== 1)
-    throw refusal(
-      'invalid-argument',
-      'what is behind the gateway? Give one of --service, --routes and --config',
-    )
+    throw refusal('invalid-argument', 'the gateway needs exactly one of --service, --routes and --config')
   const certificates = certificatesOf(options)
   if (!isLoopback(listen) && certificates === undefined && options.insecure !== true)
     throw invalidArgument(

@@ -24,10 +24,14 @@ async function storeForm({ config, world }: Althing, name: string): Promise<void
     if (schema === undefined || isOlder(schema))
       await config.setSchema(name, gatewayRules, { author: 'gateway', message: 'the form of rules' })
   } catch (error) {
-    world.logger.log('warn', 'rules of the gateway are not checked when they are written', {
-      config: name,
-      error: errorText(error),
-    })
+    world.logger.log(
+      'warn',
+      'could not store the schema for gateway rules; changes to them will not be validated on write',
+      {
+        config: name,
+        error: errorText(error),
+      },
+    )
   }
 }
 

@@ -69,7 +69,7 @@ test('HTTP API and command tell where a request went, and where the next would g
   const next = await runCommand(['gateway', 'next', '--user', '42', '--path', '/orders', '--url', url()])
   expect(next.out).toContain('goes to  orders-1')
   const nowhere = await runCommand(['gateway', 'next', '--user', '42', '--path', '/cart', '--url', url()])
-  expect(nowhere.out).toContain('refused  no rule fits')
+  expect(nowhere.out).toContain('refused  no rule matches')
 })
 
 test('metrics have the label service, in the form of Prometheus', async () => {
@@ -95,7 +95,7 @@ test('a gateway that registered an address elsewhere is not asked', async () => 
     metadata,
   })
   const { err } = await runCommand(['gateway', 'why', 'no-such', '--url', url()])
-  expect(err).toContain('far: it has registered no admin address of this machine')
+  expect(err).toContain('far: the gateway has registered no admin address on this machine')
   await registration.deregister()
 })
 

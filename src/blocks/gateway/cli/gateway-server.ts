@@ -122,7 +122,7 @@ function openGateway(
       const registration = await registering.catch(() => undefined)
       // Requests under way do not need the store.
       await registration?.drain().catch((error: unknown) =>
-        althing.world.logger.log('warn', 'the gateway cannot announce its end', {
+        althing.world.logger.log('warn', 'the gateway could not announce its shutdown to service discovery', {
           error: errorText(error),
         }),
       )

@@ -9,8 +9,8 @@ import { untilStopped } from '../../../cli/until-stopped.ts'
 
 const takes = {
   '--url <url>':
-    'URL of the store that has the discovery (or $ALTHING_URL; default: the store that runs in this project)',
-  '--listen <address>': ['address for the programs that call', '127.0.0.1:7481'],
+    'URL of the store that holds the service registry (or $ALTHING_URL; default: the store that runs in this project)',
+  '--listen <address>': ['address to listen on for requests', '127.0.0.1:7481'],
   '--insecure': 'accept other machines: whoever reaches the address can call every service',
 } as const
 

@@ -129,7 +129,7 @@ test('keeps to the rules that operators set for the service', async () => {
   await althing.config.set('resilience', { level: 5, 'calls.prices': { offFrom: 3 } }, { author })
   await expect.poll(async () => (await ask('/prices/1')).status).toBe(503)
   const before = seen.length
-  expect((await ask('/prices/1')).said.error.message).toContain('switched off at level 5')
+  expect((await ask('/prices/1')).said.error.message).toContain('switched off at degradation level 5')
   expect(seen).toHaveLength(before)
   await althing.config.set('resilience', { level: 0 }, { author })
   await expect.poll(async () => (await ask('/prices/1')).status).toBe(200)

@@ -65,7 +65,7 @@ export class Sidecar implements ProxyHandler {
     // Browsers say so: any page may send requests to this machine.
     if ((headers['sec-fetch-site'] ?? 'none') !== 'none')
       return refusedExchange(
-        refusal('permission-denied', 'pages in a browser may not call services this way'),
+        refusal('permission-denied', 'the sidecar does not accept requests from pages in a browser'),
       )
     const place = this.#placeOf(request)
     if (place === undefined) {

@@ -12,14 +12,14 @@ export interface ClientIdentityOptions {
   readonly trustedProxies: IpNetworks
 }
 
-/** Who a request is counted for when it is routed. */
+/** The client that a request is attributed to for routing. */
 export interface ClientIdentity {
   readonly kind: 'user' | 'device' | 'cookie' | 'address'
-  /** Unique over all kinds: `user:42`, `device:ab12`, `cookie:Zm9v`, `address:10.0.0.7`. */
+  /** The client's id, prefixed with its kind, such as `user:42` or `address:10.0.0.7`. */
   readonly key: string
-  /** The id was proven, by a token or by `userOf`. Others are the client's claim. */
+  /** True if a token or `userOf` verified the id. Otherwise the client merely claimed it. */
   readonly isVerified?: boolean
-  /** What the client's cookie says. Absent when it brought none that counts. */
+  /** The contents of the client's sticky-session cookie, if it sent a valid one. */
   readonly cookie?: StickyClaim | undefined
   /** The client's own address, as far as it can be trusted. `''` when it is not known. */
   readonly address: string

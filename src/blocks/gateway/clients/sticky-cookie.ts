@@ -8,9 +8,9 @@ import { cookieNamed } from '../header-fields.ts'
 export interface StickyCookieOptions {
   /** 1 to 4 secrets of at least 16 bytes, the same in all gateways. The first signs; cookies signed with any are accepted, so put a new one first and remove the old one a `sessionIdle` later. */
   readonly secrets: readonly string[]
-  /** Default `althing-route`. With several services, each has its own cookie: `NAME.SERVICE`. */
+  /** The cookie's name. With several services, each uses `NAME.SERVICE`. Default: `'althing-route'`. */
   readonly name?: string
-  /** Default `lax`. `none` is always `Secure`. */
+  /** The cookie's `SameSite` attribute. `'none'` also sets `Secure`. Default: `'lax'`. */
   readonly sameSite?: 'lax' | 'strict' | 'none'
 }
 
@@ -20,13 +20,13 @@ export interface StickyCookieConfig extends Required<StickyCookieOptions> {
   readonly formerName?: string
 }
 
-/** What a genuine cookie says. */
+/** The contents of a verified sticky-session cookie. */
 export interface StickyClaim {
-  /** Drawn at random for this client. */
+  /** A random id assigned to the client. */
   readonly clientId: string
   /** Where the client was last sent; `undefined` when that instance is gone. */
   readonly instanceId: string | undefined
-  /** Wall time, milliseconds. */
+  /** When the cookie was issued, in milliseconds since the Unix epoch. */
   readonly issuedMs: number
 }
 
@@ -40,9 +40,9 @@ export function parseCookieOptions(options: StickyCookieOptions, idleMs: number)
   if (typeof options !== 'object') throw invalidArgument('cookie', typeof options, 'an object')
   assertKnownOptions(options, ['secrets', 'name', 'sameSite'])
   const { secrets, name = 'althing-route', sameSite = 'lax' } = options
-  const allowed = `1 to ${secretsMax} texts of at least ${secretBytesMin} bytes`
+  const allowed = `1 to ${secretsMax} strings of at least ${secretBytesMin} bytes`
   if (!Array.isArray(secrets) || secrets.length === 0 || secrets.length > secretsMax)
-    throw invalidArgument('cookie.secrets', 'another list', allowed)
+    throw invalidArgument('cookie.secrets', 'an invalid list', allowed)
   if (!secrets.every((secret) => typeof secret === 'string' && Buffer.byteLength(secret) >= secretBytesMin))
     throw invalidArgument('cookie.secrets', 'a list with a secret that is too short', allowed)
   if (typeof name !== 'string' || !/^[A-Za-z0-9_-]{1,64}$/.test(name))

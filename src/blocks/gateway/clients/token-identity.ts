@@ -15,7 +15,7 @@ export interface TokenOptions {
   readonly secrets?: readonly string[]
   /** The claim that names the user. Default `sub`. */
   readonly claim?: string
-  /** The cookie that has the token where `Authorization` has none. Default: only `Authorization: Bearer` is looked at. */
+  /** The cookie to read the token from if there is no `Authorization: Bearer` header. Default: none. */
   readonly cookie?: string
   /** Only tokens with this `iss`. Default: any. */
   readonly issuer?: string
@@ -43,15 +43,15 @@ export function parseTokenOptions(options: TokenOptions): TokenConfig {
   if (typeof options !== 'object') throw invalidArgument('token', typeof options, 'an object')
   assertKnownOptions(options, ['keys', 'secrets', 'claim', 'cookie', 'issuer', 'audience'])
   const { keys, secrets = [], claim = 'sub', cookie, issuer, audience } = options
-  const allowed = `texts of at least ${secretBytesMin} bytes`
-  if (!Array.isArray(secrets)) throw invalidArgument('token.secrets', 'no list', allowed)
+  const allowed = `strings of at least ${secretBytesMin} bytes`
+  if (!Array.isArray(secrets)) throw invalidArgument('token.secrets', 'not a list', allowed)
   if (!secrets.every((secret) => typeof secret === 'string' && Buffer.byteLength(secret) >= secretBytesMin))
     throw invalidArgument('token.secrets', 'a list with a secret that is too short', allowed)
   if (keys === undefined && secrets.length === 0)
-    throw invalidArgument('token', 'without keys and secrets', 'given one of them')
+    throw invalidArgument('token', 'without keys and secrets', 'an object with keys or secrets')
   for (const [field, value] of Object.entries({ claim, cookie, issuer, audience }))
     if (value !== undefined && (typeof value !== 'string' || value === ''))
-      throw invalidArgument(`token.${field}`, value, 'a text that is not empty')
+      throw invalidArgument(`token.${field}`, value, 'a non-empty string')
   return { ...keysIn(keys), secrets, claim, cookie, issuer, audience }
 }
 
@@ -67,7 +67,7 @@ function keysIn(text: string | undefined): Pick<TokenConfig, 'keySet' | 'publicK
     // Told below.
   }
   const allowed = 'a JWK set with public RSA or EC keys, or a public key in PEM (BEGIN PUBLIC KEY)'
-  throw invalidArgument('token.keys', 'another text', allowed)
+  throw invalidArgument('token.keys', 'in an unknown format', allowed)
 }
 
 function isPublicKey(key: unknown): boolean {

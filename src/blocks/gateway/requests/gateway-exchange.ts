@@ -49,7 +49,7 @@ interface Failed {
 
 const handshakeMsMax = 5_000
 /** Never sent, and not counted as a refusal. */
-const abandoned = refuseStep(408, refusal('aborted', 'the client has left'), '')
+const abandoned = refuseStep(408, refusal('aborted', 'the client disconnected'), '')
 
 /** One request on its way through the gateway: decides whether it is served, where each attempt goes, and when to give up. */
 export class GatewayExchange implements ProxyExchange {
@@ -296,7 +296,7 @@ export class GatewayExchange implements ProxyExchange {
     const { service, config } = this.#context
     if (route.cause === 'all-full') {
       const max = config.requestsPerInstanceMax
-      const full = `the gateway is at its bound of ${max} requests under way to each instance`
+      const full = `the gateway is at its limit of ${max} requests in flight to each instance`
       return this.#refuse(503, refusal('overloaded', full, { max }))
     }
     const known = this.#context.policy.size

@@ -4,40 +4,40 @@ import type { MoveCause, RouteReason } from '../balancing/gateway-policy.ts'
 
 /** The route that one request took, and why. */
 export interface RouteRecord {
-  /** As in `x-request-id`, which the instance and the client got too. */
+  /** The request's `x-request-id`, which both the instance and the client received. */
   readonly requestId: string
   readonly atMs: number
   readonly method: string
-  /** As the client named it. */
+  /** The host name that the client requested. */
   readonly host: string
-  /** Without the query, at most 128 characters. */
+  /** The request path without the query, truncated to 128 characters. */
   readonly path: string
-  /** The client, as it was counted: `user:42`. `''`: no service was chosen, so nobody asked. */
+  /** The client's identity, such as `user:42`. Empty if no service was chosen. */
   readonly client: string
-  /** The rule that sent it to its service. Both are absent where none fitted. */
+  /** The name of the matching rule. Absent, like `service`, if no rule matches. */
   readonly rule?: string
   readonly service?: string
   readonly attempts: readonly RouteAttempt[]
-  /** Why the gateway answered itself. */
+  /** Why the gateway rejected the request, if it did. */
   readonly refusal?: string
-  /** Of the reply passed on or of the refusal; 0 when the client left before. */
+  /** The HTTP status sent to the client, or 0 if it disconnected first. */
   readonly status: number
   readonly end: ExchangeEnd
-  /** From the request's head to the end of the reply or tunnel. */
+  /** Milliseconds from the request's arrival to the end of the response or WebSocket. */
   readonly durationMs: number
 }
 
-/** A request by its id. One that is still under way has no `end`, and lasts until now. */
+/** How one request was routed. While it is in flight, `end` is absent and `durationMs` is the time so far. */
 export type RequestExplanation = Omit<RouteRecord, 'end'> & { readonly end?: ExchangeEnd }
 
 export interface RouteAttempt {
   readonly instanceId: string
-  /** `retry`: after a failure. `hedge`: because the attempt before took long. */
+  /** Why this instance was tried. `retry` follows a failed attempt, and `hedge` a slow one. */
   readonly reason: RouteReason | 'retry' | 'hedge'
   readonly movedFrom?: { readonly instanceId: string; readonly cause: MoveCause }
-  /** From the request's head to the beginning of the attempt. */
+  /** Milliseconds from the request's arrival to the start of this attempt. */
   readonly startedMs: number
-  /** Until the reply's head, or the failure. */
+  /** Milliseconds until the response headers arrived or the attempt failed. */
   readonly durationMs?: number
   readonly failure?: string
 }

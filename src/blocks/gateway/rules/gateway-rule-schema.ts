@@ -76,8 +76,8 @@ export function checkedRules(routes: unknown): readonly GatewayRule[] {
 }
 
 /**
- * A configuration with the rules of gateways under `routes`. For `althing.config`: as the schema of who writes and reads them, and to be stored with them
- * (`setSchema`), which checks their form at each write.
+ * The schema of a configuration that holds gateway rules under `routes`. Pass it to `config.open()` or
+ * `config.setSchema()`.
  */
 export const gatewayRules: StandardSchema<GatewayRules> = rulesForm
   .partial()

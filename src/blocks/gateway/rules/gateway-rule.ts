@@ -2,7 +2,10 @@ import type { Duration } from '../../../core/base/duration.ts'
 import type { RoutingOptions } from '../gateway-options.ts'
 import type { Priority } from '../admission/load-shedding.ts'
 
-/** Options of a service that plain JSON can say, and that are neither secret nor the whole gateway's. */
+/**
+ * The routing options that a rule can set for its service. Excludes functions, secrets and gateway-wide
+ * options.
+ */
 export type ServiceRouting = {
   readonly [Name in keyof RoutingOptions as Name extends 'trustedProxies' | 'cookie' | 'token' | 'priority'
     ? never
@@ -11,33 +14,43 @@ export type ServiceRouting = {
       : never]: RoutingOptions[Name]
 }
 
-/** Fields by name; null removes the field. */
+/** Header values by name. `null` removes the header. */
 export type FieldChanges = Readonly<Record<string, string | null>>
 
 /**
- * Sends some requests to a service. Of all rules that fit a request the most specific wins, whatever their order: first by host, then by path, method and
- * fields. Options for the service count for all of its rules, and stand in one of them.
+ * Routes matching requests to a service. The most specific rule wins, by host, then path, method and headers.
+ * Routing options set in one rule apply to its whole service.
  */
 export interface GatewayRule extends ServiceRouting {
+  /**
+   * The service to route to, by its name in discovery. Its instances must serve plain HTTP at `host:port`.
+   */
   readonly service: string
-  /** Shown by `why`. Default: host and path. */
+  /** The rule's name, shown by `why`. Default: its host and path. */
   readonly name?: string
-  /** `shop.example.com`, or `*.example.com` for all names below it. Default: any. */
+  /** The host to match, such as `shop.example.com` or `*.example.com`. Default: any. */
   readonly host?: string
-  /** Whole segments: `/orders` fits `/orders/7`, not `/orders-old`. Default `/`. */
+  /**
+   * The path prefix to match, by whole segments: `/orders` matches `/orders/7` but not `/orders-old`.
+   * Default: `'/'`.
+   */
   readonly path?: string
-  /** The path fits as a whole only. Default false. */
+  /** Matches only the exact path, not paths below it. Default: false. */
   readonly exact?: boolean
-  /** `GET` includes `HEAD`. Default: any. */
+  /** The HTTP methods to match. `GET` includes `HEAD`. Default: any. */
   readonly methods?: readonly string[]
-  /** Fields that the request must have, with these values. */
+  /** Headers that the request must have, with exactly these values. */
   readonly ifHeaders?: Readonly<Record<string, string>>
-  /** The instance gets the path without that of the rule, which `x-forwarded-prefix` names. Default false. */
+  /**
+   * Removes the rule's path from the forwarded request, and sends it in `x-forwarded-prefix`. Default: false.
+   */
   readonly stripPrefix?: boolean
+  /** Headers to set on the forwarded request. `null` removes one. */
   readonly setRequestHeaders?: FieldChanges
+  /** Headers to set on the response. `null` removes one. */
   readonly setReplyHeaders?: FieldChanges
-  /** Of these requests. Default: as for the gateway. */
+  /** The load-shedding priority of matching requests. Default: the gateway's. */
   readonly priority?: Priority
-  /** For the head of a reply. Default: `limits.replyTimeoutMs` of the gateway. */
+  /** How long to wait for response headers. Default: the gateway's `limits.replyTimeoutMs`. */
   readonly replyTimeout?: Duration
 }

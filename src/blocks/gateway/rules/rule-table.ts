@@ -84,7 +84,7 @@ export class RuleTable {
     if (rival !== undefined)
       throw refusal(
         'invalid-argument',
-        `${rival.field} and ${field} fit the same requests for ${entry.rule.name}, and neither is more specific`,
+        `${rival.field} and ${field} match the same requests for ${entry.rule.name}, and neither is more specific`,
         { field },
       )
     table.set(path, [...entries, entry].toSorted(bySpecificity))
@@ -209,10 +209,18 @@ function rulePath(field: string, path: string): string {
   const isPath = /^\/[^\s?#*]*$/.test(path)
   const normal = isPath ? normalPath(path.replace(/[^\u0000-\u007f]+/g, encodeURIComponent)) : undefined
   if (normal === undefined)
-    throw invalidArgument(field, path, 'a path that starts with /, without * and ?; it fits all below it too')
+    throw invalidArgument(
+      field,
+      path,
+      'a path that starts with /, without * and ?; it also matches all paths below it',
+    )
   // Routers write a parameter so. Here it would be plain text, and fit no request.
   if (/\/[:{]/.test(path))
-    throw invalidArgument(field, path, 'a path without parameters such as :id; it fits all below it too')
+    throw invalidArgument(
+      field,
+      path,
+      'a path without parameters such as :id; it also matches all paths below it',
+    )
   return pathKey(normal)
 }
 
@@ -234,7 +242,8 @@ const framing =
 function changesOf(field: string, changes: FieldChanges = {}): Readonly<Record<string, string | undefined>> {
   const checked = Object.entries(changes).map(([given, value]) => {
     const name = fieldName(field, given)
-    if (framing.test(name)) throw invalidArgument(field, given, 'other fields: this one frames the message')
+    if (framing.test(name))
+      throw invalidArgument(field, given, 'a header that does not control message framing')
     if (value !== null && !/^[\t\x20-\x7e\x80-\xff]*$/.test(value))
       throw invalidArgument(`${field}.${name}`, value, 'text in Latin-1 without line breaks')
     return [name, value ?? undefined] as const

@@ -22,7 +22,7 @@ const causes: Readonly<Record<string, string>> = {
   unhealthy: 'is unhealthy',
   full: 'is full',
   failed: 'failed',
-  'no-rule': 'no rule fits',
+  'no-rule': 'no rule matches',
   'no-instances': 'the service has no instances',
   'all-draining-or-unhealthy': 'all instances drain or are unhealthy',
   'all-full': 'all instances are full',
@@ -34,7 +34,7 @@ type Attempt = WhyAnswer['attempts'][number]
 export function formatWhy(answer: Sent<WhyAnswer>): string {
   const { method, host, path, client, atMs, rule, service, attempts, refusal, status, end, durationMs } =
     answer
-  const state = end === undefined ? 'still under way' : end
+  const state = end === undefined ? 'still in flight' : end
   return textLines([
     `${method} ${host}${path}`,
     `  came     ${formatTime(atMs)}${client === '' ? '' : ` from ${client}`}`,

@@ -16,8 +16,9 @@ export async function askGateway({ metadata }: ServiceInstance, target: string):
   const { admin, machine = hostname() } = metadata
   // Anyone who may write to the store can write this address: only this machine's own are asked.
   if (admin === undefined || !isLoopback(admin))
-    throw refusal('unavailable', 'it has registered no admin address of this machine')
-  if (machine !== hostname()) throw refusal('unavailable', `it runs on ${machine}, and answers only there`)
+    throw refusal('unavailable', 'the gateway has registered no admin address on this machine')
+  if (machine !== hostname())
+    throw refusal('unavailable', `the gateway runs on ${machine}, and answers only there`)
   const { request } = await import('undici')
   const reply = await request(`http://${admin}${target}`, {
     headersTimeout: replyTimeoutMs,
@@ -28,11 +29,11 @@ export async function askGateway({ metadata }: ServiceInstance, target: string):
   for await (const chunk of reply.body as AsyncIterable<Uint8Array>) {
     length += chunk.byteLength
     if (length > replyBytesMax)
-      throw new AlthingError('too-large', `its answer is over ${replyBytesMax} bytes`)
+      throw new AlthingError('too-large', `the gateway's response is over ${replyBytesMax} bytes`)
     chunks.push(chunk)
   }
   if (reply.statusCode === 404) return undefined
   if (reply.statusCode !== 200)
-    throw new AlthingError('unavailable', `it answered with status ${reply.statusCode}`)
+    throw new AlthingError('unavailable', `the gateway answered with status ${reply.statusCode}`)
   return JSON.parse(Buffer.concat(chunks).toString('utf8'))
 }

@@ -51,25 +51,37 @@ function byKind(field: CountsField) {
 }
 
 export const serviceMetrics: MetricTable<Services> = {
-  'gateway_requests_total{service}': ['Requests that came', byService('requests')],
-  'gateway_replies_total{service,class}': ['Replies passed on, by class of status', byKind('replies')],
+  'gateway_requests_total{service}': ['Requests received by the gateway', byService('requests')],
+  'gateway_replies_total{service,class}': [
+    'Responses forwarded to clients, by status class',
+    byKind('replies'),
+  ],
   'gateway_refusals_total{service,code}': ['Requests that the gateway refused', byKind('refusals')],
-  'gateway_failures_total{service,kind}': ['Failed attempts', byKind('failures')],
-  'gateway_session_moves_total{service,cause}': ['Sessions that moved', byKind('moves')],
-  'gateway_retries_total{service}': ['Attempts after a failed one', byService('retries')],
+  'gateway_failures_total{service,kind}': [
+    'Failed attempts to forward a request, by kind',
+    byKind('failures'),
+  ],
+  'gateway_session_moves_total{service,cause}': [
+    'Sticky sessions moved to another instance, by cause',
+    byKind('moves'),
+  ],
+  'gateway_retries_total{service}': ['Retries of failed attempts', byService('retries')],
   'gateway_retries_denied_total{service}': [
     'Retries that the budget did not allow',
     byService('retriesDenied'),
   ],
   'gateway_hedges_total{service}': ['Requests sent to a second instance too', byService('hedges')],
   'gateway_hedges_won_total{service}': ['Hedges that the second instance answered', byService('hedgesWon')],
-  'gateway_broken_total{service}': ['Replies that broke off', byService('broken')],
-  'gateway_abandoned_total{service}': ['Requests whose clients left', byService('abandoned')],
+  'gateway_broken_total{service}': ['Responses that an instance aborted midway', byService('broken')],
+  'gateway_abandoned_total{service}': [
+    'Requests whose client disconnected before the response was complete',
+    byService('abandoned'),
+  ],
   'gateway_ejections_total{service}': ['Times that an instance was ejected', byService('ejections')],
   'gateway_websockets_total{service}': ['WebSockets opened', byService('tunnelsOpened')],
-  'gateway_requests_open{service}': ['Requests under way', byService('requestsOpen')],
+  'gateway_requests_open{service}': ['Requests in flight', byService('requestsOpen')],
   'gateway_websockets_open{service}': ['WebSockets open', byService('tunnelsOpen')],
-  'gateway_sessions{service}': ['Clients that stay on an instance', byService('sessions')],
+  'gateway_sessions{service}': ['Sticky sessions that the gateway tracks', byService('sessions')],
   'gateway_instances{service,state}': [
     'Instances, by state',
     (all) =>
@@ -86,12 +98,12 @@ export function gatewayMetrics(figures: () => readonly ServiceFigures[], unroute
   const registry = new Registry()
   registerTable(
     registry,
-    { gateway_unrouted_total: ['Requests that fit no rule', (count) => count] },
+    { gateway_unrouted_total: ['Requests that matched no routing rule', (count) => count] },
     unrouted,
   )
   registerTable(registry, serviceMetrics, figures)
   const name = 'althing_gateway_reply_seconds'
-  registerMetric(registry, name, 'histogram', 'Until the head of the reply', () =>
+  registerMetric(registry, name, 'histogram', 'Seconds until the response headers arrived', () =>
     figures().flatMap(({ service, metrics }) => histogramValues(name, { service }, metrics.replyTimes)),
   )
   return registry

@@ -24,7 +24,7 @@ const explained = {
   method: z.string(),
   host: z.string(),
   path: z.string(),
-  client: z.string().describe('as it was counted: `user:42`; empty where no service was chosen'),
+  client: z.string().describe('identity of the client, such as `user:42`; empty if no service was chosen'),
   rule: z.string().optional(),
   service: z.string().optional(),
   attempts: z.array(
@@ -32,14 +32,19 @@ const explained = {
       instanceId: z.string(),
       reason: z.string(),
       movedFrom: moved,
-      startedMs: z.number().describe('after the request came'),
-      durationMs: z.number().optional().describe("until the reply's head, or the failure"),
+      startedMs: z
+        .number()
+        .describe('milliseconds from the arrival of the request to the start of the attempt'),
+      durationMs: z
+        .number()
+        .optional()
+        .describe('milliseconds until the response headers arrived or the attempt failed'),
       failure: z.string().optional(),
     }),
   ),
-  refusal: z.string().optional().describe('why the gateway answered itself'),
-  status: whole.describe('0: no reply'),
-  end: z.string().optional().describe('absent: still under way'),
+  refusal: z.string().optional().describe('why the gateway rejected the request'),
+  status: whole.describe('HTTP status, or 0 if there was no response'),
+  end: z.string().optional().describe('how the request ended; absent while it is in flight'),
   durationMs: z.number(),
 }
 
@@ -69,22 +74,23 @@ const { read } = operationsOn(({ store }) => new GatewayQuestions(store))
 
 export const operations = {
   why: read({
-    summary: 'tell where a request went, and why',
-    description: 'For as long as a gateway remembers it. Only gateways on the machine of the node are asked.',
-    input: { request: text(128).describe('its id: `x-request-id` of the reply') },
+    summary: 'show which instance a request was routed to, and why',
+    description:
+      'Gateways remember only recent requests. Only gateways on the same machine as the node are queried.',
+    input: { request: text(128).describe('id of the request, from the `x-request-id` response header') },
     answer: whyAnswer,
     run: (gateways, { request }, call) => gateways.why(request, call),
     show: formatWhy,
   }),
   next: read({
-    summary: 'tell where the next request of a client would go, and why',
+    summary: 'show where the next request of a client would be routed, and why',
     input: {
-      user: text(256).optional().describe('id of its user'),
-      device: text(256).optional().describe('id of its device'),
-      address: text(64).optional().describe('its IP address'),
+      user: text(256).optional().describe('user id of the client'),
+      device: text(256).optional().describe('device id of the client'),
+      address: text(64).optional().describe('IP address of the client'),
       method: text(32).default('GET').describe('method of the request'),
-      host: text(253).optional().describe('host that it names'),
-      path: text(1_024).default('/').describe('path that it asks for'),
+      host: text(253).optional().describe('host name of the request'),
+      path: text(1_024).default('/').describe('path of the request'),
     },
     answer: z.array(nextRoute),
     run: (gateways, client, call) => gateways.next(client, call),

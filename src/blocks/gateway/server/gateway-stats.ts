@@ -10,7 +10,7 @@ export const gatewayAnswer = z
   .object({
     id: z.string(),
     address: z.string(),
-    stats: z.unknown().describe('as the gateway gives it; null when it does not answer'),
+    stats: z.unknown().describe('statistics reported by the gateway; null if it does not respond'),
     problem: z.string().optional(),
   })
   .meta({ id: 'Gateway' })

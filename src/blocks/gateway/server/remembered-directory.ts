@@ -63,9 +63,13 @@ export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
       try {
         await replaceFile(this.#world.disk, fileName, jsonBytes(this.#known))
       } catch (error) {
-        this.#world.logger.log('warn', 'the instances cannot be kept for a start without the store', {
-          error: errorText(error),
-        })
+        this.#world.logger.log(
+          'warn',
+          'could not cache the instance list on disk; the gateway needs it to start while the store is down',
+          {
+            error: errorText(error),
+          },
+        )
       }
     }
     this.#isWriting = false
@@ -78,7 +82,7 @@ async function read({ disk, logger }: Parts): Promise<Known> {
     return JSON.parse(textFromBytes(await disk.read(fileName))) as Known
   } catch (error) {
     if (!isAlthingError(error, 'not-found'))
-      logger.log('warn', 'the instances of the last run cannot be read', { error: errorText(error) })
+      logger.log('warn', 'could not read the cached instance list from disk', { error: errorText(error) })
     return {}
   }
 }

@@ -77,7 +77,7 @@ export class SidecarExchange implements ProxyExchange {
 
   #forward({ address, headers, signal }: InstanceContext): Promise<void> {
     // The data path has one attempt at a time.
-    if (this.#attempt !== undefined) throw refusal('conflict', 'a request through the sidecar is not hedged')
+    if (this.#attempt !== undefined) throw refusal('conflict', 'the sidecar does not support hedged requests')
     const attempt = createDeferred<void>()
     this.#attempt = attempt
     const host = this.#request.headers['host'] === undefined ? {} : { host: address }

@@ -28,8 +28,12 @@ export interface CallServiceOptions extends ConfigServiceOptions {
 }
 
 export interface ServiceClientOptions {
-  /** Over {@link callDefaults}. The configuration `resilience` can change them as those of the policy `calls.SERVICE`. */
+  /**
+   * Overrides {@link callDefaults}. Operators can change these rules under `calls.SERVICE` in the
+   * `resilience` configuration.
+   */
   readonly rules?: PolicyRules
+  /** Options for load balancing across the service's instances. */
   readonly balancer?: BalancerOptions
 }
 
@@ -40,7 +44,7 @@ const callDefaults = {
   breaker: {},
 } as const satisfies PolicyRules
 
-/** Calls between services: finds an instance, balances, and keeps to the service's policy. */
+/** Service-to-service HTTP calls, with discovery, load balancing and a resilience policy. */
 export class CallService extends Service {
   readonly #http: HttpClient
   readonly #resilience: ResilienceService
@@ -56,7 +60,17 @@ export class CallService extends Service {
     this.held.set(this.#http, () => this.#http.close())
   }
 
-  /** The client of a service: always the same one. Throws `invalid-argument`, and `conflict` when it was made with other options. */
+  /**
+   * Returns the client for a service. Repeated calls return the same client.
+   * @throws `conflict` if it already exists with different options, or `invalid-argument` for an invalid
+   * option.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.calls.to<{ 'GET /orders/{id}': { answer: { total: number } } }>('orders')
+   * const { total } = await orders.call('GET /orders/{id}', { params: { id: 42 } })
+   * ```
+   */
   to<Api extends object = ServiceApi>(
     service: string,
     options: ServiceClientOptions = {},
@@ -93,7 +107,7 @@ export class CallService extends Service {
     return client as unknown as ServiceClient<Api>
   }
 
-  /** One request to a service, with the rules of its client. */
+  /** Sends one HTTP request to a service, under the rules of that service's client. */
   call(service: string, request: ServiceRequest): Promise<HttpAnswer> {
     return this.to(service).send(request)
   }

@@ -13,7 +13,7 @@ export async function bodyOf(body: unknown): Promise<SentBody | undefined> {
   if (body === undefined) return undefined
   if (typeof body === 'string' || body instanceof Uint8Array) return { bytes: body, headers: {} }
   if (Symbol.asyncIterator in Object(body))
-    throw invalidArgument('body', 'a stream', 'read first, since another attempt may need it again')
+    throw invalidArgument('body', 'a stream', 'read into memory first, because a retry must send it again')
   if (!isFormOrBytes(body))
     return { bytes: valueJson('body', body, 'shared'), headers: { 'content-type': 'application/json' } }
   const encoded = new Response(body as Blob)
@@ -70,6 +70,6 @@ export function pathOf(
 function parameterText(field: string, value: unknown): string {
   const text = String(types.isDate(value) ? value.toJSON() : value)
   if (typeof value === 'object' && (text === '[object Object]' || text === 'null'))
-    throw invalidArgument(field, value, 'a text, a number, a boolean or a valid date')
+    throw invalidArgument(field, value, 'a string, a number, a boolean or a valid date')
   return text
 }

@@ -20,28 +20,33 @@ import type { CallAnswer, CallInput, ServiceApi } from './service-api.ts'
 import { isDescriptorShortage } from '../../../core/base/descriptor-shortage.ts'
 
 export interface CallOptions {
+  /** Additional request headers. */
   readonly headers?: Readonly<Record<string, string>> | Headers
+  /** Aborts the call. */
   readonly signal?: AbortSignal
   /** `consistent-hash`: calls of the same key go to the same instance. */
   readonly key?: string
-  /** The call may be made twice without harm. Default: for `GET`, `HEAD`, `OPTIONS`, `PUT`, `DELETE`, and with the field `idempotency-key`. */
+  /**
+   * Whether the call is idempotent, and so safe to retry. Default: true for `GET`, `HEAD`, `OPTIONS`, `PUT`
+   * and `DELETE`, or with an `idempotency-key` header.
+   */
   readonly repeatable?: boolean
 }
 
 export interface ServiceRequest extends CallOptions {
-  /** Default `GET`. */
+  /** The HTTP method. Default: `'GET'`. */
   readonly method?: string
   /** Path and query: `/orders?customer=42`. */
   readonly path: string
-  /** Texts, bytes and forms are sent as they are, other values as JSON. */
+  /** The request body. Strings, bytes and forms are sent unchanged, and other values as JSON. */
   readonly body?: unknown
 }
 
-/** What the work of {@link ServiceClient.run} is told. */
+/** The context passed to each attempt of {@link ServiceClient.run}. */
 export interface InstanceContext extends CallContext {
-  /** Of the instance: `host:port`. */
+  /** The `host:port` of the chosen instance. */
   readonly address: string
-  /** Fields that tell the instance how much time and how many retries are left, and the trace. */
+  /** Headers to forward, which carry the deadline, the remaining retries and the trace context. */
   readonly headers: Readonly<Record<string, string>>
 }
 
@@ -94,12 +99,15 @@ export class ServiceClient<Api extends object = ServiceApi> {
     return (isJson && text !== '' ? this.#parsed(text) : text) as CallAnswer<Api, Operation>
   }
 
-  /** One request, and its answer whatever its status. Rejects when no instance could answer. The rules hold until its head has come. */
+  /**
+   * Sends a request and returns the response, whatever its status. Rejects if no instance responds. The
+   * policy applies until the response headers arrive.
+   */
   send(request: ServiceRequest): Promise<HttpAnswer> {
     return this.#send(request, (answer) => Promise.resolve(answer))
   }
 
-  /** As the global `fetch`, for libraries that take one: the path counts, and the host is this service. */
+  /** A drop-in `fetch` for libraries that accept one. It ignores the URL's host and calls this service. */
   readonly fetch = async (input: string | URL | Request, init?: RequestInit): Promise<Response> => {
     const request = new Request(input instanceof Request ? input : new URL(input, 'http://service'), init)
     const { pathname, search } = new URL(request.url)
@@ -121,8 +129,8 @@ export class ServiceClient<Api extends object = ServiceApi> {
   }
 
   /**
-   * Does `work` at an instance, and at another one where that fails, as the service's policy has it: for calls that are no HTTP requests. `once`: the work is repeated only after an
-   * error that says that nothing was done.
+   * Runs a non-HTTP call against an instance, and retries on another under the service's policy. With `once`,
+   * retries only errors with `outcome: 'none'`.
    */
   async run<T>(
     work: (at: InstanceContext) => Promise<T> | T,
@@ -206,7 +214,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
     try {
       return sharedJsonParser(this.#parts.world)(text)
     } catch (cause) {
-      const message = `${this.service} sent an answer that is no JSON, though it says so: ${errorText(cause)}`
+      const message = `${this.service} sent a response with a JSON content type but invalid JSON: ${errorText(cause)}`
       throw new AlthingError('corrupt', message, { cause, outcome: 'unknown' })
     }
   }

@@ -29,9 +29,9 @@ export interface SharedBreakerParts {
 
 export interface BreakerChange {
   readonly state: 'open' | 'closed'
-  /** `instance`: calls of this one. `cluster`: what all have agreed on. */
+  /** Whether this instance's own calls or the cluster's shared decision caused the change. */
   readonly by: 'instance' | 'cluster'
-  /** Others call the dependency without trouble: the fault is on the side of this instance. */
+  /** True if only this instance fails to reach the dependency. */
   readonly isAlone: boolean
   /** The programs that saw failure. */
   readonly programs?: readonly string[]
@@ -166,7 +166,11 @@ export class SharedBreaker implements BreakerListener {
     await followRange({ store, world, range, signal: this.#closing.signal, onState }).catch(
       (error: unknown) => {
         if (!isAlthingError(error, 'closed'))
-          world.logger.log('error', 'a shared breaker is on its own', { error: String(error) })
+          world.logger.log(
+            'error',
+            'a shared circuit breaker stopped following the store; it now uses only local results',
+            { error: String(error) },
+          )
       },
     )
   }
@@ -276,7 +280,7 @@ export class SharedBreaker implements BreakerListener {
   async #tell(): Promise<void> {
     const { store, world, keeper, id, program } = this.#parts
     const key = this.#keys.callers + id
-    const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'whether a dependency fails' }
+    const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'the health of a dependency' }
     await onOwnLease(lasting, this.#closing.signal, async (lease, ended) => {
       this.#lease = lease
       let written: string | undefined

@@ -161,7 +161,9 @@ export class SharedLimit implements RateLimit {
     )
     await settledWithin(this.#parts.world, asking, answerMsMax)
     if (!isAnswered)
-      this.#goAlone(failure ?? new AlthingError('timeout', `no answer within ${answerMsMax} ms`))
+      this.#goAlone(
+        failure ?? new AlthingError('timeout', `the store gave no answer within ${answerMsMax} ms`),
+      )
   }
 
   /** One round trip, and no race to lose. */

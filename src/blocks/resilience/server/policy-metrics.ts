@@ -7,11 +7,11 @@ export const plugin = blockMetrics({
     (await new PolicyOverview(store, world).read({ timeoutMs })).policies,
   table: {
     'policy_events{policy,event}': [
-      'What became of calls under a policy, in the instances that run now',
+      'Call outcomes by resilience policy, summed over the running instances',
       (policies) => byField(policies, ['calls', 'failures', 'timeouts', 'retries', 'fallbacks', 'refused']),
     ],
     'policy_instances{policy,state}': [
-      'Instances that have a policy; those of them whose breaker is not closed; those that alone cannot reach the dependency',
+      'Instances that use a policy: in total, with a circuit breaker that is not closed, and alone in failing to reach the dependency',
       (policies) =>
         policies.flatMap(({ name, instances, open, alone }): Series[] => [
           [name, 'all', instances],

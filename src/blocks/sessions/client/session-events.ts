@@ -1,4 +1,4 @@
-/** A message of the worker: any JSON. */
+/** Fired for each JSON message from the server. */
 export class SessionMessageEvent extends Event {
   readonly data: unknown
 
@@ -8,7 +8,7 @@ export class SessionMessageEvent extends Event {
   }
 }
 
-/** There is or is no connection at the moment. Nothing is lost by that. */
+/** Fired when the underlying connection drops or returns. The session continues without losing messages. */
 export class SessionConnectionEvent extends Event {
   readonly isConnected: boolean
 
@@ -18,9 +18,11 @@ export class SessionConnectionEvent extends Event {
   }
 }
 
-/** The worker has died with the session, or the client was away for too long: another one has begun. */
+/**
+ * Fired when a new session replaces a lost one, because its worker crashed or the client was away too long.
+ */
 export class SessionRestartEvent extends Event {
-  /** What was sent, and may never have arrived, or may have: it is not sent again. */
+  /** Sent messages that were never acknowledged. They may or may not have arrived, and are not resent. */
   readonly unreceived: readonly unknown[]
 
   constructor(unreceived: readonly unknown[]) {
@@ -29,7 +31,7 @@ export class SessionRestartEvent extends Event {
   }
 }
 
-/** The session has ended. */
+/** Fired once, when the session has ended. */
 export class SessionCloseEvent extends Event {
   readonly code: number
   readonly reason: string

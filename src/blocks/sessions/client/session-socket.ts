@@ -20,7 +20,9 @@ import {
   SessionRestartEvent,
 } from './session-events.ts'
 
-/** The part of a WebSocket that is needed. */
+/**
+ * The subset of the WebSocket API that sessions use. The sockets of `ws`, Deno, Bun and browsers provide it.
+ */
 export interface PlainSocket {
   send(text: string): void
   close(code?: number, reason?: string): void
@@ -33,8 +35,9 @@ export interface PlainSocket {
 }
 
 export interface SessionSocketOptions {
+  /** The WebSocket subprotocols to request. */
   readonly protocols?: string | string[]
-  /** Default: the runtime's own. Node.js before 22 has none: give it that of `ws`. */
+  /** The WebSocket class. Default: the global one. Before Node.js 22, pass the class from `ws`. */
   readonly WebSocket?: new (
     url: string,
     protocols?: string | string[],
@@ -70,14 +73,30 @@ const finalCodes: ReadonlySet<number> = new Set([
 ])
 
 /**
- * A WebSocket that outlives its connections and the workers behind them: it connects again by itself, and no message is lost or comes twice. Its messages are JSON values. `close` comes
- * once, when the session has ended.
+ * A reconnecting WebSocket client for JSON messages. Within a session, no message is lost or duplicated. If
+ * the session itself is lost, it fires `restart`.
+ *
+ * @example
+ * ```ts
+ * import { SessionSocket } from 'althing/client'
+ *
+ * const socket = new SessionSocket('wss://example.com/chat')
+ * socket.onmessage = ({ data }) => console.log(data)
+ * socket.send({ text: 'hello' })
+ * ```
  */
 export class SessionSocket extends EventTarget {
+  /** Fired when the session has opened. */
   onopen: ((event: Event) => void) | null = null
+  /** Fired for each JSON message from the server. */
   onmessage: ((event: SessionMessageEvent) => void) | null = null
+  /** Fired when the underlying connection drops or returns. The session continues without losing messages. */
   onconnection: ((event: SessionConnectionEvent) => void) | null = null
+  /**
+   * Fired when a new session replaces a lost one, because its worker crashed or the client was away too long.
+   */
   onrestart: ((event: SessionRestartEvent) => void) | null = null
+  /** Fired once, when the session has ended. */
   onclose: ((event: SessionCloseEvent) => void) | null = null
   readonly #url: string | (() => string | Promise<string>)
   readonly #options: SessionSocketOptions
@@ -101,7 +120,9 @@ export class SessionSocket extends EventTarget {
   #next: Timer | undefined
   #closing: Timer | undefined
 
-  /** `url`: where it changes, as with a token that expires, a function that is asked before each connection. */
+  /**
+   * Connects to `url`. Pass a function to compute the URL before each connection, such as to refresh a token.
+   */
   constructor(
     url: string | (() => string | Promise<string>),
     options: SessionSocketOptions = {},
@@ -114,7 +135,7 @@ export class SessionSocket extends EventTarget {
       throw invalidArgument(
         'WebSocket',
         undefined,
-        'a class of WebSockets, such as that of `ws`, as this runtime has none',
+        'a WebSocket class, such as the one from `ws`, because this runtime has none',
       )
     this.#url = url
     this.#options = options
@@ -122,21 +143,26 @@ export class SessionSocket extends EventTarget {
     void this.#connect()
   }
 
-  /** 0 until the session has begun, 1 from then on, also while there is no connection; 2 once `close` was called, 3 when it has ended. */
+  /** The session's state: 0 opening, 1 open (even while reconnecting), 2 closing, or 3 closed. */
   get readyState(): number {
     return this.#readyState
   }
 
+  /** Whether the underlying WebSocket is connected now. */
   get isConnected(): boolean {
     return this.#isConnected
   }
 
-  /** Characters that the worker may not have yet. */
+  /** The total length, in characters, of messages that the server has not acknowledged. */
   get bufferedAmount(): number {
     return this.#kept.characters
   }
 
-  /** JSON. Also while there is no connection: it is sent later. Throws `closed`, `invalid-argument`, `too-large`, and `overloaded` when too much waits. */
+  /**
+   * Sends a JSON value, buffering it while disconnected.
+   * @throws `overloaded` if the buffer is full, `closed` after closing, or `invalid-argument` or `too-large`
+   * for a bad message.
+   */
   send(data: unknown): void {
     if (this.#readyState >= 2) throw refusal('closed', 'the session was closed')
     this.#kept.add(data)

@@ -5,6 +5,9 @@ import { SessionOverview } from '../session-overview.ts'
 export const plugin = blockMetrics({
   read: ({ store, timeoutMs }) => new SessionOverview(store).list({ timeoutMs }),
   table: {
-    'sessions{name}': ['WebSocket sessions that workers have', (sessions) => byName(sessions, 'sessions')],
+    'sessions{name}': [
+      'WebSocket sessions currently held by workers',
+      (sessions) => byName(sessions, 'sessions'),
+    ],
   },
 })

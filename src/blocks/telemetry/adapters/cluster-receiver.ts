@@ -60,7 +60,7 @@ export class ClusterReceiver implements Receiver {
         problems.push(errorText(error))
       }
     }
-    throw new AlthingError('unavailable', `no node takes traces: ${problems.join('; ')}`)
+    throw new AlthingError('unavailable', `no node accepts traces: ${problems.join('; ')}`)
   }
 
   async #httpAddressOf(address: string): Promise<string | undefined> {

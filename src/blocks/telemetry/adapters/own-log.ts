@@ -1,8 +1,8 @@
 import type { Logger } from '../../../core/contracts/world.ts'
 
-/** Where a program logs. With `open(url, { logs: true })` the lines can be searched in the console, by trace too. */
+/** The application's logger. With `open(url, { logs: true })`, its lines are searchable in the console. */
 export interface ProgramLog extends Logger {
-  /** Takes a line of another logger: `pino({}, althing.logs)`. */
+  /** Accepts a line from another logger, as in `pino({}, althing.logs)`. */
   write(line: string): void
 }
 

@@ -26,11 +26,12 @@ export class ProgramLogs implements ProgramLog {
     this.#logger.log(level, message, fields)
   }
 
+  /** Accepts a line from another logger, as in `pino({}, althing.logs)`. */
   write(line: string): void {
     this.#outgoing.add([writtenLine(line, this.#origin, this.#options.world.clock.wallMs())])
   }
 
-  /** Sends what still waits. */
+  /** Flushes the buffered log lines. */
   close(): Promise<void> {
     return this.#outgoing.close()
   }

@@ -17,20 +17,23 @@ export interface TraceOptions {
   readonly service?: string
   /** Name of this process among those of the program. Default: machine and process id. */
   readonly instance?: string
-  /** Share of the traces that are kept whatever comes of them: 0..1. Default 0.1. */
+  /** The fraction of traces to keep regardless of outcome, from 0 to 1. Default: 0.1. */
   readonly share?: number
   /** `'tail'`, the default, records every request, and also keeps failed and slow ones. `'head'` records only the share, and costs far less. */
   readonly sampling?: 'head' | 'tail'
   /** URL of a back end that takes OpenTelemetry's protocol (OTLP over HTTP). Default: `$ALTHING_OTLP` or `$OTEL_EXPORTER_OTLP_ENDPOINT`, else none. */
   readonly to?: string
-  /** The package `@opentelemetry/api`, where the program has an SDK of OpenTelemetry: spans go to that alone, and its settings count. */
+  /**
+   * The `@opentelemetry/api` module, if you run an OpenTelemetry SDK. Spans then go only to that SDK, under
+   * its settings.
+   */
   readonly api?: OpenTelemetryApi
 }
 
 export interface ProgramTracerParts {
   readonly store: Store
   readonly world: World
-  /** What the store is, in OpenTelemetry's words: `postgresql`. */
+  /** OpenTelemetry's name for the database system, such as `postgresql`. */
   readonly system: string
   /** Default for {@link TraceOptions.instance}. */
   readonly program: string

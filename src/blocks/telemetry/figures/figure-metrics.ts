@@ -33,7 +33,7 @@ export class FigureMetrics {
 
   #register(name: string): void {
     const values = () => [...(this.#values.get(name)?.values() ?? [])]
-    registerMetric(this.#registry, name, 'counter', 'Counted by programs', values)
+    registerMetric(this.#registry, name, 'counter', 'Application counter, recorded with count()', values)
   }
 }
 

@@ -29,6 +29,6 @@ function jsonOf(body: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body))
   } catch (error) {
-    throw new AlthingError('corrupt', `not JSON: ${errorText(error)}`)
+    throw new AlthingError('corrupt', `the OTLP body is not JSON: ${errorText(error)}`)
   }
 }

@@ -25,34 +25,34 @@ function otlpRoutes({ node }: HttpContext): Route[] {
       at: 'POST /v1/traces',
       id: 'sendTraces',
       tag: 'traces',
-      summary: "Takes spans, by OpenTelemetry's protocol",
+      summary: 'Ingest spans over OTLP',
       call: 'telemetry.add',
     }),
     otlpRoute(node, {
       at: 'POST /v1/logs',
       id: 'sendLogs',
       tag: 'logs',
-      summary: "Takes log lines, by OpenTelemetry's protocol",
+      summary: 'Ingest log lines over OTLP',
       call: 'telemetry.logs.add',
     }),
     otlpRoute(node, {
       at: 'POST /v1/metrics',
       id: 'sendFigures',
       tag: 'figures',
-      summary: "Takes growing sums (as deltas), by OpenTelemetry's protocol",
+      summary: 'Ingest monotonic sums with delta temporality over OTLP',
       call: 'telemetry.figures.add',
-      refused: ['rejectedDataPoints', 'only growing sums with delta temporality are taken'],
+      refused: ['rejectedDataPoints', 'only monotonic sums with delta temporality are accepted'],
     }),
     jsonRoute({
       at: 'POST /api/v1/traces/chosen',
       id: 'chooseTraces',
       isQuiet: true,
       tag: 'traces',
-      summary: 'Tells of traces that one process keeps whole, and asks for those of others',
+      summary: 'Report the trace ids that a process has sampled, and fetch those that others have sampled',
       body: {
         json: z.strictObject({
           ids: z.array(z.string().length(32)).max(1_000),
-          mark: z.string().max(64).optional().describe('of the last answer'),
+          mark: z.string().max(64).optional().describe('cursor from the previous response'),
         }),
         bytesMax: 64 * 1_024,
       },
@@ -78,7 +78,8 @@ function otlpRoute(node: HttpContext['node'], { call, refused, ...route }: OtlpR
   return bytesRoute({
     ...route,
     isQuiet: true,
-    description: 'As protocol buffers or JSON, by the Content-Type; gzip is allowed.',
+    description:
+      'Accepts protocol buffers or JSON, according to Content-Type, optionally compressed with gzip.',
     body: { bytesMax },
     answer: { json: z.object({}) },
     handle: async ({ body, context }) => {

@@ -35,7 +35,7 @@ interface SpanOptions {
   links?: { context: OtelSpanContext }[]
 }
 
-/** What is used of the package `@opentelemetry/api`. */
+/** The subset of `@opentelemetry/api` that Althing uses. */
 export interface OpenTelemetryApi {
   readonly trace: {
     getTracer(name: string): { startSpan(name: string, options?: SpanOptions, context?: never): OtelSpan }

@@ -11,17 +11,27 @@ import {
 } from '../../../core/contracts/tracing.ts'
 
 export interface SpanDetails {
+  /** Attributes to record on the span. */
   readonly attributes?: Readonly<Record<string, AttributeValue>>
 }
 
-/** Does work as a span of its own, and returns what the work returns. Costs next to nothing while the program is not traced. */
+/**
+ * Runs `work` in a new span, and returns its result. The overhead is negligible when tracing is off.
+ *
+ * @example
+ * ```ts
+ * import { trace } from 'althing'
+ *
+ * const response = await trace('load rates', () => fetch('https://example.com/rates'))
+ * ```
+ */
 export function trace<T>(name: string, work: () => T, details?: SpanDetails): T {
   const isSampled = currentOperation() === undefined && samples()
   if (!isSampled && !isTraced()) return work()
   return traceOperation({ name, isSampled, attributes: details?.attributes ?? {} }, work)
 }
 
-/** What came with the request for all that handle it (W3C Baggage). Empty while the program is not traced. */
+/** Returns the W3C Baggage of the current request. Empty when tracing is off. */
 export function baggage(): ReadonlyMap<string, string> {
   const context = currentTrace() ?? (isHeadSampling() ? currentScope()?.trace : undefined)
   return parseBaggage(context?.baggage ?? '')

@@ -90,7 +90,7 @@ function decode(operation: Operation, findings: FindingsCollector): Decoded {
       throw malformedOperation(
         model,
         operation,
-        'only gets and puts are allowed: one put a key, and not of null',
+        'only gets and puts are allowed, with at most one put per key and no null values',
       )
     else if (cell.value !== undefined) {
       const due = writes.get(key) ?? seen.get(key)

@@ -30,7 +30,7 @@ export function checkBoundedStaleness(
   operations: readonly Operation[],
   { bound, versionOf }: StalenessOptions,
 ): StalenessResult {
-  if (!(bound >= 0)) throw invalidArgument('bound', bound, 'a number from 0')
+  if (!(bound >= 0)) throw invalidArgument('bound', bound, 'a number, 0 or more')
   const findings = new FindingsCollector()
   let [staleReads, stalenessMax] = [0, 0]
   for (const { reader, missed } of missedWrites(traceAccesses(operations, findings), { versionOf })) {

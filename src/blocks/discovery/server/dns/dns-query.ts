@@ -46,7 +46,8 @@ function readQuestionName(packet: Buffer): { readonly labels: string[]; readonly
   let at = headerBytes
   for (let length = packet.readUInt8(at); length !== 0; length = packet.readUInt8(at)) {
     const end = at + 1 + length
-    if (length > labelBytesMax || end + 1 - headerBytes > nameBytesMax) throw new RangeError('no such name')
+    if (length > labelBytesMax || end + 1 - headerBytes > nameBytesMax)
+      throw new RangeError('the DNS query has an invalid name')
     labels.push(labelText(packet.subarray(at + 1, end)))
     at = end
   }
@@ -70,13 +71,13 @@ function readEdns(packet: Buffer, start: number): DnsQuery['edns'] {
     at = skipName(packet, at)
     if (packet.readUInt16BE(at) === recordTypes.OPT) {
       if (edns !== undefined || at !== owner + 1 || i < records - additionals)
-        throw new RangeError('an OPT record out of place')
+        throw new RangeError('the DNS query has a misplaced OPT record')
       const version = packet.readUInt8(at + 5)
       const dnssecOk = (packet.readUInt16BE(at + 6) & dnssecOkBit) !== 0
       edns = { version, bytesMax: packet.readUInt16BE(at + 2), dnssecOk }
     }
     at += 10 + packet.readUInt16BE(at + 8)
-    if (at > packet.length) throw new RangeError('a record without its end')
+    if (at > packet.length) throw new RangeError('the DNS query has a truncated record')
   }
   return edns
 }
@@ -87,7 +88,7 @@ function skipName(packet: Buffer, start: number): number {
     const length = packet.readUInt8(at)
     if (length === 0) return at + 1
     if (length >= pointerBits >> 8) return at + 2
-    if (length > labelBytesMax) throw new RangeError('no such label')
+    if (length > labelBytesMax) throw new RangeError('the DNS query has an invalid label')
     at += 1 + length
   }
 }

@@ -4,7 +4,7 @@ import { type Describes, operationsOn } from '../../../../core/block/operation.t
 import type { FigureTotal } from '../../figures/figure-totals.ts'
 import { asker } from '../asker.ts'
 
-export const about = 'tell what programs count, such as orders a minute'
+export const about = 'show application counters, such as orders per minute'
 export const tag = 'figures'
 
 const { read } = operationsOn(({ ask }) => asker(ask))
@@ -12,16 +12,16 @@ const { read } = operationsOn(({ ask }) => asker(ask))
 const figure = z
   .object({
     name: z.string(),
-    service: z.string().describe('the program that counts it'),
+    service: z.string().describe('the application that reports the counter'),
     labels: z.record(z.string(), z.string()),
-    lastMinute: z.number().describe('how much was counted in the last minute'),
-    total: z.number().describe('since the nodes began'),
+    lastMinute: z.number().describe('increase of the counter in the last minute'),
+    total: z.number().describe('total since the nodes started'),
   })
   .meta({ id: 'CountedFigure' }) satisfies Describes<FigureTotal>
 
 export const operations = {
   list: read({
-    summary: 'tell what programs count with `count`, and how much in the last minute',
+    summary: 'list the counters that applications record with `count`, and their increase in the last minute',
     input: {},
     answer: z.array(figure),
     access: 'overview',

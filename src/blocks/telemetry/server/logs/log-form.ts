@@ -7,25 +7,25 @@ const level = z.enum(['debug', 'info', 'warn', 'error'])
 
 export const logLine = z
   .object({
-    atMs: z.number().describe('since 1970'),
+    atMs: z.number().describe('time of the log line, in milliseconds since the Unix epoch'),
     level,
     message: z.string(),
     service: z.string(),
-    instance: z.string().describe('which of its processes'),
+    instance: z.string().describe('the process that recorded it'),
     fields: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])),
-    traceId: z.string().optional().describe('of the request in whose course it was written'),
+    traceId: z.string().optional().describe('trace id of the request that wrote the line'),
     spanId: z.string().optional(),
   })
   .meta({ id: 'LogLine' }) satisfies Describes<LogLine>
 
 export const logQuestion = {
-  text: z.string().max(256).optional().describe('part of the message or of a field'),
-  service: z.string().max(256).optional().describe('name of the service that wrote it'),
-  level: level.optional().describe('this one and worse'),
-  trace: z.string().max(32).optional().describe('id of a trace'),
-  sinceMs: z.number().min(0).optional().describe('in milliseconds since 1970'),
-  untilMs: z.number().min(0).optional().describe('in milliseconds since 1970'),
-  limit: z.number().int().min(1).max(5_000).default(200).describe('the newest so many'),
+  text: z.string().max(256).optional().describe('text to find in the message or in a field'),
+  service: z.string().max(256).optional().describe('only lines from this service'),
+  level: level.optional().describe('minimum log level'),
+  trace: z.string().max(32).optional().describe('only lines with this trace id'),
+  sinceMs: z.number().min(0).optional().describe('earliest time, in milliseconds since the Unix epoch'),
+  untilMs: z.number().min(0).optional().describe('latest time, in milliseconds since the Unix epoch'),
+  limit: z.number().int().min(1).max(5_000).default(200).describe('maximum number of results, newest first'),
 }
 
 export const logQuestionForm = z.object(logQuestion) satisfies z.ZodType<LogQuestion>

@@ -8,32 +8,32 @@ const place = { traceId: z.string(), spanId: z.string() }
 export const spanForm = z
   .object({
     ...place,
-    parentId: z.string().optional().describe('absent for the first of a trace'),
+    parentId: z.string().optional().describe('id of the parent span; absent for the root span'),
     name: z.string(),
     kind: z.enum(['internal', 'server', 'client', 'producer', 'consumer']),
     service: z.string(),
-    instance: z.string().describe('which of its processes'),
-    startMs: z.number().describe('since 1970'),
+    instance: z.string().describe('the process that recorded it'),
+    startMs: z.number().describe('start time, in milliseconds since the Unix epoch'),
     durationMs: z.number(),
-    error: z.string().optional().describe('what it failed with'),
+    error: z.string().optional().describe('error message, if the span failed'),
     attributes: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])),
-    links: z.array(z.object(place)).describe('operations that led to this one without waiting for it'),
+    links: z.array(z.object(place)).describe('linked spans, which caused this one without waiting for it'),
   })
   .meta({ id: 'Span' }) satisfies Describes<Span>
 
 export const traceSummary = z
   .object({
     traceId: z.string(),
-    name: z.string().describe('of its first operation'),
+    name: z.string().describe('name of the root span'),
     service: z.string(),
-    subject: z.string().optional().describe('what its first operation is about'),
-    startMs: z.number().describe('since 1970'),
+    subject: z.string().optional().describe('subject of the root span, such as a queue or a key'),
+    startMs: z.number().describe('start time, in milliseconds since the Unix epoch'),
     durationMs: z.number(),
     services: z.array(z.string()),
     spans: z.number().int(),
-    failed: z.number().int().describe('how many of them failed'),
+    failed: z.number().int().describe('number of failed spans'),
     error: z.string().optional(),
-    hasRoot: z.boolean().describe('false: the span that began it has not come'),
+    hasRoot: z.boolean().describe('false if the root span has not arrived'),
   })
   .meta({ id: 'TraceSummary' })
 
@@ -43,22 +43,24 @@ export const tracesMax = 1_000
 const limitDefault = 50
 
 export const traceQuestion = {
-  service: z.string().max(256).optional().describe('name of a service that took part'),
-  operation: z
-    .string()
-    .max(256)
-    .optional()
-    .describe('part of the name of an operation, or of what it is about'),
+  service: z.string().max(256).optional().describe('only traces that involve this service'),
+  operation: z.string().max(256).optional().describe('text to find in the name or subject of a span'),
   attribute: z.string().max(1_024).optional().describe('NAME=VALUE of an attribute, or NAME with any value'),
   outcome: z
     .enum(['succeeded', 'failed', 'remarkable'])
     .optional()
-    .describe('failed: some operation in it did; remarkable: that, or it was slow for its name'),
-  durationMsMin: z.number().min(0).optional().describe('of the whole trace'),
-  durationMsMax: z.number().min(0).optional().describe('of the whole trace'),
-  sinceMs: z.number().min(0).optional().describe('when it began, in milliseconds since 1970'),
-  untilMs: z.number().min(0).optional().describe('when it began, in milliseconds since 1970'),
-  limit: z.number().int().min(1).max(tracesMax).default(limitDefault).describe('the newest so many'),
+    .describe('failed: traces with a failed span; remarkable: failed or unusually slow traces'),
+  durationMsMin: z.number().min(0).optional().describe('minimum duration of the trace'),
+  durationMsMax: z.number().min(0).optional().describe('maximum duration of the trace'),
+  sinceMs: z.number().min(0).optional().describe('earliest start time, in milliseconds since the Unix epoch'),
+  untilMs: z.number().min(0).optional().describe('latest start time, in milliseconds since the Unix epoch'),
+  limit: z
+    .number()
+    .int()
+    .min(1)
+    .max(tracesMax)
+    .default(limitDefault)
+    .describe('maximum number of results, newest first'),
 }
 
 export const traceQuestionForm = z.object(traceQuestion) satisfies z.ZodType<TraceQuestion>

@@ -19,8 +19,8 @@ export const tag = 'traces'
 const wait = z.object({
   kind: z.enum(['lock', 'queue', 'loop', 'disk', 'leader', 'retry', 'query', 'network', 'work']),
   ms: z.number(),
-  subject: z.string().describe('what it was about'),
-  by: z.string().describe('who caused it, as far as that is known'),
+  subject: z.string().describe('the resource or operation that was waited for'),
+  by: z.string().describe('who caused the wait, if known'),
   spanId: z.string(),
 }) satisfies Describes<Wait>
 
@@ -28,8 +28,8 @@ const explanation = z
   .object({
     traceId: z.string(),
     totalMs: z.number(),
-    waits: z.array(wait).describe('the longest first'),
-    sentence: z.string().describe('names the bottleneck'),
+    waits: z.array(wait).describe('the waits of the request, longest first'),
+    sentence: z.string().describe('a sentence that names the bottleneck'),
   })
   .meta({ id: 'Explanation' }) satisfies Describes<Explanation>
 
@@ -39,7 +39,7 @@ const trace = z
   .object({
     traceId: z.string(),
     explanation: explanation.optional(),
-    path: z.array(stretch).describe('which span itself the request waited for, from its start to its end'),
+    path: z.array(stretch).describe('the critical path: the spans that the request waited for, in order'),
     spans: z.array(spanForm),
   })
   .meta({ id: 'Trace' })
@@ -52,7 +52,7 @@ const routeReport = z
     failed: whole,
     p50Ms: z.number(),
     p99Ms: z.number(),
-    waits: z.array(wait).describe('of the slowest tenth, the longest first'),
+    waits: z.array(wait).describe('the waits of the slowest 10 % of requests, longest first'),
     slowest: z.array(z.object({ traceId: z.string(), totalMs: z.number(), sentence: z.string() })),
   })
   .meta({ id: 'RouteReport' }) satisfies Describes<RouteReport>
@@ -80,7 +80,7 @@ class Traces {
   async get(traceId: string): Promise<readonly Span[]> {
     const spans = (await this.#ask('telemetry.get', { traceId })) as readonly Span[]
     if (spans.length > 0) return spans
-    throw refusal('not-found', `no node has a trace ${traceId}: it was not kept, or has left`)
+    throw refusal('not-found', `no node has a trace ${traceId}: it was not sampled, or has expired`)
   }
 
   async spansOf(question: TraceQuestion): Promise<readonly (readonly Span[])[]> {
@@ -100,7 +100,7 @@ const { read } = operationsOn(({ ask }) => new Traces(ask))
 export const operations = {
   list: read({
     summary: 'list the traces that match, the newest first',
-    description: 'Kept are a sample of all, those in which something failed, and the slowest.',
+    description: 'Nodes keep failed traces, the slowest traces, and a sample of the rest.',
     input: traceQuestion,
     answer: z.array(traceSummary),
     access: 'overview',
@@ -126,7 +126,7 @@ export const operations = {
     show: formatTrace,
   }),
   latency: read({
-    summary: 'tell how long requests take by route, and what the slow ones wait for',
+    summary: 'show request latency by route, and what slow requests wait for',
     http: 'GET /latency',
     input: reported,
     answer: z.array(routeReport),
@@ -135,7 +135,7 @@ export const operations = {
     show: formatLatency,
   }),
   serviceMap: read({
-    summary: 'tell which services call which',
+    summary: 'show which services call each other',
     http: 'GET /service-map',
     input: reported,
     answer: z.array(serviceLink),
