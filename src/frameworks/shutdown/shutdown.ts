@@ -53,9 +53,9 @@ const exitMs = 1_000
  *
  * @example
  * ```ts
- * import { createServer } from 'node:http'
+ * import type { Server } from 'node:http'
  * import { shutdown } from 'althing'
- * const server = createServer((_request, response) => response.end('ok')).listen(3000)
+ * declare const server: Server
  * shutdown({ althing, servers: [server] })
  * ```
  */
