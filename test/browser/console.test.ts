@@ -243,7 +243,7 @@ test('a search that has looked at many keys says so, and goes on when asked', as
   await page.getByRole('searchbox').fill('far-away')
   await page.getByText('0 found in the first 100,000 of 150,000 keys').waitFor()
   await page.getByText('There are more keys to search.').waitFor()
-  await page.getByRole('button', { name: 'Search on' }).click()
+  await page.getByRole('button', { name: 'Continue searching' }).click()
   await page.getByText('1 found in the first 150,000 of 150,000 keys').waitFor()
   await page.locator('[data-test=keys] button', { hasText: 'far/away' }).waitFor()
   expect(asked).toHaveLength(2)
@@ -360,7 +360,7 @@ test('a policy shows what it refuses and why, and an operator stops its calls an
     await orders.run(() => Promise.reject(new Error('<b>refused</b>'))).catch(() => {})
   const panel = page.locator('[data-policy=orders]')
   await panel.getByText(/^The circuit breaker refuses calls on 1 instances/).waitFor()
-  await panel.getByText('The last failure said: <b>refused</b>').waitFor()
+  await panel.getByText('Last error: <b>refused</b>').waitFor()
 
   const dialog = page.getByRole('dialog')
   await panel.getByRole('button', { name: 'Allow all calls' }).click()

@@ -3,9 +3,9 @@ import type { Operation } from '../history/operation.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
 export interface BankOptions {
-  /** What all accounts hold together. Default: what the first read shows. */
+  /** The expected sum of all balances. Default: the sum in the first read. */
   readonly total?: number
-  /** Default false. */
+  /** Whether negative balances are allowed. Default: false. */
   readonly canBeNegative?: boolean
 }
 
@@ -15,8 +15,8 @@ export interface BankResult extends FindingsResult {
 }
 
 /**
- * Judges reads of all accounts (`read`, whose result is an object of balances) while transfers move money between them: a snapshot always shows
- * the same sum, and no balance under zero.
+ * Checks a history of bank transfers: every `read` of all balances must show the same total, and no negative
+ * balance.
  */
 export function checkBank(operations: readonly Operation[], options: BankOptions = {}): BankResult {
   const findings = new FindingsCollector()

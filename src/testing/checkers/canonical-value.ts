@@ -1,6 +1,6 @@
 import type { JsonValue } from '../../core/base/json-value.ts'
 
-/** A text that is the same for equal JSON values, whatever the order of the members of objects. */
+/** A string form of a JSON value that is equal for equal values, regardless of property order. */
 export type CanonicalValue = string
 
 export const canonicalNull: CanonicalValue = 'null'

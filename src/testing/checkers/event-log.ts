@@ -9,12 +9,12 @@ export interface RevisionEvents {
   readonly events: readonly WatchEvent[]
 }
 
-/** The truth that watchers are judged by: every revision that changed a key, in order, from the store's first one. */
+/** The store's complete, ordered change history, against which watchers are checked. */
 export class EventLog {
   readonly revisions: readonly RevisionEvents[]
   readonly #byKey: ReadonlyMap<ByteString, readonly WatchEvent[]>
 
-  /** `revisions` in any order; empty ones are left out. */
+  /** Builds the log from revisions in any order, ignoring empty ones. */
   constructor(revisions: readonly RevisionEvents[]) {
     this.revisions = revisions
       .filter(({ events }) => events.length > 0)

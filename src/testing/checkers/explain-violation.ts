@@ -8,20 +8,20 @@ import { drawTimelineSvg } from './timeline-svg.ts'
 
 export interface ExplainOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** For the shrinking. Default 5000. */
+  /** The time limit for shrinking, in milliseconds. The best result so far is then used. Default: 5,000. */
   readonly timeLimitMs?: number
 }
 
 export interface ViolationExplanation {
   /** The shortest failing part found. */
   readonly operations: readonly Operation[]
-  /** The longest order of it that was found. */
+  /** The longest valid ordering of operations that the search found. */
   readonly longest: readonly Operation[]
-  /** What cannot come next. */
+  /** The operation that had to come next, but whose result the model does not allow. */
   readonly blocked: Operation | undefined
-  /** For a terminal: what is wrong, the part drawn against time, and the order found. */
+  /** A plain-text explanation with a timeline, for a terminal. */
   readonly text: string
-  /** The same drawing as an SVG document. */
+  /** The timeline as an SVG document. */
   readonly svg: string
 }
 

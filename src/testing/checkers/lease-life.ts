@@ -1,7 +1,7 @@
 import { grouped } from '../../core/base/grouped.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
-/** What happened to leases, in milliseconds of one true time. */
+/** An event in a lease's life. All times are milliseconds on one reference clock. */
 export type LeaseRecord =
   /** Granted or kept alive: asked for at `sentAt`, acknowledged at `acknowledgedAt`. Only acknowledged ones are recorded. */
   | {
@@ -17,13 +17,14 @@ export type LeaseRecord =
   | { readonly type: 'revoked'; readonly lease: number; readonly at: number }
 
 export interface LeaseLifeOptions {
-  /** By how much the clock that measures may run fast, as a share: 0.01 for one in a hundred. Default 0. */
+  /** How fast the server's clock may run, as a fraction: 0.01 is 1 % fast. Default: 0. */
   readonly driftRatioMax?: number
 }
 
 /**
- * Judges that no lease ends early (`not-early`): not before its ttl has passed since the sending of the last renewal that was acknowledged; and that it ends once
- * (`ends-once`) and is not renewed after its end (`no-return`).
+ * Checks that no lease ends early (`not-early`): not before its ttl has passed since the sending of the last
+ * renewal that was acknowledged; and that it ends once (`ends-once`) and is not renewed after its end
+ * (`no-return`).
  */
 export function checkLeaseLives(
   records: readonly LeaseRecord[],

@@ -6,11 +6,14 @@ import type { DecodedOperation, SequentialModel } from './sequential-model.ts'
 import type { Verdict } from './verdict.ts'
 
 export interface LinearizabilityOptions {
-  /** Measures the time limit. */
+  /** The clock that measures the time limit. */
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** Default 60,000. */
+  /** The time limit in milliseconds, after which the verdict is `unknown`. Default: 60,000. */
   readonly timeLimitMs?: number
-  /** Of what the searches remember, in 32-bit words, about. Past it the verdict is `unknown`. Default 128 Mi words (512 MiB). */
+  /**
+   * The approximate memory limit in 32-bit words, beyond which the verdict is `unknown`. Default: 128 Mi
+   * words (512 MiB).
+   */
   readonly memoryWordsMax?: number
   /** Called about every {@link sliceSteps} steps. */
   readonly onProgress?: (progress: CheckProgress) => void
@@ -23,12 +26,15 @@ export interface CheckProgress {
 }
 
 export interface LinearizabilityResult {
-  /** `unknown` is not `ok`: a gate must treat it as a failure to judge. */
+  /**
+   * The result of a check. `unknown` means that it reached a limit before deciding; do not treat that as a
+   * pass.
+   */
   readonly verdict: Verdict
-  /** For `unknown`: which bound was reached. */
+  /** The limit that was reached, if the verdict is `unknown`. */
   readonly reason?: string
   readonly model: string
-  /** Operations judged; failed ones, which had no effect, are left out. */
+  /** The number of operations checked, excluding failed ones, which had no effect. */
   readonly operations: number
   readonly parts: number
   readonly steps: number
@@ -37,15 +43,15 @@ export interface LinearizabilityResult {
 }
 
 export interface LinearizabilityViolation {
-  /** Name of the part that cannot be explained: its key, for most models. */
+  /** The partition of the history that is not linearizable. For most models, this is a key. */
   readonly part: string
-  /** All operations of the part. */
+  /** All operations in the failing partition. */
   readonly operations: readonly Operation[]
-  /** The longest order found, in which each operation had the result it had. */
+  /** The longest valid ordering of operations that the search found. */
   readonly longest: readonly Operation[]
-  /** The state at the end of it, for people. */
+  /** A readable description of the model's state after the operations in `longest`. */
   readonly stateAfterLongest: string
-  /** The operation that must be placed next, and cannot. */
+  /** The operation that had to come next, but whose result the model does not allow. */
   readonly blocked: Operation | undefined
   readonly message: string
 }
@@ -65,11 +71,19 @@ const timeLimitMsDefault = 60_000
 const memoryWordsMaxDefault = 128 * 1024 * 1024
 
 /**
- * Judges whether `operations` are linearizable (Herlihy & Wing 1990) with respect to `model`: whether each can be given one moment between
- * its call and its return so that the model, going through them in that order, gives the results seen.
+ * Checks whether a history is linearizable under `model` (Herlihy and Wing, 1990): each operation must appear
+ * to take effect at one instant between its call and its return. Partitions are searched in turns, so a hard
+ * one cannot hide a violation in another.
+ * @throws `invalid-argument` if the model does not support an operation.
  *
- * The parts of the history (see {@link SequentialModel.partition}) take turns with growing budgets, so that one that is hard to judge does
- * not hide one that is plainly wrong. Throws `invalid-argument` when the history is not one of the model.
+ * @example
+ * ```ts
+ * import { checkLinearizability, kvModel } from 'althing/testing/checkers'
+ * import { parseHistory } from 'althing/testing/history'
+ *
+ * declare const text: string
+ * const { verdict } = checkLinearizability(kvModel(), parseHistory(text), { clock: world.clock })
+ * ```
  */
 export function checkLinearizability<State, Op>(
   model: SequentialModel<State, Op>,

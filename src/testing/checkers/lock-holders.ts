@@ -1,20 +1,20 @@
 import { grouped } from '../../core/base/grouped.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
-/** One tenure of a lock. Times are of one order: the store's revisions, or the true time of the simulator. */
+/** One period of lock ownership. Times are either all store revisions or all simulated time. */
 export interface LockTenure {
   readonly lock: string
   readonly holder: string
   readonly token: number
-  /** From here on, itself included. */
+  /** When ownership began (inclusive). */
   readonly from: number
-  /** Up to here, itself excluded; `Infinity` while it lasts. */
+  /** When ownership ended (exclusive), or `Infinity` if the lock is still held. */
   readonly until: number
 }
 
 /**
- * Judges that a lock has one holder at a time (`exclusive`), that no token is given twice (`token-unique`), and that later tenures have greater tokens
- * (`token-grows`). O(n log n).
+ * Checks that a lock has one holder at a time (`exclusive`), and that fencing tokens are unique
+ * (`token-unique`) and increasing (`token-grows`).
  */
 export function checkLockHolders(tenures: readonly LockTenure[]): FindingsResult {
   const findings = new FindingsCollector()

@@ -2,43 +2,47 @@ import { grouped } from '../../core/base/grouped.ts'
 import type { Operation } from '../history/operation.ts'
 
 /**
- * What an object does when it is used by one caller at a time: the standard against which concurrent histories are judged.
- * Pure: no function changes its arguments, and states are never changed in place.
- *
- * `State` is compared by {@link SequentialModel.equal}, and `Op` is the decoded form of one operation of a history: `decode` runs once
- * for each operation, `step` many times, so put the work into `decode`.
+ * The sequential specification against which concurrent histories are checked. Its functions must not mutate
+ * their arguments. Do expensive work in `decode`, which runs once per operation; `step` runs many times.
  */
 export interface SequentialModel<State, Op> {
   readonly name: string
-  /** What `op` names the model knows, for messages. */
+  /** The operation names that the model supports, listed in error messages. */
   readonly operations: readonly string[]
   readonly initial: State
-  /** Throws `invalid-argument` when this is not an operation of the model, or its argument or result has not the right form. */
+  /**
+   * Converts a history operation to the model's own form.
+   * @throws `invalid-argument` if the operation is unsupported or malformed.
+   */
   decode(operation: Operation): Op
   /**
-   * The state after `op`, or `undefined` when in `state` it cannot have had the result it had. An operation of unknown outcome
-   * is stepped only in the case that it took effect; `undefined` then says that in `state` it has no effect.
+   * Returns the state after `op`, or `undefined` if its result is impossible in `state`. For an unknown
+   * outcome, `undefined` means that it would have no effect.
    */
   step(state: State, op: Op): State | undefined
-  /** 32 bits; equal for equal states. */
+  /** Returns a 32-bit hash that is equal for equal states. */
   hash(state: State): number
   equal(a: State, b: State): boolean
-  /** True when `op`, with the result that it had, never changes the state. Such an operation of unknown outcome says nothing. */
+  /**
+   * Whether `op`, given its result, never changes the state. Such operations are ignored if their outcome is
+   * unknown.
+   */
   isObservation(op: Op): boolean
   /**
-   * Names the parts that can be judged apart: the history is linearizable exactly if each part is (P-compositionality: Herlihy & Wing 1990,
-   * theorem 1; Horn & Kroening 2015). Default: one part.
+   * Names the parts that can be checked separately: the history is linearizable exactly if each part is
+   * (P-compositionality: Herlihy & Wing 1990, theorem 1; Horn & Kroening 2015). Default: one part.
    */
   partition?(operations: readonly Operation[]): ReadonlyMap<string, readonly Operation[]>
   /**
-   * For the decoded operations of one part (those of unknown outcome included): a test that is true for an operation that none of the others
-   * can tell from one that never happened. Such an operation may be left out without changing the verdict when its outcome is
-   * unknown, and by the shrinking of a counterexample. Each model says why its test is right.
+   * Returns a test for operations whose effect nothing else in `part` observes. They can be dropped when
+   * their outcome is unknown, or when shrinking.
    */
   unobserved?(part: readonly DecodedOperation<Op>[]): (op: Op) => boolean
-  /** A check over the whole history that the parts cannot make. A text that says what is wrong, with the operations that show it. */
+  /**
+   * Checks a property that spans partitions. Returns the violation and the operations that show it, if any.
+   */
   checkWhole?(operations: readonly DecodedOperation<Op>[]): WholeHistoryFault | undefined
-  /** For people. */
+  /** Formats a state for violation reports. */
   describeState(state: State): string
 }
 
@@ -52,11 +56,11 @@ export interface WholeHistoryFault {
   readonly operations: readonly Operation[]
 }
 
-/** A model whose types do not matter to the holder. */
+/** A sequential model with any state and operation types. */
 // oxlint-disable-next-line typescript/no-explicit-any
 export type AnySequentialModel = SequentialModel<any, any>
 
-/** Parts by key. Operations without a key belong to the part with the empty name. */
+/** Groups operations by key. Those without a key are grouped under `''`. */
 export function partitionByKey(operations: readonly Operation[]): Map<string, Operation[]> {
   return grouped(operations, ({ key = '' }) => key)
 }

@@ -4,7 +4,7 @@ import { type CanonicalValue, canonicalValue } from './canonical-value.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
 export interface SetFullOptions {
-  /** Also refuse reads that miss an element known before them, though later reads show it. Default true. */
+  /** Whether it is a violation for a read to miss a known element that later reads show. Default: true. */
   readonly isStaleRefused?: boolean
 }
 
@@ -16,7 +16,7 @@ export interface SetFullResult extends FindingsResult {
   readonly stale: number
   /** From when a stale element was known to the last read that missed it, in the history's unit of time. */
   readonly staleTimeMax: number
-  /** Elements added that no read began late enough to show or to miss. */
+  /** The number of elements that were added too late for any read to check. */
   readonly neverRead: number
 }
 
@@ -30,8 +30,9 @@ interface Element {
 }
 
 /**
- * Judges a growing set (operations `add` with an element and `read` of the whole): nothing added is lost, nothing is read that was not added, no element is read twice in one read. Each
- * element is added once. O(adds × reads), so up to millions of pairs.
+ * Checks a growing set (operations `add` with an element and `read` of the whole): nothing added is lost,
+ * nothing is read that was not added, no element is read twice in one read. Each element is added once.
+ * O(adds × reads), so up to millions of pairs.
  */
 export function checkSetFull(operations: readonly Operation[], options: SetFullOptions = {}): SetFullResult {
   const { isStaleRefused = true } = options

@@ -5,18 +5,14 @@ import type { SequentialModel } from './sequential-model.ts'
 
 export interface ShrinkOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** Default 5000. What has been reached by then is returned. */
+  /** The time limit for shrinking, in milliseconds. The best result so far is then used. Default: 5,000. */
   readonly timeLimitMs?: number
 }
 
 /**
- * The shortest part found of a failing history that fails too, and whose failure proves that of the whole. So an operation is left out only if no history becomes wrong by its absence:
- *
- * - the history is cut at a moment: what was called later is left out, what returned later has an unknown outcome (a prefix of a linearizable history is linearizable);
- * - operations that changed nothing are left out;
- * - changes that nothing left in the history shows (see {@link SequentialModel.unobserved}) are left out.
- *
- * Returns `operations` when they do not fail within the time.
+ * Shrinks a non-linearizable history to a small counterexample. It drops only what cannot create a false
+ * violation: the tail, read-only operations, and unobserved writes. Returns `operations` unchanged if no
+ * failure is found in time.
  */
 export function shrinkViolation<State, Op>(
   model: SequentialModel<State, Op>,

@@ -4,9 +4,9 @@ import { describeOperation, layOutTimeline, type TimelineRow, type TimelineSubje
 import { escapeXml as escaped } from './timeline-svg.ts'
 
 export interface TimelineHtmlOptions {
-  /** Names the history: its file, for example. */
+  /** The page title, such as the history's file name. */
   readonly title: string
-  /** Says what is wrong. */
+  /** A description of the violation. */
   readonly message: string
   /** The line of an operation in its file. */
   readonly lineOf?: (operation: Operation) => number | undefined

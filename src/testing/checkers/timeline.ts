@@ -1,9 +1,9 @@
 import type { Operation } from '../history/operation.ts'
 
-/** What is drawn: the operations, and what the search found out about them. */
+/** The operations and search results to draw on a timeline. */
 export interface TimelineSubject {
   readonly operations: readonly Operation[]
-  /** The longest order found. */
+  /** The longest valid ordering of operations that the search found. */
   readonly longest?: readonly Operation[]
   readonly blocked?: Operation | undefined
 }
@@ -55,7 +55,10 @@ export function layOutTimeline(
   return { rows, columns: Math.max(1, columns.size), hidden: operations.length - shown.length }
 }
 
-/** One line an operation: who, from when to when, what, and its number in the longest order found (`XX`: cannot be placed). */
+/**
+ * Draws a text timeline with one line per operation, numbered in the longest valid order. `XX` marks the one
+ * that cannot be placed.
+ */
 export function drawTimeline(subject: TimelineSubject): string {
   const { rows, columns, hidden } = layOutTimeline(subject)
   const scale = columns <= 1 ? 0 : (barWidth - 1) / (columns - 1)

@@ -6,7 +6,7 @@ export interface UniqueIdsResult extends FindingsResult {
   readonly generated: number
 }
 
-/** Judges that the results of all successful `generate` operations differ. */
+/** Checks that the results of all successful `generate` operations differ. */
 export function checkUniqueIds(operations: readonly Operation[]): UniqueIdsResult {
   const findings = new FindingsCollector()
   const first = new Map<CanonicalValue, Operation>()

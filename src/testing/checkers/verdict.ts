@@ -1,7 +1,10 @@
-/** `unknown`: a bound was reached before an answer was found. It is not `ok`. */
+/**
+ * The result of a check. `unknown` means that it reached a limit before deciding; do not treat that as a
+ * pass.
+ */
 export type Verdict = 'ok' | 'violation' | 'unknown'
 
-/** Something that a history should not hold, for people and for programs. */
+/** One violation of a guarantee, found in a history. */
 export interface Finding {
   /** Name of the guarantee that is broken. */
   readonly guarantee: string
@@ -9,15 +12,15 @@ export interface Finding {
   readonly details?: Readonly<Record<string, unknown>>
 }
 
-/** Findings kept of one check; the rest are counted. */
+/** The maximum number of findings that a check returns. Further ones are only counted. */
 export const findingsMax = 100
 
 /** The answer of a checker that looks for broken guarantees one by one. */
 export interface FindingsResult {
   readonly verdict: 'ok' | 'violation'
-  /** Up to {@link findingsMax}. */
+  /** The violations found, up to {@link findingsMax}. */
   readonly findings: readonly Finding[]
-  /** All of them. */
+  /** The total number of violations, including those omitted from `findings`. */
   readonly findingsCount: number
 }
 

@@ -7,29 +7,30 @@ const firstRevision = 1
 
 /** What one watcher asked for and was given. */
 export interface WatchObservation {
-  /** For messages. */
+  /** The watcher's name, used in violation messages. */
   readonly name: string
   readonly request: Pick<WatchRequest, 'key' | 'end' | 'fromRevision' | 'previous'>
-  /** In the order of their arrival. */
+  /** The batches that the watcher received, in arrival order. */
   readonly batches: readonly WatchBatch[]
-  /** It was given time enough to see everything up to here: what is missing then is lost. Default: what it was last told. */
+  /**
+   * The revision up to which the watcher must have received every event. Default: the last one that it saw.
+   */
   readonly completeUntil?: number
 }
 
 /**
- * Judges watchers by the event log. The guarantees, each the name of its findings:
- *
- * - `ordered`: revisions never go back;
- * - `unique`: no event twice;
- * - `complete`: nothing up to what the watcher was told of is left out, since the revision it asked for or was set at;
- * - `atomic`: the events of one revision come in one batch;
- * - `resumable`: a watcher that asked for a revision is given nothing older, and all since;
- * - `previous`: the key as it was before, where that was asked for;
- * - `progress`: what is reported as told has been told, and lies not in the future of the log;
- * - `truthful`: every event is in the log as it was given;
- * - `filtered`: no event of a key outside the range;
- * - `resync`: the list after a compaction is the range at its revision, and leaves no gap;
- * - `created`: comes once, first.
+ * Checks watchers against the event log. Each finding names the guarantee that was broken:
+ * - `ordered`: revisions never decrease.
+ * - `unique`: no event is delivered twice.
+ * - `complete`: no event is skipped.
+ * - `atomic`: the events of one revision arrive in one batch.
+ * - `resumable`: a watch starts exactly at the requested revision.
+ * - `previous`: previous values are correct, if requested.
+ * - `progress`: progress notifications cover only delivered revisions.
+ * - `truthful`: every event matches the log.
+ * - `filtered`: no event is outside the watched range.
+ * - `resync`: the snapshot after a compaction is correct and leaves no gap.
+ * - `created`: the creation notice arrives once, first.
  */
 export function checkWatches(log: EventLog, observations: readonly WatchObservation[]): FindingsResult {
   const findings = new FindingsCollector()

@@ -3,29 +3,34 @@ import type { Store, StoreCapabilities } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 
 /**
- * A server (or an embedded store) on which cases are played, one after the other. Cases keep to keys of their own, so the bed may be an old one and may be
- * used again; nobody else may write to it meanwhile. Close what is left of it when the cases are done.
+ * A test fixture: the server or embedded store that conformance cases run against, one at a time. It may hold
+ * old data, but nothing else may write to it during the run. You must close it afterwards.
  */
 export interface BedOf<Client> {
-  /** Measures time and waits. */
+  /** The clock, timers and randomness that the cases use. */
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   /**
-   * A client of the server; every one sees the same data. The case closes it. Without the ability `clients` there is one at a time, and opening the next
-   * finds what is durable.
+   * Opens a client, which the case closes. All clients see the same data. Without the `clients` ability, only
+   * one is open at a time.
    */
   open(): Promise<Client>
-  /** Ability `restart`: ends the server, or all of its members, and starts it on the same data. Resolves when it serves again. */
+  /**
+   * Restarts the server on the same data, and resolves once it is serving. Required by the `restart` ability.
+   */
   restart?(): Promise<void>
-  /** Ability `failover`: the member that leads dies, and another takes over; the dead one is back when the promise resolves. */
+  /**
+   * Kills the leader so that another member takes over, and resolves once it is back. Required by the
+   * `failover` ability.
+   */
   failover?(): Promise<void>
-  /** Ability `cut`: breaks every connection between the clients and the server at once, answers on their way included. */
+  /** Breaks all client connections, dropping responses in flight. Required by the `cut` ability. */
   cut?(): void
 }
 
-/** For the cases of the store contract. */
+/** The test fixture for the store conformance suite. */
 export type ConformanceBed = BedOf<Store>
 
-/** What a bed, or its engine, has beyond what every one must. */
+/** An optional feature of a test fixture or its engine, which enables further conformance cases. */
 export type ConformanceAbility =
   /** Several clients at a time. Those that are open survive `restart`, `failover` and `cut`. */
   | 'clients'
@@ -38,7 +43,10 @@ export type ConformanceAbility =
   | 'broadcast'
 
 export interface ConformanceOptions {
-  /** As the engine states them: data, so that cases are known before anything is opened. A case compares them with the store's own. */
+  /**
+   * The capabilities that the engine declares. They select the cases, one of which compares them with a live
+   * client's.
+   */
   readonly capabilities: StoreCapabilities
   readonly abilities?: readonly ConformanceAbility[]
 }

@@ -65,7 +65,9 @@ const without: Readonly<Record<BlobAbility, string>> = {
   'any-key': 'takes keys for paths',
 }
 
-/** The conformance suite of the blobs contract, to be run as that of the store. The bed's `open` gives a client of its own at each call. */
+/**
+ * Returns the conformance cases for a blob engine. The fixture's `open` must return a new client each time.
+ */
 export function blobConformance(options: BlobConformanceOptions): readonly CaseOf<Blobs, BlobClaim>[] {
   return toCases({ areas, holds, without }, options, (bed, play) => new BlobScene(bed, options).play(play))
 }

@@ -11,7 +11,7 @@ import type { BedOf } from './bed.ts'
 import type { CasesOf } from './conformance-case.ts'
 import { Stage } from './stage.ts'
 
-/** What a bed of blobs, or its engine, has beyond what every one must. Each allows several clients at a time. */
+/** An optional feature of a test fixture or its engine, which enables further conformance cases. */
 export type BlobAbility =
   /** Clients are closed before, and opened anew afterwards. */
   | 'restart'
@@ -22,11 +22,14 @@ export type BlobAbility =
   /** Keys are no paths to the server: it keeps `..`, `a//b`, `a` beside `a/b` and 1,024 bytes, and lists them all in order. */
   | 'any-key'
 
-/** A claim of the engine's capabilities that a case proves. */
+/** A declared engine capability that a conformance case verifies. */
 export type BlobClaim = 'durable' | 'conditional-writes'
 
 export interface BlobConformanceOptions {
-  /** As the engine states them. A case compares them with the client's own. */
+  /**
+   * The capabilities that the engine declares. They select the cases, one of which compares them with a live
+   * client's.
+   */
   readonly capabilities: BlobCapabilities
   readonly abilities?: readonly BlobAbility[]
 }

@@ -18,32 +18,36 @@ import { RecordedCalls } from '../history/recorded-calls.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 
 export interface ConcurrentRunOptions {
-  /** Of one server; clients take them in turn. */
+  /** Connections to one server, used in rotation. Nothing else may write to it during the run. */
   readonly stores: readonly Store[]
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   /** Decides what each client asks for, though not how the calls overlap. */
   readonly seed: number | string
-  /** Clients that call at the same time, each one call after the other. Default 8. */
+  /** The number of concurrent clients, each making one call at a time. Default: 8. */
   readonly clients?: number
-  /** Default 100. */
+  /** The number of calls that each client makes. Default: 100. */
   readonly callsPerClient?: number
-  /** Default 4. Fewer are harder to get right. */
+  /** The number of keys. Fewer keys cause more contention. Default: 4. */
   readonly keys?: number
-  /** Default 5000. */
+  /** The timeout of each call, in milliseconds. Default: 5,000. */
   readonly timeoutMs?: number
-  /** Something that happens meanwhile: a fault, say. The clients call until it is over, and then `callsPerClient` times. */
+  /**
+   * Runs alongside the clients, such as to inject a fault. They keep calling until it ends, and then make
+   * `callsPerClient` more calls.
+   */
   readonly during?: () => Promise<void>
 }
 
 export interface ConcurrentRunResult {
   /** `ok` when both histories are linearizable; `unknown` is not `ok`. */
   readonly verdict: LinearizabilityResult['verdict']
-  /** Calls of which it is known that they had no effect, and of which it is not known. */
+  /** The number of calls that failed without taking effect. */
   readonly failed: number
+  /** The number of calls whose outcome is unknown. */
   readonly unknown: number
-  /** Of single keys, with revisions. */
+  /** The history and result for single-key operations. */
   readonly keys: JudgedHistory
-  /** Of transactions over several keys. */
+  /** The history and result for multi-key transactions. */
   readonly txns: JudgedHistory
 }
 
@@ -54,7 +58,10 @@ export interface JudgedHistory {
   readonly shortest?: readonly Operation[]
 }
 
-/** Lets clients read and write the same few keys at the same time, and judges whether what they saw is linearizable. */
+/**
+ * Lets clients read and write the same few keys at the same time, and checks whether what they saw is
+ * linearizable.
+ */
 export async function concurrentRun(options: ConcurrentRunOptions): Promise<ConcurrentRunResult> {
   const { stores, world, clients = 8, during } = options
   if (stores.length === 0) throw invalidArgument('stores', stores.length, 'one store or more')

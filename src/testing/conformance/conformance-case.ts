@@ -3,22 +3,25 @@ import type { Guarantee } from '../../core/block/guarantees.ts'
 import type { BedOf, ConformanceAbility } from './bed.ts'
 import type { Scene } from './scene.ts'
 
-/** A claim of the engine's capabilities that a case proves. */
+/** A declared engine capability that a conformance case verifies. */
 export type ConformanceClaim = Guarantee | 'exactly-once' | 'watch-progress'
 
 export type ConformanceCase = CaseOf<Store, ConformanceClaim>
 
-/** A case of any contract. */
+/** One test case of a conformance suite. */
 export interface CaseOf<Client, Claim> {
-  /** A behaviour, unique in the suite. */
+  /** The behaviour under test. Unique within the suite. */
   readonly name: string
-  /** The part of the contract. */
+  /** The area of the engine contract that the case covers. */
   readonly area: string
-  /** What the engine claims and this case proves; absent where the contract demands it of every engine. */
+  /** The declared capability that this case verifies. Absent if every engine must pass it. */
   readonly proves?: Claim
-  /** Why the case does not apply: the engine does not claim it, or the bed cannot show it. To be listed with the result; the case need not be run. */
+  /** Why the case should be skipped: the engine or the fixture lacks a feature that it needs. */
   readonly absence?: string
-  /** Rejects when the behaviour is not shown. Leaves nothing open, and no keys or leases of its own unless it fails. */
+  /**
+   * Runs the case, and rejects if it fails. It closes its clients and, on success, removes its keys and
+   * leases.
+   */
   run(bed: BedOf<Client>): Promise<void>
 }
 

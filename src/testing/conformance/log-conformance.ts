@@ -59,7 +59,9 @@ const holds: Readonly<Record<LogClaim, (capabilities: LogCapabilities) => boolea
   'restores-offsets': ({ restoresOffsets }) => restoresOffsets,
 }
 
-/** The conformance suite of the log contract, to be run as that of the store. The bed's `open` gives a log of its own at each call. */
+/**
+ * Returns the conformance cases for a log engine. The fixture's `open` must return a new client each time.
+ */
 export function logConformance(options: LogConformanceOptions): readonly CaseOf<Log, LogClaim>[] {
   const without = { ...lacking, 'prompt-upkeep': 'takes too long to delete old records' }
   return toCases({ areas, holds, without }, options, (bed, play) =>

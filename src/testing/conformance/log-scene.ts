@@ -15,7 +15,7 @@ import type { CasesOf } from './conformance-case.ts'
 import { bytesOf } from './plain.ts'
 import { Stage } from './stage.ts'
 
-/** What a bed of logs has beyond what every one must. Each allows several logs at a time. */
+/** An optional feature of a test fixture or its engine, which enables further conformance cases. */
 export type LogAbility =
   /** Logs are closed before, and opened anew afterwards. */
   | 'restart'
@@ -24,7 +24,7 @@ export type LogAbility =
   /** Retention and compaction act within 20 seconds, on a few megabytes. */
   | 'prompt-upkeep'
 
-/** A claim of the engine's capabilities that a case proves. */
+/** A declared engine capability that a conformance case verifies. */
 export type LogClaim =
   | 'durable'
   | 'idempotence'
@@ -36,7 +36,10 @@ export type LogClaim =
   | 'restores-offsets'
 
 export interface LogConformanceOptions {
-  /** As the engine states them. A case compares them with the log's own. */
+  /**
+   * The capabilities that the engine declares. They select the cases, one of which compares them with a live
+   * client's.
+   */
   readonly capabilities: LogCapabilities
   readonly abilities?: readonly LogAbility[]
 }

@@ -8,7 +8,7 @@ import type { LogClaim } from './log-scene.ts'
 
 export interface ResultOf<Client, Claim> {
   readonly case: CaseOf<Client, Claim>
-  /** `absent`: the case does not apply, for the reason that it states. */
+  /** The result of the case. `absent` means skipped, for the reason in `case.absence`. */
   readonly status: 'passed' | 'failed' | 'absent'
   readonly error?: unknown
 }
@@ -25,10 +25,10 @@ export type ConformanceReport = ReportOf<Store, ConformanceClaim>
 /** Runs the cases one after the other, for programs that have no test runner. Never rejects because of a case. */
 export const runConformance = runCases<Store, ConformanceClaim>
 
-/** The same for the cases of the log contract. */
+/** Runs log conformance cases in sequence, without a test runner. Failures are reported, not thrown. */
 export const runLogConformance = runCases<Log, LogClaim>
 
-/** The same for the cases of the blobs contract. */
+/** Runs blob conformance cases in sequence, without a test runner. Failures are reported, not thrown. */
 export const runBlobConformance = runCases<Blobs, BlobClaim>
 
 async function runCases<Client, Claim>(

@@ -34,8 +34,8 @@ const areas: Readonly<Record<string, Cases>> = {
 }
 
 /**
- * The conformance suite of the store contract: what every engine must do, and what this one claims to do beside it. Knows no test runner: register each case with
- * yours, or run them with {@link runConformance}. A case that does not apply says why (`absence`), so that no gap is silent.
+ * Returns the conformance cases for a store engine. Register them with your test runner, or pass them to
+ * {@link runConformance}. Cases that do not apply give the reason in `absence`.
  */
 export function storeConformance(options: ConformanceOptions): readonly ConformanceCase[] {
   const declarations: Cases = {

@@ -12,11 +12,11 @@ export interface CallEvent {
   readonly type: 'call'
   readonly op: string
   readonly key?: string
-  /** The argument. */
+  /** The argument of the operation. */
   readonly value?: JsonValue
-  /** Any unit and origin, the same for the whole history. */
+  /** When the call began. Any unit and origin will do, if the whole history uses the same. */
   readonly time: number
-  /** Names the operation; free, and only compared with the id of the return. */
+  /** An optional operation id, which must match that of the return event. */
   readonly id?: string
 }
 
@@ -31,14 +31,14 @@ export interface ReturnEvent {
   readonly time: number
   readonly id?: string
   readonly outcome: EventOutcome
-  /** For people: why it failed. */
+  /** A description of why the call failed. */
   readonly error?: string
 }
 
 /** One line of a history. The format is documented in `docs/internals/checkers.md`. */
 export type HistoryEvent = CallEvent | ReturnEvent
 
-/** One line of the format, without the line end. */
+/** Formats an event as one line of JSON, without a newline. */
 export function formatEvent(event: HistoryEvent): string {
   return JSON.stringify(event)
 }

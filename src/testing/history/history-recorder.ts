@@ -8,8 +8,9 @@ import { type Operation, pairOperations } from './operation.ts'
 
 export interface HistoryRecorderOptions {
   /**
-   * Calls accepted before {@link HistoryRecorder.call} refuses with `overloaded` (default 1,000,000): a history with gaps would be judged
-   * wrongly, so nothing is dropped. Returns of accepted calls are always kept.
+   * Calls accepted before {@link HistoryRecorder.call} refuses with `overloaded` (default 1,000,000): a
+   * history with gaps would be checked wrongly, so nothing is dropped. Returns of accepted calls are always
+   * kept.
    */
   readonly callsMax?: number
   /** Gets each event as it happens, as a line without its end. The recorder then keeps no events. */
@@ -21,16 +22,17 @@ export interface CallArguments {
   readonly value?: JsonValue
 }
 
-/** A recorded call, whose end has yet to be told. Exactly one of the members is called, once. */
+/** A recorded call in flight. Call exactly one of its methods, once, to record the outcome. */
 export interface RecordedCall {
+  /** Records that the call succeeded, with its result. */
   ok(value?: JsonValue): void
-  /** It surely had no effect. */
+  /** Records that the call failed and had no effect. */
   fail(error?: string): void
-  /** It may have had an effect. The process must not act again. */
+  /** Records that the outcome is unknown. This process id must not make further calls. */
   unknown(error?: string): void
 }
 
-/** Writes down what concurrent clients asked and learned, by one clock, for a checker to judge. */
+/** Records the calls and results of concurrent clients, as a history for the consistency checkers. */
 export class HistoryRecorder {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #callsMax: number
@@ -45,7 +47,7 @@ export class HistoryRecorder {
     this.#sink = options.sink
   }
 
-  /** Events in the order of their happening; empty when a sink takes them. */
+  /** The recorded events in order. Empty if `sink` is set. */
   get events(): readonly HistoryEvent[] {
     return this.#events
   }
@@ -82,7 +84,7 @@ export class HistoryRecorder {
     }
   }
 
-  /** A client that may act for ever: it takes a new process id whenever an outcome is unknown. */
+  /** Creates a recording client that switches to a new process id after each unknown outcome. */
   client(name: string): RecordedClient {
     return new RecordedClient(this, name)
   }
@@ -117,8 +119,8 @@ export class RecordedClient {
   }
 
   /**
-   * Records `perform` as one operation whose result is `result(value)`. A rejection is recorded as `fail` when its `outcome` is
-   * `'none'`, and as `unknown` otherwise; it is then thrown on.
+   * Records `perform` as one operation whose result is `result(value)`. A rejection is recorded as `fail`
+   * when its `outcome` is `'none'`, and as `unknown` otherwise; it is then rethrown.
    */
   async perform<T>(
     op: string,

@@ -3,14 +3,14 @@ import type { JsonValue } from '../../core/base/json-value.ts'
 import type { CallEvent, EventOutcome, HistoryEvent, ReturnEvent } from './event.ts'
 import { show } from './event-fields.ts'
 
-/** A call together with its return: what the checkers judge. */
+/** A call together with its return: what the checkers examine. */
 export interface Operation {
   /** 0, 1, 2, … in the order of the calls; unique in a history. */
   readonly index: number
   readonly process: string
   readonly op: string
   readonly key: string | undefined
-  /** The argument. */
+  /** The argument of the operation. */
   readonly input: JsonValue | undefined
   /** The result; `undefined` unless the outcome is `'ok'` and the operation has one. */
   readonly output: JsonValue | undefined
@@ -26,11 +26,11 @@ interface OpenCall {
 }
 
 /**
- * Pairs the calls and returns of `events` by process. The events of one process must stand in order, those of different processes
- * may be mixed in any way; `time` decides between them. A call that has no return has an unknown outcome.
- *
- * Throws `invalid-argument`, naming the event by its number (`locate` turns a position into the name, by default `event N`),
- * when a process has two calls open, returns without a call, goes back in time, or acts after an unknown outcome.
+ * Pairs the calls and returns of `events` by process. The events of one process must be in order, those of
+ * different processes may be mixed in any way; `time` decides between them. A call that has no return has an
+ * unknown outcome. Throws `invalid-argument`, naming the event by its number (`locate` turns a position into
+ * the name, by default `event N`), when a process has two calls open, returns without a call, goes back in
+ * time, or acts after an unknown outcome.
  */
 export function pairOperations(
   events: readonly HistoryEvent[],

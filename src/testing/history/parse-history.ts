@@ -16,11 +16,11 @@ import {
 } from './event-fields.ts'
 import { type Operation, pairOperations } from './operation.ts'
 
-/** What a history read from outside may be at most. Past a bound the parser says so with `too-large`. */
+/** Size limits for parsing a history. Exceeding one throws `too-large`. */
 export interface HistoryLimits {
   readonly lineCharactersMax: number
   readonly eventsMax: number
-  /** Of arrays and objects in `value`. */
+  /** The maximum nesting depth of an event's `value`. */
   readonly depthMax: number
 }
 
@@ -31,8 +31,9 @@ export const historyLimits: HistoryLimits = {
 }
 
 /**
- * Reads a history: one JSON event a line (see `docs/internals/checkers.md`). Empty lines are passed over. Throws `invalid-argument`
- * or `too-large` with the number of the line and the name of the field; never anything else, whatever the text.
+ * Reads a history: one JSON event a line (see `docs/internals/checkers.md`). Empty lines are skipped. Throws
+ * `invalid-argument` or `too-large` with the number of the line and the name of the field; never anything
+ * else, whatever the text.
  */
 export function parseHistory(text: string, limits: HistoryLimits = historyLimits): Operation[] {
   const { events, lines } = parseEvents(text, limits)
@@ -72,7 +73,7 @@ export function* linesOf(text: string): Generator<[number, string]> {
   }
 }
 
-/** One line. Throws as {@link parseHistory} does. */
+/** Parses one line of a history. Throws the same errors as {@link parseHistory}. */
 export function parseEvent(
   content: string,
   line: number,

@@ -25,8 +25,8 @@ export interface HistoryFile {
 }
 
 /**
- * Reads a history in any format of `docs/internals/checkers.md`, or in ours. The content tells which it is.
- * Throws `invalid-argument` or `too-large` with the line; never anything else, whatever the text.
+ * Parses a history in Althing's, Jepsen's or Porcupine's format, detected from the content.
+ * @throws `invalid-argument` or `too-large`, with the line number.
  */
 export function readHistory(given: string, options: ReadHistoryOptions = {}): HistoryFile {
   const text = given.replace(/^\uFEFF/, '')

@@ -5,8 +5,8 @@ import type { CommittedLog } from './committed-log.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 
 /**
- * An acknowledged write is in the log, at the revision that its client was told; one whose failure says that it did not happen is not; and none is there
- * twice, however often it was sent. Thesis section 6.3; DESIGN.md section 3, `outcome`.
+ * Checks that each acknowledged write is in the log at its reported revision, that writes with outcome `none`
+ * are absent, and that none appears twice.
  */
 export function checkAcknowledgedWrites(
   answers: readonly Answer[],

@@ -1,6 +1,6 @@
 import type { KeyRange, KeyValue } from '../../core/contracts/store.ts'
 
-/** What a client was told about one call. Times are true. */
+/** The client and timing of one call, in simulated time. */
 interface AnswerHead {
   readonly client: string
   readonly calledAt: number
@@ -10,7 +10,7 @@ interface AnswerHead {
 /** A transaction that puts `values`, each of which no other call ever puts. */
 export interface WriteAnswer extends AnswerHead {
   readonly kind: 'write'
-  /** By key. */
+  /** The written values, by key. */
   readonly values: ReadonlyMap<string, string>
   /** `acknowledged`: applied at `revision`; `refused`: a compare failed, at `revision`; `none`: surely not applied; `unknown`. */
   readonly outcome: 'acknowledged' | 'refused' | 'none' | 'unknown'
@@ -21,7 +21,7 @@ export interface ReadAnswer extends AnswerHead {
   readonly kind: 'read'
   readonly consistency: 'linearizable' | 'serializable'
   readonly range: KeyRange
-  /** At which the store says it was read. */
+  /** The revision that the store reported for the read. */
   readonly revision: number
   readonly kvs: readonly KeyValue[]
 }

@@ -3,23 +3,23 @@ import type { Configuration, NodeId, RaftStatus, RestoredState } from '../../pro
 import { DurableState } from './durable-state.ts'
 import { InvariantViolation } from './violation.ts'
 
-/** What an invariant may ask a machine. */
+/** The parts of a Raft state machine that an invariant can inspect. */
 export interface RaftView {
   status(): RaftStatus
   term(index: number): number | undefined
 }
 
-/** One member, over all its starts. */
+/** One cluster member, tracked across restarts. */
 export class Member {
   readonly id: NodeId
-  /** 1 for its first start. */
+  /** How many times the member has started. */
   life = 0
-  /** As of its last step; `undefined` before the first one. */
+  /** The member's Raft status after its last step, or `undefined` before the first. */
   status: RaftStatus | undefined
   readonly durable = new DurableState()
-  /** Since its last start it has given up its copy, or was about to. */
+  /** Whether the member has begun to discard its replica since it last started. */
   hasGivenUp = false
-  /** {@link durable} was read from its disk at the start, not from its machine. */
+  /** Whether {@link durable} was read from disk at startup, instead of from the state machine. */
   isReadFromDisk = false
 
   constructor(id: NodeId) {
@@ -27,14 +27,14 @@ export class Member {
   }
 }
 
-/** One step of one machine. */
+/** One event handled by a member's Raft state machine, with its effects. */
 export interface MemberStep {
   readonly timeMs: number
   readonly member: Member
   readonly event: MachineEvent
   readonly effects: readonly MachineEffect[]
   readonly raft: RaftView
-  /** `undefined` in the first step of a life. */
+  /** The status before this step, or `undefined` for the first step after a start. */
   readonly before: RaftStatus | undefined
   readonly after: RaftStatus
 }
@@ -46,7 +46,7 @@ export interface CommittedEntry {
 }
 
 export interface Agreement {
-  /** More than half of the voters, in a joint configuration of each set. */
+  /** Whether a majority of voters agree. A joint configuration needs a majority of both sets. */
   readonly isQuorum: boolean
   readonly voters: readonly NodeId[]
 }
@@ -56,13 +56,12 @@ export interface RaftInvariant {
   readonly name: string
   /** Returns what is wrong, if anything. Called with the step already entered into `cluster`. */
   check(step: MemberStep, cluster: ClusterView): string | undefined
-  /** Called in the first step of a life, before the step is entered: `member.durable` is what the life before left. */
+  /** Checks the first step after a start, while `member.durable` still holds the state from before it. */
   checkRestart?(step: MemberStep): string | undefined
 }
 
 /**
- * All members of a group as one who sees everything at once would: what no member can see. Fed with every step of every machine; asks
- * the invariants after each.
+ * A global view of a Raft group. It records every step of every member, and checks the invariants after each.
  */
 export class ClusterView {
   readonly #members: Map<NodeId, Member>
@@ -81,17 +80,17 @@ export class ClusterView {
     this.#violated = violated
   }
 
-  /** All that were ever started, or named at the beginning: those who have left the group too. */
+  /** All members by id, including those that have left the group. */
   get members(): ReadonlyMap<NodeId, Member> {
     return this.#members
   }
 
-  /** Machine steps judged so far. */
+  /** Machine steps checked so far. */
   get steps(): number {
     return this.#steps
   }
 
-  /** Starts of members after their first. */
+  /** The total number of member restarts. */
   get restarts(): number {
     return [...this.#members.values()].reduce((sum, { life }) => sum + Math.max(0, life - 1), 0)
   }
@@ -118,7 +117,7 @@ export class ClusterView {
     }
   }
 
-  /** The member starts (again), and joins if it is new; its steps carry the returned life. */
+  /** Records that a member started, adding it if it is new. Returns its start count. */
   started(id: NodeId): number {
     if (!this.#members.has(id)) this.#members.set(id, new Member(id))
     const member = this.#member(id)
@@ -126,7 +125,10 @@ export class ClusterView {
     return ++member.life
   }
 
-  /** What the member has found on its disk. Needed where a machine keeps other terms there than it shows. */
+  /**
+   * Records the state that a member restored from disk, for protocols whose stored terms differ from the
+   * reported ones.
+   */
   opened(id: NodeId, { hardState, snapshot, entries }: Omit<RestoredState, 'initialConfiguration'>): void {
     const member = this.#member(id)
     const baseIndex = snapshot?.index ?? 0
@@ -135,7 +137,10 @@ export class ClusterView {
     member.isReadFromDisk = true
   }
 
-  /** The member gives up its copy, as one that left may: its next one may start without a log, with the term and the vote of this one. */
+  /**
+   * Records that a member discarded its replica. It may restart with an empty log, but keeps its term and
+   * vote.
+   */
   givenUp(id: NodeId): void {
     this.#member(id).hasGivenUp = true
   }

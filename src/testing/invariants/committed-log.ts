@@ -8,16 +8,16 @@ import { EventLog } from '../checkers/event-log.ts'
 /** One command of the log, in the order of the log, with what it did. */
 export interface CommittedCommand {
   readonly index: number
-  /** True time at which the first member was told that it is committed. */
+  /** The simulated time, in milliseconds, at which a member first learned of the commit. */
   readonly timeMs: number
   readonly command: StoreCommand
   readonly reply: StoreReply
   readonly change: StoreChange | undefined
-  /** Of the store, afterwards. */
+  /** The store's revision after this command. */
   readonly revision: number
 }
 
-/** Of the state at one index: cheap to compare after every entry. */
+/** A summary of the store at one log index, cheap enough to compare after every entry. */
 export interface StateSummary {
   readonly revision: number
   readonly compactRevision: number
@@ -27,8 +27,8 @@ export interface StateSummary {
 }
 
 /**
- * The truth that clients and replicas are judged by: all that was committed, in order, and a store of its own to which each command was applied
- * exactly once.
+ * The reference for checking clients and replicas: all committed commands, and a model store that applied
+ * each exactly once.
  */
 export class CommittedLog {
   readonly model = new StoreModel()
@@ -41,7 +41,7 @@ export class CommittedLog {
     return this.#summaries.length - 1
   }
 
-  /** Takes entries as a member is told to apply them; those that are known already are passed over. */
+  /** Adds committed entries, skipping those that are already known. */
   add(timeMs: number, entries: readonly Entry[]): void {
     for (const entry of entries) {
       if (entry.index <= this.index) continue

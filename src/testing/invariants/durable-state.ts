@@ -4,8 +4,8 @@ import type { NodeId } from '../../protocols/raft/types.ts'
 export type PersistEffect = Extract<MachineEffect, { type: 'persist' }>
 
 /**
- * What a member's machine was told to be on its disk: term, vote, and the terms of its log. A lower bound of what is really there: a write
- * that was under way at a crash may have been done.
+ * The term, vote and log terms confirmed to be on a member's disk. Writes in flight at a crash may also have
+ * survived.
  */
 export class DurableState {
   term = 0
@@ -19,22 +19,22 @@ export class DurableState {
     return this.baseIndex + this.#terms.length
   }
 
-  /** `undefined` past the end and up to the base. */
+  /** Returns the term of the entry at `index`, or `undefined` if it is compacted or past the end. */
   termAt(index: number): number | undefined {
     return this.#terms[index - this.baseIndex - 1]
   }
 
-  /** The log up to `index` is here, whose entry there is of `term`. */
+  /** Whether the durable log reaches `index` and has `term` there. */
   holds(index: number, term: number): boolean {
     return index <= this.baseIndex || this.termAt(index) === term
   }
 
-  /** The machine asked for writes. */
+  /** Records the disk writes that these effects start. */
   begin(effects: readonly MachineEffect[]): void {
     for (const effect of effects) if (effect.type === 'persist') this.#pending.push(effect)
   }
 
-  /** All writes up to and with `sequence` are reported as durable. */
+  /** Marks all writes up to and including `sequence` as durable. */
   complete(sequence: number): void {
     let done = 0
     for (const effect of this.#pending) {
@@ -45,7 +45,7 @@ export class DurableState {
     this.#pending.splice(0, done)
   }
 
-  /** The member started anew, with what it read from its disk. */
+  /** Resets the state to what the member read from disk on restart. */
   restart(term: number, vote: NodeId, baseIndex: number, terms: readonly number[]): void {
     this.term = term
     this.vote = vote
@@ -54,7 +54,7 @@ export class DurableState {
     this.#pending = []
   }
 
-  /** Term and vote stay. */
+  /** Discards the log, but keeps the term and the vote. */
   forgetLog(): void {
     this.#reset(0)
     this.#pending = this.#pending
@@ -67,7 +67,7 @@ export class DurableState {
       }))
   }
 
-  /** What may be on the disk now: with none, one, two, … of the writes done that were under way. */
+  /** Yields each state that the disk could be in, depending on how many writes in flight have completed. */
   *possibilities(): Iterable<DurableState> {
     const state = new DurableState()
     state.restart(this.term, this.vote, this.baseIndex, this.#terms)

@@ -4,8 +4,8 @@ import type { StoreModel } from '../../core/model/store-model.ts'
 import { InvariantViolation } from './violation.ts'
 
 /**
- * Who is told that it has what others wait for stands before them all in the store's order: first come, first served. Hunt et al., "ZooKeeper" (2010), section 2.4, "Simple
- * locks without herd effect". `model` is the newest committed state.
+ * Checks FIFO fairness: a client that acquires a resource must be first in its wait queue. `model` is the
+ * latest committed state.
  */
 export function checkFirstInLine(
   user: string,

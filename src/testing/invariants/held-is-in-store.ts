@@ -3,8 +3,8 @@ import type { StoreModel } from '../../core/model/store-model.ts'
 import { InvariantViolation } from './violation.ts'
 
 /**
- * Who is told that it has a right has it by the store's order too, at that moment of true time: the holder's clock stops before the store's does. Gray and Cheriton,
- * "Leases" (1989), section 3.1. `model` is the newest committed state.
+ * Checks that a client believes it holds a lock or lease only while the store agrees (Gray and Cheriton,
+ * "Leases", 1989). `model` is the latest committed state.
  */
 export function checkHeldIsInStore(
   user: string,

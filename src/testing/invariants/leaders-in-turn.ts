@@ -6,8 +6,8 @@ import { applyEvent, type EventLog, isInRange, eventKey } from '../checkers/even
 import { InvariantViolation } from './violation.ts'
 
 /**
- * The seat of an election is taken only while it is free, by the heir that the last leader named or else by the candidate that has waited longest, and no term is given twice.
- * Hunt et al., "ZooKeeper" (2010), section 2.4; peers' users: a middle candidate that leaves elects the next (microsoft/etcd3 issue 176).
+ * Checks that leadership is taken only when vacant, by the named successor or else the longest-waiting
+ * candidate, and that no term is reused.
  */
 export function checkLeadersInTurn(keys: ElectionKeys, events: EventLog): InvariantViolation | undefined {
   const state = new Map<ByteString, KeyValue>()

@@ -1,10 +1,7 @@
 import type { LeaseId, LeaseStatus } from '../../core/contracts/store.ts'
 import { InvariantViolation } from './violation.ts'
 
-/**
- * Once nobody renews it any more a lease ends, and with it its keys. DESIGN.md section 3: at most `leaseExpiryResolutionMs` after its time while
- * the store serves.
- */
+/** Checks that leases have expired, and their keys are deleted, after renewals stopped. */
 export function checkLeasesEnded(
   leases: readonly LeaseStatus[],
   keysWithLease: readonly { readonly key: string; readonly lease: LeaseId }[],

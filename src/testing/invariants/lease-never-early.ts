@@ -4,8 +4,8 @@ import { violationOf } from './findings.ts'
 import type { InvariantViolation } from './violation.ts'
 
 /**
- * A lease that was granted, or kept alive, by a call sent at t, lives until t + ttl of true time less the drift of the clock that measures it, whoever leads
- * meanwhile. Gray and Cheriton, "Leases" (1989), section 3.1; etcd's lessor, which starts all leases anew at a change of leader.
+ * Checks that a lease lasts for its TTL from when its last renewal was sent, allowing for clock drift, even
+ * across leader changes.
  */
 export function checkLeaseNeverEarly(
   records: readonly LeaseRecord[],

@@ -9,20 +9,17 @@ const name = 'linearizable'
 
 export interface HistoryLimits {
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** For the search of one history; past it the verdict is that it is not known. */
+  /** The time limit for checking one history, in milliseconds. Beyond it, the result is unknown. */
   readonly timeLimitMs: number
 }
 
 export interface HistoryJudgement {
   readonly violation: InvariantViolation | undefined
-  /** The bound was reached before there was an answer: the history is not judged. */
+  /** True if the check reached its limit before deciding. */
   readonly isUnknown: boolean
 }
 
-/**
- * What clients saw, and nothing else, can be explained by one store that does one thing at a time. Herlihy and Wing, "Linearizability" (1990). Knows
- * nothing of logs and leaders, so that an error shared by all of them shows.
- */
+/** Checks that the history observed by clients is linearizable, without relying on any server state. */
 export function checkLinearizableHistory(
   model: AnySequentialModel,
   operations: readonly Operation[],

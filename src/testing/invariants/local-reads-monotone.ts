@@ -1,7 +1,7 @@
 import type { NodeId } from '../../protocols/raft/types.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 
-/** One look at a member's copy of the store, as a serializable read would take it. */
+/** One observation of a member's local replica, as a serializable read would see it. */
 export interface LocalLook {
   readonly node: NodeId
   readonly life: number
@@ -9,7 +9,7 @@ export interface LocalLook {
   readonly revision: number
 }
 
-/** In one life of a member its copy never goes back. DESIGN.md section 3: serializable reads. */
+/** Checks that a replica's revision never decreases between restarts. */
 export function checkLocalReadsMonotone(looks: readonly LocalLook[]): InvariantViolation | undefined {
   const last = new Map<string, LocalLook>()
   return firstViolation('local-reads-monotone', looks, (look) => {

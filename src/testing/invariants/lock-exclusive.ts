@@ -7,16 +7,16 @@ import { InvariantViolation } from './violation.ts'
 const name = 'lock-exclusive'
 
 /**
- * At any moment of true time at most one process is told that it holds a lock, and tokens only grow. Gray and Cheriton, "Leases" (1989); what a process that
- * was stopped believes is judged by what it would be told at that moment.
+ * Checks that at most one process believes it holds a lock at any instant, and that fencing tokens only
+ * increase.
  */
 export function checkLockExclusive(tenures: readonly LockTenure[]): InvariantViolation | undefined {
   return violationOf(name, checkLockHolders(tenures))
 }
 
 /**
- * What is written under the fence of a lock carries tokens that never go back: a former holder is refused. Kleppmann, "How to do distributed locking" (2016).
- * `keys` maps each guarded key to its lock; values are `TOKEN:…`.
+ * Checks that the tokens of fenced writes never decrease, so former lock holders are rejected. `keys` maps
+ * each guarded key to its lock; values have the form `TOKEN:…`.
  */
 export function checkFencedWrites(
   keys: ReadonlyMap<string, string>,

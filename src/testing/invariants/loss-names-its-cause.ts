@@ -1,13 +1,13 @@
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 
-/** A right was lost. Times are true. */
+/** Records that a client lost a lock, lease or leadership, in simulated time. */
 export interface Loss {
   readonly user: string
   readonly process: string
   readonly what: string
   readonly atMs: number
-  /** Of the signal. */
+  /** The abort reason of the signal that reported the loss. */
   readonly reason: unknown
 }
 
@@ -22,7 +22,9 @@ export interface Stall {
 export interface LossCircumstances {
   readonly stalls: readonly Stall[]
   readonly ttlMs: number
-  /** Undefined where the loop itself renews. */
+  /**
+   * The longest event-loop stall that the renewal thread covers, or `undefined` if there is no such thread.
+   */
   readonly maxStallMs: number | undefined
 }
 
@@ -39,8 +41,8 @@ const memoryTtls = 2
 const slackMs = 1_000
 
 /**
- * Each loss says why, and does not blame a stall that was not: a stopped process was stopped, a blocked loop stood still, and where a thread renews a blocked loop alone loses
- * nothing before the longest stall allowed. DESIGN.md, rule 5.
+ * Checks that each lost lease reports a cause, and blames a pause or a blocked event loop only if one
+ * occurred.
  */
 export function checkLossNamesItsCause(
   losses: readonly Loss[],

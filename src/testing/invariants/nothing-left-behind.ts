@@ -1,7 +1,7 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { InvariantViolation } from './violation.ts'
 
-/** A recipe that nobody uses any more has no key in the store. */
+/** Checks that no keys remain under the given prefixes after all clients have finished. */
 export function checkNothingLeftBehind(
   prefixes: readonly ByteString[],
   kvs: readonly { readonly key: ByteString }[],

@@ -8,15 +8,15 @@ export interface ObservedLeader {
   /** Identifies the observer, within one run of its process. */
   readonly observer: string
   readonly election: string
-  /** 0: nobody leads. */
+  /** The leader's term, or 0 if there is no leader. */
   readonly term: number
   readonly value: string
   readonly revision: number
 }
 
 /**
- * Observers are told what the store had, of revisions that never go back, so that no two of them ever see two leaders in one term, and none sees a leader that is known to be gone.
- * Hunt et al., "ZooKeeper" (2010), section 2.3: a client sees the changes in the order of the store.
+ * Checks that election observers see the leader that the store had at each revision, and that their revisions
+ * never decrease.
  */
 export function checkObservedLeaders(
   observed: readonly ObservedLeader[],

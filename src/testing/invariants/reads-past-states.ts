@@ -4,8 +4,8 @@ import type { CommittedLog } from './committed-log.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 
 /**
- * Every read, linearizable or serializable, shows the state of the store as it was at the one revision that it names, a revision that had been
- * committed when it returned. DESIGN.md section 3: a serializable read is of a local copy, which may be behind, never ahead and never mixed.
+ * Checks that every read returns exactly the store's state at its reported revision, which must be committed
+ * by the time it returns.
  */
 export function checkReadsShowPastStates(
   answers: readonly Answer[],

@@ -4,8 +4,8 @@ import { InvariantViolation } from './violation.ts'
 const name = 'real-time-order'
 
 /**
- * Revisions follow real time over all keys: what is called after a call had returned from a revision takes effect no earlier than that. Strict
- * serializability of transactions, given the order of writes (Gibbons and Korach, "Testing Shared Memories", 1997); serializable reads are left out.
+ * Checks that revisions follow real time: a call never takes effect before one that had already returned.
+ * Serializable reads are exempt.
  */
 export function checkRealTimeOrder(answers: readonly Answer[]): InvariantViolation | undefined {
   const ordered = answers.filter(isOrdered)

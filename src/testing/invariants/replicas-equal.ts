@@ -20,7 +20,7 @@ export class ReplicasEqual {
     this.#log = log
   }
 
-  /** `model` of a member stands at `index`. */
+  /** Compares a member's store, applied up to `index`, with the reference store. */
   checkApplied(id: NodeId, index: number, model: StoreModel): InvariantViolation | undefined {
     const expected = this.#log.summaryAt(index)
     const found = summaryOf(model)
@@ -35,7 +35,7 @@ export class ReplicasEqual {
     return this.checkWhole(id, index, model)
   }
 
-  /** Compares all of the state; `model` must stand at the end of the log. */
+  /** Compares a member's entire store with the reference store. It must have applied the whole log. */
   checkWhole(id: NodeId, index: number, model: StoreModel): InvariantViolation | undefined {
     if (model.hash() === this.#log.model.hash()) return undefined
     return new InvariantViolation(

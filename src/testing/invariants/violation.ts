@@ -1,9 +1,9 @@
 /** An invariant that did not hold: what `althing sim` reports. */
 export class InvariantViolation extends Error {
   override readonly name = 'InvariantViolation'
-  /** Name of the invariant, in kebab-case; the file that judges it has the same name. */
+  /** Name of the invariant, in kebab-case; the file that checks it has the same name. */
   readonly invariant: string
-  /** More lines for people: the history that shows it, the findings after the first. */
+  /** Further detail, such as the failing history or additional findings. */
   readonly explanation: string
 
   constructor(invariant: string, message: string, explanation = '') {

@@ -4,8 +4,8 @@ import { violationOf } from './findings.ts'
 import type { InvariantViolation } from './violation.ts'
 
 /**
- * Watchers were told every event of their range, in order, once, whole revisions at a time, over reconnects, snapshots and compactions. etcd,
- * "KV API guarantees", section "Watch APIs"; judged by the log.
+ * Checks that watchers received every event once, in order and in whole revisions, across reconnects and
+ * compactions.
  */
 export function checkWatchDelivery(
   observations: readonly WatchObservation[],

@@ -11,42 +11,42 @@ export interface RecipeSimulationOptions {
   readonly recipe: RecipeName
   readonly engine: RecipeEngine
   readonly seed: number
-  /** Classes of faults that may happen; which do, and how often, is drawn. */
+  /** The allowed fault classes. The seed decides which occur, and how often. */
   readonly faults: readonly FaultClass[]
-  /** Length of the phase under faults in virtual seconds. Default: drawn of 8 to 20. */
+  /** The length of the fault phase, in simulated seconds. Default: 8 to 20, chosen by the seed. */
   readonly seconds?: number
 }
 
-/** Everything that one seed decides beforehand. */
+/** The parameters of a simulation run, derived from its seed. */
 export interface RecipeConfiguration {
   readonly recipe: RecipeName
   readonly engine: RecipeEngine
   readonly seed: number
   readonly seconds: number
-  /** Nodes of the store. */
+  /** The number of store nodes. */
   readonly nodes: number
   readonly users: number
   readonly observers: number
-  /** Of what the users hold. */
+  /** The TTL of the clients' locks and leases, in milliseconds. */
   readonly ttlMs: number
-  /** Mean time for which a right is held, and between two uses of the recipe. */
+  /** The mean time for which a client holds a lock or lease, in milliseconds. */
   readonly holdMsMean: number
   readonly thinkMsMean: number
   /** How many things of one kind (locks, elections, services) the users contend for. */
   readonly things: number
-  /** The users of a process share its keeper of leases. */
+  /** Whether the clients in a process share one `LeaseKeeper`. */
   readonly sharesKeeper: boolean
-  /** See `LeaseKeeperOptions`. */
+  /** The longest event-loop stall during which leases are still renewed, in milliseconds. */
   readonly maxStallMs: number
-  /** By how much of its true rate the clock of a user's machine may run fast or slow. */
+  /** The maximum drift of a client's clock, as a fraction of its rate. */
   readonly driftMax: number
-  /** By how much the wall clock of a user's machine may be stepped. */
+  /** The largest jump of a client's wall clock, in milliseconds. */
   readonly stepMsMax: number
   /** Mean time between two faults of the users' own processes (engine `cluster`); 0 for none. */
   readonly userFaultMsMean: number
-  /** Of the nodes; of the one process (engine `local`). */
+  /** The faults to inject into the nodes or, with the `local` engine, into the single process. */
   readonly faultPlan: FaultPlan
-  /** Shape of the cluster, and of the files of either engine. */
+  /** The cluster and storage settings. */
   readonly store: StoreConfiguration
 }
 

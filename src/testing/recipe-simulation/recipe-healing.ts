@@ -4,17 +4,17 @@ import type { RecipeRun } from './simulate-recipe.ts'
 import type { NamedProgram } from './user-process.ts'
 import type { UserProgram } from './user.ts'
 
-/** Bounds on virtual time after the end of all faults. */
+/** How long recovery may take after all faults end, in simulated milliseconds. */
 export const recipeHealingLimits = {
-  /** Until users have got through their work again, as many times as there are users. */
+  /** The time allowed for clients to complete as many operations as there are clients. */
   progressMs: 60_000,
-  /** Until every user has come to its end. */
+  /** The time allowed for all clients to finish. */
   usersEndMs: 45_000,
-  /** Until the first of a succession has what it is to hold. */
+  /** The time allowed for the first client of a takeover test to acquire its resource. */
   entersMs: 20_000,
-  /** Until observers know the last state. A node that went dark is noticed after the 25 s of silence that a watch bears. */
+  /** The time allowed for watchers to catch up. A watch takes 25 s to detect a silent node. */
   convergeMs: 60_000,
-  /** Until leases that nobody renews have ended. */
+  /** The time allowed for unrenewed leases to expire. */
   leasesMs: 45_000,
 } as const
 

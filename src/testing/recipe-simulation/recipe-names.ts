@@ -7,7 +7,7 @@ const workloads = {
   leases: () => import('./workloads/leases.ts'),
 } satisfies Readonly<Record<string, () => Promise<{ readonly createWorkload: CreateWorkload }>>>
 
-/** What the simulator can have its users do, by the name that `althing sim` takes. */
+/** The name of a simulated workload, as passed to `althing sim`. */
 export type RecipeName = keyof Declared<'workloads'> | 'leases'
 
 export const recipeNames = Object.keys(workloads) as readonly RecipeName[]

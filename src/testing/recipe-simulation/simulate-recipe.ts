@@ -19,7 +19,7 @@ import type { NamedProgram } from './user-process.ts'
 import type { UserProgram } from './user.ts'
 import type { CreateWorkload } from './workload.ts'
 
-/** What became of one seed. */
+/** The result of simulating one seed. */
 export interface RecipeReport extends RunReport {
   readonly configuration: Omit<RecipeConfiguration, 'faultPlan' | 'store'> & {
     readonly faults: readonly FaultClass[]
@@ -33,8 +33,8 @@ export type RecipeRun = ReturnType<typeof setUp>
 const lookEveryMs = 20
 
 /**
- * Runs one seed of one recipe: users at work on an engine under faults, then a phase in which all faults end, in which it must make progress, pass on what a
- * dead user held, and leave nothing behind. Never rejects for what the recipe does.
+ * Simulates one workload under faults, then heals them and checks progress, takeover and cleanup. Violations
+ * are reported, not thrown.
  */
 export async function simulateRecipe(options: RecipeSimulationOptions): Promise<RecipeReport> {
   return await simulateWorkload(options, await workloadOf(options.recipe))

@@ -12,9 +12,12 @@ import { createNodeWorld } from '../../world/node-world.ts'
 import { type Crash, inTest, SkippingJobs } from './skipping-jobs.ts'
 
 export interface SagaTest {
-  /** On an empty store in memory. Only its sagas skip time. */
+  /** An Althing instance on an empty in-memory store. Only its sagas use the fake clock. */
   readonly althing: Althing
-  /** Lets so much time pass at once, and resolves when the sagas have done all that was due. Waiting for a saga's result skips time too. */
+  /**
+   * Advances the fake clock, and resolves once the sagas have done all work that became due. Awaiting a
+   * saga's result also advances it.
+   */
   sleep(this: void, duration: Duration): Promise<void>
   /** The wall time that the sagas see. */
   now(this: void): number
@@ -25,7 +28,10 @@ export interface SagaTestOptions {
   readonly crashes?: boolean
 }
 
-/** Runs a test of sagas in which waiting takes no time. It must make its state anew in each run. */
+/**
+ * Runs a saga test with a fake clock, so that waits take no real time. The test may run repeatedly, and must
+ * create its own state each time.
+ */
 export async function testSaga(
   test: (context: SagaTest) => unknown,
   options: SagaTestOptions = {},

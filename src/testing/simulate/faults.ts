@@ -19,7 +19,7 @@ export type FaultKind = (typeof faultKinds)[number]
 
 /** A fault that has happened. */
 export interface Fault {
-  /** The name of its point. */
+  /** The name of the point at which the fault was injected. */
   readonly point: string
   readonly kind: FaultKind
   readonly timeMs: number

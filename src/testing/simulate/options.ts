@@ -8,27 +8,31 @@ import { type FaultKind, faultKinds } from './faults.ts'
 
 /** `'durable'`: the server syncs each write and has no replica that lags. `'lossy'`: a failover loses the last second. */
 export interface ServerSetUps {
-  /** Default `'lossy'`. */
+  /** Whether the simulated Redis loses recent writes on failover. Default: `'lossy'`. */
   readonly redis?: 'durable' | 'lossy'
-  /** Default `'lossy'`. */
+  /** Whether the simulated NATS loses recent writes on failover. Default: `'lossy'`. */
   readonly nats?: 'durable' | 'lossy'
-  /** Default `'durable'`. */
+  /** Whether the simulated PostgreSQL loses recent writes on failover. Default: `'durable'`. */
   readonly postgres?: 'durable' | 'lossy'
 }
 
 export interface SimulateOptions {
-  /** So many seeds from 1 on, or a list of seeds. Default 50. `ALTHING_SEEDS` and `ALTHING_SEED` override it. */
+  /**
+   * The number of seeds to run, starting at 1, or a list of seeds. `ALTHING_SEEDS` and `ALTHING_SEED`
+   * override it. Default: 50.
+   */
   readonly seeds?: number | readonly number[]
-  /** Default: all kinds. */
+  /** The kinds of fault to inject. Default: all. */
   readonly faults?: readonly FaultKind[]
   /** No fault begins after this much simulated time. Default '30s'. */
   readonly faultsFor?: Duration
-  /** A run fails if its scenario takes more simulated time. Default '10m'. */
+  /** The simulated time after which an unfinished scenario fails. Default: `'10m'`. */
   readonly limit?: Duration
+  /** The durability of the simulated Redis, NATS and PostgreSQL servers. */
   readonly servers?: ServerSetUps
   /** Threads for a scenario that is given as a module. Default: one for each core. */
   readonly threads?: number
-  /** Stops the search after the run that is under way. */
+  /** Stops the simulation after the current seed. */
   readonly signal?: AbortSignal
 }
 

@@ -10,18 +10,18 @@ const notesMax = 8
 const columnsMax = 120
 
 export interface Finding {
-  /** As the seed gave it. */
+  /** The original failing run. */
   readonly first: Outcome
-  /** With the fewest faults. `undefined`: the seed did not take the same course twice. */
+  /** The failing run shrunk to the fewest faults, or `undefined` if the seed did not replay identically. */
   readonly short: Outcome | undefined
   readonly passedCount: number
 }
 
-/** A seed has failed. The message is the report. */
+/** Thrown by `simulate` when a seed fails. Its message lists the faults, and says how to replay them. */
 export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure'
   readonly seed: number
-  /** The value for `ALTHING_SEED`. */
+  /** Set `ALTHING_SEED` to this value to replay the failure. */
   readonly replay: string
   readonly #outcome: Outcome
 
@@ -34,7 +34,7 @@ export class SimulationFailure extends Error {
     this.stack = [`${this.name}: ${this.message}`, ...framesOf(this.error).slice(0, 3)].join('\n')
   }
 
-  /** Test runners print every field of an error, which would fill more than a screen. This and the getters prevent that. */
+  /** Returns a short form of the error, to keep the output of test runners readable. */
   toJSON(): object {
     return { name: this.name, message: this.message, stack: this.stack }
   }
@@ -44,7 +44,7 @@ export class SimulationFailure extends Error {
     return this.#outcome.failure?.error
   }
 
-  /** Of the shortened run. */
+  /** The faults that remain after shrinking the failing run. */
   get faults(): Outcome['faults'] {
     return this.#outcome.faults
   }

@@ -21,18 +21,18 @@ export interface Note {
 
 export interface Failure {
   readonly timeMs: number
-  /** Of the process. */
+  /** The name of the process that failed. */
   readonly name: string
   readonly error: unknown
 }
 
 export interface Outcome {
   readonly seed: number
-  /** Over every event and note. */
+  /** A hash of all events and notes, equal for identical runs. */
   readonly hash: string
   readonly eventCount: number
   readonly faults: readonly Fault[]
-  /** The last ones. */
+  /** The most recent log notes of the run. */
   readonly notes: readonly Note[]
   readonly failure: Failure | undefined
 }

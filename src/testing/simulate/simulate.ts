@@ -26,9 +26,20 @@ export interface SimulateResult {
 }
 
 /**
- * Runs the scenario once for each seed, under faults. Rejects with a {@link SimulationFailure} for the first seed that
- * fails, after it has replayed and shortened it. Given the URL of a module whose default export is the scenario, it
- * runs the seeds in several threads.
+ * Runs a scenario under injected faults, once per seed. Given the URL of a module whose default export is the
+ * scenario, it runs seeds in parallel threads.
+ * @throws {@link SimulationFailure} for the first failing seed, after replaying and shrinking it.
+ *
+ * @example
+ * ```ts
+ * import { simulate } from 'althing/testing/simulate'
+ *
+ * await simulate(async (sim) => {
+ *   sim.start('shop', () => () => new Response('ok'))
+ *   await sim.heal('1s')
+ *   if (!(await fetch('http://shop/')).ok) throw new Error('the shop did not recover')
+ * })
+ * ```
  */
 export async function simulate(
   given: Scenario | URL,

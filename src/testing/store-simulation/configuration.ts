@@ -10,31 +10,37 @@ type ClusterSize = 3 | 4 | 5 | 7
 
 export interface StoreSimulationOptions {
   readonly seed: number
-  /** Classes of faults that may happen; which do, and how often, is drawn. */
+  /** The allowed fault classes. The seed decides which occur, and how often. */
   readonly faults: readonly FaultClass[]
-  /** One of {@link clusterSizes}. Default: drawn. */
+  /** The number of nodes. Default: chosen by the seed. */
   readonly nodes?: ClusterSize
-  /** Of group 1 (default raft). Named groups run it too where they can, unless `protocol` is given. */
+  /**
+   * The consensus protocol of the cluster's main group. Named groups use it too where they can, unless
+   * `protocol` is set. Default: `'raft'`.
+   */
   readonly clusterProtocol?: ConsensusProtocol | undefined
-  /** Length of the safety phase in virtual seconds. Default: drawn of 8 to 20. */
+  /** The length of the fault phase, in simulated seconds. Default: 8 to 20, chosen by the seed. */
   readonly seconds?: number
-  /** The run has named groups from the start, which are replicated so. */
+  /** Starts the run with named groups that use this replication protocol. */
   readonly protocol?: SyncProtocol | undefined
-  /** `clients`: only the answers that clients got are judged, and faults strike at the worst moments. Default: everything. */
+  /**
+   * With `'clients'`, checks only what clients observe, and times faults for the worst moments. Default:
+   * checks all invariants.
+   */
   readonly judge?: 'clients' | undefined
-  /** Takes the place of what was drawn: for runs that are to show one thing. */
+  /** Overrides parameters that the seed would otherwise choose. */
   readonly shape?: Partial<Omit<StoreConfiguration, 'seed' | 'faultPlan'>>
 }
 
-/** Everything that one seed decides beforehand. */
+/** The parameters of a simulation run, derived from its seed. */
 export interface StoreConfiguration {
   readonly seed: number
   readonly nodes: number
-  /** Absent: raft. */
+  /** The cluster's consensus protocol. Default: `'raft'`. */
   readonly clusterProtocol?: ConsensusProtocol
   readonly seconds: number
   readonly faultPlan: FaultPlan
-  /** Network faults part clients from nodes too, not only nodes from nodes. */
+  /** Whether network partitions also separate clients from nodes. */
   readonly partsClients: boolean
   /** Mean virtual time between two faults of the clients' own processes; 0 for none. */
   readonly clientFaultMsMean: number
@@ -47,53 +53,53 @@ export interface StoreConfiguration {
   readonly keepEntries: number
   readonly segmentBytes: number
   readonly snapshotBlockBytes: number
-  /** Of the partitions of topics. */
+  /** The storage settings of topic partitions. */
   readonly log: PartitionOptions
   readonly keyClients: number
   readonly watchClients: number
   readonly leaseClients: number
   readonly lockClients: number
-  /** Mean time between two orders to hand the leadership over; 0 for none. */
+  /** The mean time between leadership transfers, in milliseconds, or 0 for none. */
   readonly transferMsMean: number
-  /** Keys that the key clients contend for. */
+  /** The number of keys that the key-value clients contend for. */
   readonly keys: number
   readonly locks: number
   /** Mean time that a client thinks between two calls, in ms. */
   readonly thinkMsMean: number
-  /** Calls of a key client one after the other, before it rests for a while. */
+  /** How many calls a key-value client makes before it pauses. */
   readonly burstCalls: number
   readonly restMsMean: number
-  /** Calls of a key client at the same time. */
+  /** How many calls each key-value client has in flight. */
   readonly concurrency: number
   /** Bytes by which some values are made longer; 0 for none. */
   readonly paddingBytes: number
   readonly callTimeoutMs: number
   /** Probability that a key client's next call compacts the store. */
   readonly compactRate: number
-  /** See `RaftOptions`: 0, or well above what clocks may drift apart. */
+  /** The clock drift that Raft's leader lease allows for: either 0, or well above the simulated drift. */
   readonly leaseDriftMax: number
   /** Revisions of history that the cluster keeps by itself. */
   readonly keepRevisions: number
-  /** A larger store keeps its keys on disk. Absent: none does. */
+  /** The size above which a store keeps its keys on disk. If absent, all keys stay in memory. */
   readonly cacheBytes?: number
-  /** Of the nodes. Never drawn. */
+  /** How long nodes wait to batch writes, in milliseconds. Set only explicitly, never by the seed. */
   readonly lingerMs?: number
-  /** How often nodes compare their copies; 0 for never. */
+  /** How often nodes compare their replicas; 0 for never. */
   readonly replicaCheckMs: number
-  /** Mean time between two changes of the members, or of the groups; 0 for none. */
+  /** The mean time between membership changes, in milliseconds, or 0 for none. */
   readonly membersMsMean: number
   readonly groupsMsMean: number
-  /** Absent: named groups are replicated by a consensus protocol. */
+  /** The synchronous replication settings of named groups. Without them, groups use a consensus protocol. */
   readonly sync?: SyncShape
   /** Mean time between two backups; 0 for none. */
   readonly backupMsMean: number
-  /** Access control is on, and some try what they may not. */
+  /** Whether access control is on, with some clients attempting forbidden calls. */
   readonly hasAccess: boolean
   /** The store has the smallest quota that there is, and a client fills it. */
   readonly hasQuota: boolean
 }
 
-/** Of the named groups of a run. */
+/** The synchronous replication settings of named groups. Without them, groups use a consensus protocol. */
 export interface SyncShape {
   readonly protocol: SyncProtocol
   readonly replicas: number
@@ -105,7 +111,7 @@ export interface SyncShape {
 /** Two clocks, each of which may be one percent fast or slow, and as much again. */
 const leaseDriftMax = 0.04
 
-/** Draws the shape of a run: swarm testing (Groce et al., ISSTA 2012) over sizes and timings as well as faults. */
+/** Chooses random sizes, timings and faults for a run (swarm testing: Groce et al., ISSTA 2012). */
 export function drawConfiguration(random: SeededRandom, options: StoreSimulationOptions): StoreConfiguration {
   const [electionTimeoutMs, heartbeatMs] = random.pick([
     [1_000, 100],

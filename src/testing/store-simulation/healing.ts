@@ -10,20 +10,23 @@ import type { GroupUnderTest } from './group-under-test.ts'
 import type { StoreRun } from './simulate-store.ts'
 import { mustComeIn, mustEndLeases, mustHold } from './within.ts'
 
-/** Bounds on virtual time after the end of all faults. */
+/** How long recovery may take after all faults end, in simulated milliseconds. */
 export const healingLimits = {
-  /** Until a new client has written and read every kind of key. */
+  /** The time allowed for a new client to write and read every kind of key. */
   servesMs: 20_000,
-  /** Until every call of the clients that were at work has ended. */
+  /** The time allowed for all calls in flight to finish. */
   callsEndMs: 30_000,
-  /** Until watchers have been told all. A node that went dark is noticed after the 25 s of silence that a watch bears. */
+  /** The time allowed for watchers to catch up. A watch takes 25 s to detect a silent node. */
   watchesMs: 60_000,
-  /** Until leases that nobody renews have ended. */
+  /** The time allowed for unrenewed leases to expire. */
   leasesMs: 4 * leaseTtlMsMax,
   convergeMs: 30_000,
-  /** Until nodes and groups that were removed are gone. */
+  /** The time allowed for removed nodes and groups to disappear. */
   tidyMs: 40_000,
-  /** Until every group has as many copies as it wants, and no node keeps back that it has given up one. */
+  /**
+   * The time allowed for every group to regain its replicas, and for nodes to report those that they
+   * discarded.
+   */
   copiesMs: 60_000,
 } as const
 

@@ -3,7 +3,7 @@ import type { FaultClass } from '../world/fault-classes.ts'
 import { SimulationError } from '../world/simulation-error.ts'
 import type { Simulation } from '../world/simulation.ts'
 
-/** What became of one seed. */
+/** The result of simulating one seed. */
 export interface RunReport {
   readonly seed: number
   readonly verdict: 'ok' | 'violation' | 'unknown'
@@ -19,7 +19,7 @@ export interface RunReport {
   readonly calls: number
   /** How often each class of faults really happened. */
   readonly faults: Readonly<Record<string, number>>
-  /** Of things that should happen in some runs, so that the faults can show what they break. */
+  /** How often each noteworthy situation occurred, as a measure of coverage. */
   readonly reached: Readonly<Record<string, number>>
 }
 

@@ -24,13 +24,13 @@ import { runWatchClient } from './watch-client.ts'
 import { mustComeIn } from './within.ts'
 
 export interface RunHooks {
-  /** Real time, for the bound on judging histories. */
+  /** A real-time clock, for the time limit on checking histories. */
   readonly clock: Pick<Clock, 'monotonicMs'>
   /** Sees every step of every machine. */
   readonly stepped?: (step: MemberStep) => void
 }
 
-/** What became of one seed. */
+/** The result of simulating one seed. */
 export interface SeedReport extends RunReport {
   readonly configuration: Omit<StoreConfiguration, 'faultPlan'> & { readonly faults: readonly FaultClass[] }
 }
@@ -48,8 +48,8 @@ const clientFaultKinds = [
 ] as const satisfies readonly ClientFault[]
 
 /**
- * Runs one seed: a cluster under faults with clients at work, then a phase in which all faults heal and it must serve again, agree, and have lost
- * nothing. Never rejects for what the system under test does.
+ * Simulates a cluster under faults, then heals them and checks that it serves, converges and has lost
+ * nothing. Violations are reported, not thrown.
  */
 export async function simulateStore(options: StoreSimulationOptions, hooks: RunHooks): Promise<SeedReport> {
   const watchers = hooks.stepped === undefined ? [] : [hooks.stepped]

@@ -1,10 +1,10 @@
 import type { RunReport } from './run-report.ts'
 
-/** What the runs of many seeds came to. */
+/** The combined results of many seeds. */
 export interface SweepSummary {
   readonly seeds: number
   readonly failed: readonly RunReport[]
-  /** Seeds of which some history could not be judged within its bounds. */
+  /** The seeds whose history check reached a limit before deciding. */
   readonly unknown: readonly number[]
   readonly virtualMs: number
   readonly steps: number
@@ -17,7 +17,7 @@ export interface SweepSummary {
 
 const failedMax = 100
 
-/** Adds up the reports of a sweep, in any order. */
+/** Aggregates the reports of many seeds, in any order. */
 export class Sweep {
   readonly #failed: RunReport[] = []
   readonly #unknown: number[] = []

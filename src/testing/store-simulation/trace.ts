@@ -3,7 +3,7 @@ import type { MemberStep } from '../invariants/cluster-view.ts'
 
 /** One line of a trace (`npx althing sim store --trace`). Fields keep their names, and new ones may be added. */
 export interface TraceEvent {
-  /** True time in ms since the start of the run. */
+  /** Simulated time in ms since the start of the run. */
   readonly time: number
   /** `start`, `send`, or the type of the event that was handled: `tick`, `receive`, `propose`, `persisted`, … A `send` leaves once its contents are on disk; its `receive` may come later, twice or never. */
   readonly event: string
@@ -12,9 +12,9 @@ export interface TraceEvent {
   readonly life: number
   readonly role: string
   readonly term: number
-  /** 0: none in this term. */
+  /** The node voted for in this term, or 0 for none. */
   readonly vote: number
-  /** 0: none known. */
+  /** The id of the known leader, or 0 for none. */
   readonly leader: number
   readonly commit: number
   readonly applied: number
@@ -24,7 +24,7 @@ export interface TraceEvent {
   /** Last index that is on the node's own disk. */
   readonly durable: number
   readonly configuration: readonly number[]
-  /** Of `receive` and `send`: without the bytes of entries and snapshots. */
+  /** The message of a `receive` or `send` event, without entry and snapshot payloads. */
   readonly message?: Readonly<Record<string, unknown>>
 }
 
@@ -36,7 +36,7 @@ export interface TracedStep extends Pick<MemberStep, 'timeMs' | 'event' | 'effec
   kindOf?(message: Message): string
 }
 
-/** What a step was, and each message that it sent: all with the state after the step. */
+/** Converts a step and the messages that it sent to trace events, each with the state after the step. */
 export const traceOf: (step: MemberStep) => TraceEvent[] = linesOf
 
 export const formatTrace: (step: MemberStep) => string = formatStep

@@ -1,7 +1,7 @@
 /** One line of the event log. */
 export interface LoggedEvent {
   readonly timeMs: number
-  /** `timer`, `frame`, `disk`, `log`, `fault`, `process`, … */
+  /** The kind of event, such as `timer`, `frame`, `disk`, `log`, `fault` or `process`. */
   readonly kind: string
   /** The process concerned, or a pair of hosts. */
   readonly subject: string
@@ -30,7 +30,7 @@ export class EventLog {
     return this.#count
   }
 
-  /** 16 hexadecimal digits. */
+  /** The hash of all events so far, as 16 hexadecimal digits. */
   get hash(): string {
     return (this.#high >>> 0).toString(16).padStart(8, '0') + (this.#low >>> 0).toString(16).padStart(8, '0')
   }

@@ -8,17 +8,20 @@ import type { Simulation } from './simulation.ts'
 import type { SurvivabilityRule } from './survivability.ts'
 
 export interface FaultInjectorOptions {
-  /** The processes whose machines, disks and clocks are harmed. More may be added while it runs. */
+  /** The processes to inject faults into. More may be added during the run. */
   readonly processes: readonly SimulatedProcess[]
-  /** Hosts that take part in network faults, those of the moment. Default those of `processes`. */
+  /**
+   * The hosts affected by network faults, or a function that returns the current ones. Default: the hosts of
+   * `processes`.
+   */
   readonly hosts?: readonly string[] | (() => readonly string[])
   readonly plan: FaultPlan
   readonly rule: SurvivabilityRule
   /** Files that may be damaged. Default all. */
   readonly mayFlip?: (path: string) => boolean
   /**
-   * Called after a crash and damage to a file: from then on the harness has the process: it sees to it that the process refuses to start
-   * or serves nothing false, rebuilds it, starts it, and calls {@link FaultInjector.rebuilt}. Without it, nothing is damaged.
+   * Called after a process has crashed and one of its files was corrupted. Your test must rebuild and start
+   * it, then call {@link FaultInjector.rebuilt}. Without this handler, no files are corrupted.
    */
   readonly onDamage?: (process: SimulatedProcess, damage: Damage) => void
 }
@@ -73,7 +76,7 @@ export class FaultInjector {
     return this.#damaged
   }
 
-  /** Begins. Idempotent. */
+  /** Starts injecting faults. Safe to call more than once. */
   start(): void {
     if (this.#isActive) return
     this.#isActive = true
@@ -81,8 +84,8 @@ export class FaultInjector {
   }
 
   /**
-   * The end of all faults: the network is whole, disks work, clocks run true (what the wall clock was stepped by stays), paused
-   * processes go on, and those that are down start, except the damaged ones, which the harness has. Idempotent.
+   * Ends all faults, resumes paused processes, and restarts crashed ones unless their data is corrupted.
+   * Wall-clock jumps are not undone. Safe to call more than once.
    */
   heal(): void {
     this.#isActive = false
@@ -102,12 +105,14 @@ export class FaultInjector {
     })
   }
 
-  /** The harness has rebuilt a damaged process. */
+  /** Reports that your test has rebuilt a process whose data was corrupted. */
   rebuilt(process: SimulatedProcess): void {
     this.#damaged.delete(process)
   }
 
-  /** Injects one fault of the class now, whatever the plan; false when there is nothing that it could harm within the rule. */
+  /**
+   * Injects one fault now, regardless of the plan. Returns false if the survivability rule leaves no target.
+   */
   inject(
     name: FaultClass,
     rate: FaultRate = { intervalMsMean: 1_000, durationMsMean: 1_000, severity: 0.5 },
@@ -115,7 +120,7 @@ export class FaultInjector {
     return faultActions[name]({ injector: this, name, rate })
   }
 
-  /** Writes a fault down, and counts it. */
+  /** Records and counts a fault. */
   note(fault: FaultClass, target: string, detail: string): void {
     this.#counts.set(fault, (this.#counts.get(fault) ?? 0) + 1)
     this.simulation.record('fault', target, `${fault} ${detail}`)
@@ -124,12 +129,12 @@ export class FaultInjector {
     }
   }
 
-  /** Undoes something after a time drawn from the rate, or when all heals, whichever is first; once. */
+  /** Calls `undo` once, after a random duration based on `rate`, or on `heal()` if that is sooner. */
   undoLater(rate: FaultRate, undo: () => void): void {
     this.atHeal(undo, this.drawDurationMs(rate))
   }
 
-  /** Undoes something when all heals, or after `durationMs` if that is earlier; once. */
+  /** Calls `undo` once, after `durationMs`, or on `heal()` if that is sooner. */
   atHeal(undo: () => void, durationMs: number): void {
     const undoOnce = (): void => {
       cancel()
@@ -139,7 +144,7 @@ export class FaultInjector {
     const cancel = this.simulation.after(durationMs, undoOnce)
   }
 
-  /** Does something a little later, unless all has healed before. */
+  /** Runs `action` after `delayMs`, unless `heal()` is called first. */
   soon(delayMs: number, action: () => void): void {
     const undo = (): void => cancel()
     this.#undos.add(undo)
@@ -182,7 +187,7 @@ export class FaultInjector {
     this.options.onDamage?.(process, damage)
   }
 
-  /** Starts a process that is down, unless the harness has it. */
+  /** Restarts a stopped process, unless it is waiting to be rebuilt. */
   revive(process: SimulatedProcess): void {
     if (!process.isRunning && !this.#damaged.has(process)) process.start()
   }

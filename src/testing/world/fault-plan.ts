@@ -6,15 +6,15 @@ import type { SeededRandom } from './seeded-random.ts'
 export interface FaultRate {
   /** Mean virtual time between two faults of the class. */
   readonly intervalMsMean: number
-  /** Mean length of a fault that lasts. */
+  /** The mean duration of a fault, in simulated milliseconds. */
   readonly durationMsMean: number
-  /** From 0 (hardly felt) to 1 (as bad as it gets). */
+  /** The severity of the faults, from 0 (mildest) to 1 (worst). */
   readonly severity: number
 }
 
 export type FaultPlan = ReadonlyMap<FaultClass, FaultRate>
 
-/** Reads `all`, `none`, or a list of classes set off by commas. */
+/** Parses `all`, `none`, or a comma-separated list of fault classes. */
 export function parseFaultClasses(text: string): FaultClass[] {
   return [...parseFaults(text, faultClasses, 'faults')]
 }
@@ -34,9 +34,8 @@ export function parseFaults<Fault extends string>(
 }
 
 /**
- * Draws the mix of one run (swarm testing: Groce et al., ISSTA 2012): of the classes allowed, each is in with a probability that is itself
- * drawn, and has rates of its own. A few faults, deep in a run, find other bugs than all of them at once. A single class
- * that was asked for is always in.
+ * Chooses a random subset of the allowed fault classes, each with random rates (swarm testing). If only one
+ * is allowed, it is always included.
  */
 export function drawFaultPlan(random: SeededRandom, allowed: readonly FaultClass[]): FaultPlan {
   const plan = new Map<FaultClass, FaultRate>()

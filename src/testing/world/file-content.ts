@@ -4,7 +4,7 @@ import { SparseBytes } from './sparse-bytes.ts'
 /** The unit in which a disk writes: a sector reaches the platter whole or not at all. */
 export const sectorBytes = 512
 
-/** What becomes of writes that no sync has covered when the power goes. */
+/** What happens to unsynced writes on power loss. */
 export type CrashRule = 'lost' | 'kept' | 'torn'
 
 interface Range {
@@ -12,14 +12,14 @@ interface Range {
   readonly end: number
 }
 
-/** A sync under way: the writes it covers. */
+/** An fsync in flight, and the writes that it covers. */
 export interface SyncTicket {
   readonly number: number
   readonly ranges: readonly Range[]
   readonly size: number
 }
 
-/** The bytes of one file, twice: as the program reads them (page cache) and as they survive a loss of power (platter). */
+/** A simulated file's contents, both in the page cache and on durable storage. */
 export class FileContent {
   readonly #cache = new SparseBytes()
   readonly #platter = new SparseBytes()
@@ -70,14 +70,14 @@ export class FileContent {
     for (const range of ticket.ranges) this.#persist(range.start, range.end)
   }
 
-  /** The process that asked for the sync is gone before it was done. */
+  /** Abandons an fsync whose process exited before it completed. */
   abortSync(ticket: SyncTicket): void {
     if (this.#syncing.delete(ticket)) this.#dirty = [...ticket.ranges, ...this.#dirty]
   }
 
   /**
-   * The kernel could not write the pages, marks them clean all the same, and forgets: a later sync succeeds without them, the
-   * program goes on reading them, and they are gone after the next loss of power (Rebello et al., ATC 2020).
+   * Fails an fsync but marks its pages clean. They stay readable, later syncs skip them, and a power loss
+   * drops them (Rebello et al., ATC 2020).
    */
   failSync(ticket: SyncTicket, random: SeededRandom): void {
     if (!this.#syncing.delete(ticket)) return
@@ -109,8 +109,8 @@ export class FileContent {
   }
 
   /**
-   * Overwrites up to `sectorCount` sectors with those of another place, on the platter and in what is read; within the size, and only with sectors that are not empty: nobody
-   * can tell an empty one from one that was never written. Returns whether that has changed anything.
+   * Simulates a misdirected write, by copying up to `sectorCount` non-empty sectors from `source`. Never
+   * grows the file. Returns whether anything changed.
    */
   overwriteFrom(offset: number, source: FileContent, sourceOffset: number, sectorCount: number): boolean {
     let hasChanged = false

@@ -1,7 +1,7 @@
 import type { CrashRule, FileContent } from './file-content.ts'
 import type { SeededRandom } from './seeded-random.ts'
 
-/** What a name stands for: a file, or a folder. */
+/** A directory entry: a file or a folder. */
 export type Entry = FileContent | 'folder'
 
 type NameChange =
@@ -10,8 +10,8 @@ type NameChange =
   | { readonly kind: 'rename'; readonly path: string; readonly to: string; readonly entry: Entry }
 
 /**
- * The names on a disk, twice: as the program sees them and as they survive a loss of power. A change of names becomes durable
- * by the sync of its folder, or when a crash happens to have kept it; changes are kept in order, as by a file system with a journal.
+ * A simulated disk's directory entries, both current and durable. Syncing a folder makes its changes durable.
+ * A crash preserves their order, as a journaling file system does.
  */
 export class FileNames {
   #seen = new Map<string, Entry>()
@@ -66,7 +66,7 @@ export class FileNames {
     this.#pending = kept.reverse()
   }
 
-  /** Returns how many changes were lost. */
+  /** Simulates a power loss, and returns how many unsynced directory changes were lost. */
   losePower(rule: CrashRule, random: SeededRandom): number {
     const pendingCount = this.#pending.length
     const keptCount = rule === 'kept' ? pendingCount : rule === 'lost' ? 0 : random.integer(0, pendingCount)
@@ -77,7 +77,7 @@ export class FileNames {
     return pendingCount - keptCount
   }
 
-  /** Forgets all names, durably: a new disk. */
+  /** Permanently removes all entries, as if the disk were replaced. */
   clear(): void {
     this.#seen.clear()
     this.#durable.clear()

@@ -1,18 +1,21 @@
 import type { SeededRandom } from './seeded-random.ts'
 
-/** How frames fare from one machine to another, in one direction. */
+/** The latency, loss and bandwidth of a network link, in one direction. */
 export interface LinkConditions {
   readonly isBlocked: boolean
   readonly delayMsMin: number
   /** Mean of the exponential part of the delay. */
   readonly delayMsMean: number
-  /** Probability that a frame is lost: a datagram for good, a stream's frame until it is sent again (200 ms and more). */
+  /**
+   * Probability that a frame is lost: a datagram permanently, a stream's frame until it is sent again (200 ms
+   * and more).
+   */
   readonly lossRate: number
   /** Datagrams only. */
   readonly duplicateRate: number
   /** Datagrams only: probability that a frame is held back, so that later ones overtake it. */
   readonly reorderRate: number
-  /** `Infinity` when the link is never the bottleneck. */
+  /** The link's bandwidth in bytes per millisecond, or `Infinity` for no limit. */
   readonly bytesPerMs: number
 }
 
@@ -23,7 +26,7 @@ export interface NetworkRule {
   readonly conditions: Partial<LinkConditions>
 }
 
-/** A local network: 0.1 ms and a little. */
+/** The default link: a lossless LAN with at least 0.1 ms of latency. */
 export const defaultLink: LinkConditions = {
   isBlocked: false,
   delayMsMin: 0.1,
@@ -47,7 +50,7 @@ export class NetworkLinks {
     this.#effective.clear()
   }
 
-  /** Whether the rule was in force. */
+  /** Removes a rule, and returns whether it was active. */
   remove(rule: NetworkRule): boolean {
     this.#effective.clear()
     return this.#rules.delete(rule)

@@ -15,7 +15,10 @@ import {
 } from '../../core/contracts/world.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
-/** What a program of a simulated machine does, and how long it takes (default 1 ms). Undefined: there is no such program. */
+/**
+ * Simulates external commands. Returns a command's result and duration (default: 1 ms), or `undefined` if it
+ * does not exist.
+ */
 export type SimulatedCommands = (
   argv: readonly string[],
 ) => (CommandResult & { readonly takesMs?: number }) | undefined

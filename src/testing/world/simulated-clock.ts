@@ -21,7 +21,10 @@ export class SimulatedClock implements Clock {
   #readAtUs = -1
   #readings = 0
 
-  /** `originMs`: what the monotonic clock shows now. `stuck` is called when it is read for ever, so that time cannot go on. */
+  /**
+   * Creates a clock whose monotonic time starts at `originMs`. Calls `stuck` if a busy loop keeps reading it
+   * without yielding.
+   */
   constructor(nowUs: () => number, originMs: number, stuck: (message: string) => void = () => {}) {
     this.#nowUs = nowUs
     this.#stuck = stuck
@@ -30,7 +33,7 @@ export class SimulatedClock implements Clock {
     this.#wallOffsetMs = epochMs + nowUs() / 1000 - originMs
   }
 
-  /** Seconds that this clock counts in a true second. */
+  /** The clock's speed relative to simulated time, where 1 is exact. */
   get rate(): number {
     return this.#rate
   }

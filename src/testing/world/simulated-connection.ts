@@ -102,7 +102,7 @@ export class SimulatedConnection implements Connection {
     return this.#stalled.length > 0
   }
 
-  /** True when this end's machine lost power and can say nothing. */
+  /** True if this end's machine has lost power and cannot send. */
   get isMute(): boolean {
     return this.#isMute
   }
@@ -149,14 +149,17 @@ export class SimulatedConnection implements Connection {
     this.#launch(this.#packet([], 0), this.#outgoingLink())
   }
 
-  /** The kernel learns that the connection is broken, after so long; the program hears of it when it runs. */
+  /** Reports the connection as broken after `delayUs`. A paused process sees the error when it resumes. */
   learnBroken(delayUs: number, message: string): void {
     if (this.#state === 'closed') return
     const error = new AlthingError('unavailable', `connection to ${this.remoteAddress}: ${message}`)
     this.#loop.dispatchAfter(delayUs, 'closed', this, () => this.#finish(error))
   }
 
-  /** Loses a seeded tail of what is under way from this end, and carries nothing more. Returns when the rest will have arrived. */
+  /**
+   * Stops sending, and drops a random tail of the frames in flight. Returns the time by which the rest will
+   * have arrived.
+   */
   sever(): number {
     if (this.#state === 'open') this.#state = 'severed'
     const packets = [...this.#inFlight, ...this.#stalled].toSorted((a, b) => a.number - b.number)
@@ -166,7 +169,7 @@ export class SimulatedConnection implements Connection {
     return survivors === 0 ? 0 : this.#lastArrivalUs
   }
 
-  /** The link is open again: what it held up is sent anew, in order. */
+  /** Resends, in order, the frames that a blocked link held up. */
   resumeStalled(): void {
     if (this.#stalled.length === 0 || this.#outgoingLink().isBlocked) return
     const stalled = this.#stalled

@@ -7,25 +7,26 @@ import type { ScheduledEvent } from './virtual-time.ts'
 import type { Simulation } from './simulation.ts'
 import { diskError } from './disk-error.ts'
 
-/** The operations of a disk, as far as faults and latencies tell them apart. */
+/** The kinds of disk operation, each with its own latency and faults. */
 export type DiskOperation = 'read' | 'write' | 'sync' | 'names'
 
-/** What the disk does of itself, until told otherwise: to be changed at any time. */
+/** The fault settings of a simulated disk. They can be changed at any time. */
 export interface DiskConditions {
-  /** For what was not synced when the power goes. Default `'lost'`. */
+  /** What happens to unsynced writes on power loss. Default: `'lost'`. */
   crashRule: CrashRule
-  /** Probabilities with which a write, or a sync, fails with EIO. Default 0. */
+  /** The probability that a write fails with EIO. Default: 0. */
   writeErrorRate: number
+  /** The probability that an fsync fails with EIO. Default: 0. */
   syncErrorRate: number
-  /** No file can grow and no name can be made: ENOSPC. Default false. */
+  /** Makes creating or growing a file fail with ENOSPC. Default: false. */
   isFull: boolean
-  /** Bytes of all files together past which the disk is full. Default unlimited. */
+  /** The disk's capacity in bytes. Default: unlimited. */
   capacityBytes: number
   /** All latencies are multiplied by it. Default 1. */
   slowness: number
 }
 
-/** Where something was damaged for good. */
+/** The location of permanent corruption in a file. */
 export interface Damage {
   readonly path: string
   readonly byteOffset: number
@@ -55,9 +56,9 @@ export interface Submission<T> {
   readonly operation: DiskOperation
   readonly byteCount: number
   readonly path: string
-  /** Done when the disk has come to it: at the end of the latency, whether or not the process is paused. */
+  /** Performs the operation once its latency has passed, even if the process is paused. */
   readonly effect: () => T
-  /** What a process that ends meanwhile leaves behind. Default nothing. */
+  /** Applies a partial effect if the process dies during the operation. Default: no effect. */
   readonly interrupt?: (random: SeededRandom) => void
 }
 
@@ -111,7 +112,7 @@ export class SimulatedDisk {
     return this.names.files().reduce((sum, [, file]) => sum + file.size, 0)
   }
 
-  /** `undefined` while the disk is without end. */
+  /** The free space in bytes, or `undefined` if the capacity is unlimited. */
   get freeBytes(): number | undefined {
     const { isFull, capacityBytes } = this.conditions
     if (isFull) return 0
@@ -147,7 +148,9 @@ export class SimulatedDisk {
     }
   }
 
-  /** Draws whether an operation fails; consumes what {@link SimulatedDisk.failNext} ordered. */
+  /**
+   * Decides whether an operation fails, from the error rates and any pending {@link SimulatedDisk.failNext}.
+   */
   drawFailure(operation: 'read' | 'write' | 'sync'): boolean {
     const ordered = this.#orderedFailure(operation)
     const { writeErrorRate, syncErrorRate } = this.conditions
@@ -172,19 +175,22 @@ export class SimulatedDisk {
     this.#failNext.set(operation, { sparedCount: spared, leftCount: count, onFailure })
   }
 
-  /** Calls `handler` when the next sync begins, with the time it will take: a moment at which a crash hurts. `undefined` takes it back. */
+  /**
+   * Calls `handler` with the latency of the next fsync when it begins, so that a test can crash during it.
+   * `undefined` removes the handler.
+   */
   onNextSync(handler: ((latencyUs: number) => void) | undefined): void {
     this.#syncStarted = handler
   }
 
-  /** Whether `growth` more bytes (or one more name) find room. */
+  /** Whether the disk has room for `growth` more bytes. */
   hasRoom(growth: number): boolean {
     const { isFull, capacityBytes } = this.conditions
     if (isFull) return false
     return capacityBytes === Number.POSITIVE_INFINITY || this.usedBytes + growth <= capacityBytes
   }
 
-  /** The share of an interrupted or failed write that is done all the same. */
+  /** Randomly chooses how much of an interrupted or failed write is still written. */
   drawPart(byteCount: number): number {
     return this.#random.integer(0, byteCount)
   }
@@ -204,7 +210,7 @@ export class SimulatedDisk {
     return { sectors, names }
   }
 
-  /** Takes possession of a folder; returns the present holder when there is one, and otherwise `undefined`. */
+  /** Locks a folder and returns `undefined`, or returns the current holder if it is already locked. */
   takeLock(folder: string, holder: string): string | undefined {
     const present = this.#locks.get(folder)
     if (present === undefined) this.#locks.set(folder, holder)
@@ -215,7 +221,7 @@ export class SimulatedDisk {
     this.#locks.delete(folder)
   }
 
-  /** Damages one bit of a file, for good. */
+  /** Damages one bit of a file, permanently. */
   flipBit(path: string, byteOffset: number, bit: number): BitFlip {
     const file = this.names.get(path)
     assert(file instanceof FileContent && byteOffset < file.size && bit >= 0 && bit < 8, 'no such bit', {
@@ -228,7 +234,7 @@ export class SimulatedDisk {
     return { path, byteOffset, bit }
   }
 
-  /** Damages a bit of a seeded choice among the files that `isEligible` allows; `undefined` when they hold no byte. */
+  /** Flips a random bit in an eligible file. Returns `undefined` if all such files are empty. */
   flipRandomBit(isEligible: (path: string) => boolean = () => true): BitFlip | undefined {
     const files = this.names.files().filter(([path, file]) => file.size > 0 && isEligible(path))
     if (files.length === 0) return undefined
@@ -237,8 +243,8 @@ export class SimulatedDisk {
   }
 
   /**
-   * Writes sectors that hold something over other ones, of any files that `isEligible` allows, for good: where firmware has put a write into the wrong place (Bairavasundaram
-   * et al., FAST 2008). `undefined` when there is nothing to be written over.
+   * Simulates a misdirected write, by copying random sectors over others in eligible files. Returns
+   * `undefined` if there is nothing to overwrite.
    */
   misdirectRandomSectors(isEligible: (path: string) => boolean = () => true): Misdirection | undefined {
     const files = this.names.files().filter(([path, file]) => file.size >= sectorBytes && isEligible(path))

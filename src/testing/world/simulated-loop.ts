@@ -2,22 +2,22 @@ import { grouped } from '../../core/base/grouped.ts'
 import type { SeededRandom } from './seeded-random.ts'
 import type { Simulation } from './simulation.ts'
 
-/** What arrives on one lane (the timers, one connection, one channel) is handled in the order of its arrival. */
+/** Identifies a source of events, such as the timers or one connection, whose events are handled in order. */
 export type Lane = object
 
 /**
- * How a loop came to its end: `'power'`, its machine lost power and says nothing any more; `'kill'`, its process ended and the
- * machine's kernel tidies up after it; `'stop'`, the thread was stopped or ended while its process goes on.
+ * Why an event loop ended: its machine lost power (`'power'`), its process died (`'kill'`), or only its
+ * thread stopped (`'stop'`).
  */
 export type EndCause = 'power' | 'kill' | 'stop'
 
-/** What a loop's work takes of virtual time, in microseconds. Inputs that arrive meanwhile wait in line. */
+/** The simulated CPU time that an event loop's work takes, in microseconds. Other events wait meanwhile. */
 export interface ProcessorCosts {
-  /** Each timer, arrival and answer of the disk. */
+  /** Microseconds for each timer, network arrival or disk completion. */
   readonly inputUs: number
-  /** Each frame of a connection, sent or received. */
+  /** Microseconds for each network frame sent or received. */
   readonly frameUs: number
-  /** Each byte of such a frame. */
+  /** Microseconds for each byte sent or received. */
   readonly byteUs: number
 }
 
@@ -79,12 +79,15 @@ export class SimulatedLoop {
     if (!isWaiting) this.#scheduleDrain()
   }
 
-  /** A frame of so many bytes is sent or received. */
+  /** Charges the CPU time for sending or receiving a frame of this size. */
   chargeFrame(byteCount: number): void {
     if (this.#costs !== undefined) this.#charge(this.#costs.frameUs + this.#costs.byteUs * byteCount)
   }
 
-  /** The input that is being handled takes this much longer. Returns when the loop is free again. */
+  /**
+   * Charges `us` microseconds of CPU time to the current event. Returns the time at which the loop is free
+   * again.
+   */
   compute(us: number): number {
     this.#charge(us)
     return Math.floor(this.#busyUntilUs)
@@ -95,7 +98,7 @@ export class SimulatedLoop {
     this.simulation.schedule(delayUs, () => this.dispatch(kind, lane, 0, action))
   }
 
-  /** Holds are counted: the loop goes on when each has been released. */
+  /** Pauses the loop until every `hold()` has been matched by a `release()`. */
   hold(): void {
     this.#holds++
   }
@@ -120,7 +123,7 @@ export class SimulatedLoop {
     this.#endHooks.clear()
   }
 
-  /** Registers what must be cleaned up with the loop. Returns the function that takes the registration back. */
+  /** Registers a hook that runs when the loop ends. Returns a function that removes it. */
   onEnd(hook: (cause: EndCause) => void): () => void {
     this.#endHooks.add(hook)
     return () => this.#endHooks.delete(hook)

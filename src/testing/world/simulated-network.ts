@@ -10,7 +10,10 @@ export type Undo = () => void
 
 /** One listening address. */
 export interface ListeningSocket {
-  /** By id. Without them a caller's key is ignored, so that a simulated proxy can forward frames. */
+  /**
+   * The accepted peer keys, by id. If absent, callers' keys are ignored, so that a simulated proxy can
+   * forward frames.
+   */
   readonly peerKeys?: ReadonlyMap<string, unknown> | undefined
   readonly loop: SimulatedLoop
   /** Hands over an incoming connection; false when too many wait to be accepted. */
@@ -22,14 +25,15 @@ interface GiveUpTimer {
 }
 
 /**
- * All machines' network. A partition does not close connections: what a stream has under way waits, and each end gives up by itself after
- * a time of its own between `giveUpMsMin` and `giveUpMsMax`, unless the links are open again before.
+ * The simulated network. A partition stalls connections instead of closing them. Unless it heals, each end
+ * times out after between `giveUpMsMin` and `giveUpMsMax`.
  */
 export class SimulatedNetwork implements Carrier {
   readonly links = new NetworkLinks()
   readonly random: SeededRandom
-  /** Bounds of the time after which one end of a cut connection gives up. Defaults 8 and 20 seconds. */
+  /** The minimum time before a partitioned connection times out, in milliseconds. Default: 8,000. */
   giveUpMsMin = 8_000
+  /** The maximum time before a partitioned connection times out, in milliseconds. Default: 20,000. */
   giveUpMsMax = 20_000
   readonly #simulation: Simulation
   readonly #connections = new Set<SimulatedConnection>()
@@ -106,8 +110,9 @@ export class SimulatedNetwork implements Carrier {
   }
 
   /**
-   * Breaks all connections between two machines (of one machine, when `b` is absent): the tail of what is under way is
-   * lost, and each end learns of it at its own time, up to `learnMsMax` later. Returns how many broke.
+   * Breaks all connections between two machines (of one machine, when `b` is absent): the tail of what is in
+   * flight is lost, and each end learns of it at its own time, up to `learnMsMax` later. Returns how many
+   * broke.
    */
   breakConnections(a: string, b?: string, learnMsMax = 1_000): number {
     let endCount = 0
@@ -128,7 +133,7 @@ export class SimulatedNetwork implements Carrier {
     this.#linksChanged()
   }
 
-  /** A connection of two ends is set up. */
+  /** Registers the two ends of a new connection. */
   add(client: SimulatedConnection, server: SimulatedConnection): void {
     this.#connections.add(client)
     this.#connections.add(server)
@@ -144,7 +149,7 @@ export class SimulatedNetwork implements Carrier {
     }
   }
 
-  /** Returns false when the address is taken. */
+  /** Binds a socket to its address. Returns false if the address is in use. */
   listen(address: string, socket: ListeningSocket): boolean {
     if (this.#sockets.has(address)) return false
     this.#sockets.set(address, socket)
@@ -155,12 +160,12 @@ export class SimulatedNetwork implements Carrier {
     this.#sockets.delete(address)
   }
 
-  /** What listens on an address and takes connections. */
+  /** Returns the socket that accepts connections at an address, if any. */
   socketAt(address: string, host: string): ListeningSocket | undefined {
     return (this.#refusingHosts.get(host) ?? 0) > 0 ? undefined : this.#sockets.get(address)
   }
 
-  /** Returns false when the address is taken. */
+  /** Binds a socket to its address. Returns false if the address is in use. */
   bind(socket: SimulatedDatagramSocket): boolean {
     if (this.#datagramSockets.has(socket.address)) return false
     this.#datagramSockets.set(socket.address, socket)
@@ -192,7 +197,7 @@ export class SimulatedNetwork implements Carrier {
     for (const side of [...this.#connections]) this.#checkGiveUp(side)
   }
 
-  /** The machine is up again, and resets what its peers still take for connections. */
+  /** Marks a machine as up again, and resets its peers' half-open connections. */
   hostStarted(host: string): void {
     if (!this.#darkHosts.delete(host)) return
     for (const side of [...this.#connections]) {

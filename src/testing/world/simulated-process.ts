@@ -16,17 +16,17 @@ import type { Simulation } from './simulation.ts'
 export interface ProcessOptions {
   /** The machine's name in addresses. Default the name of the process. */
   readonly host?: string
-  /** Default true: `main` runs with the next events. */
+  /** Whether the process starts automatically. Default: true. */
   readonly autoStart?: boolean
   /** Share another process's disk. Default a disk of its own. A loss of power of one then hits the disk of both. */
   readonly disk?: SimulatedDisk
-  /** The programs of its machine. Default: there are none. */
+  /** The external commands that the process can run. Default: none. */
   readonly commands?: SimulatedCommands
   /** Gives its main thread a finite speed. Default: work takes no time. */
   readonly processor?: ProcessorCosts
   /**
-   * Called when the process ended by itself: `main` threw or rejected, or an exception or a rejection was not handled. Returns true
-   * when that is by design. Default: it never is, and the simulation fails.
+   * Called when the process dies of an unhandled error. Return true if that is expected. Default: the
+   * simulation fails.
    */
   readonly acceptExit?: (exit: ProcessExit) => boolean
 }
@@ -106,7 +106,7 @@ export class SimulatedProcess {
     return this.#exited
   }
 
-  /** Runs `main` anew on the same disk. The process must not be running. */
+  /** Runs `main` again on the same disk. The process must not be running. */
   start(): void {
     assert(this.#incarnation === undefined, 'the process is running already', { name: this.name })
     this.#simulation.record('process', this.name, 'start')
@@ -157,7 +157,10 @@ export class SimulatedProcess {
     for (const loop of this.#incarnation.loops) loop.release()
   }
 
-  /** The main thread computes for so long and handles nothing; other threads of the process go on. Returns what ends it early. */
+  /**
+   * Blocks the main thread for `durationMs`, while other threads continue. Returns a function that unblocks
+   * it early.
+   */
   blockLoop(durationMs: number): () => void {
     const main = this.#incarnation?.main
     if (main === undefined) return () => {}

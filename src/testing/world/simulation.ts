@@ -11,20 +11,20 @@ import { type ProcessOptions, SimulatedProcess } from './simulated-process.ts'
 import { SimulationError } from './simulation-error.ts'
 
 export interface SimulationOptions {
-  /** The one source of all chance in the run. */
+  /** The seed that determines all randomness in the run. */
   readonly seed: number
   /** How many of the last events {@link EventLog.recent} keeps. Default 200. */
   readonly logCapacity?: number
   /** Sees every event as it is logged: for a trace. Must not draw from the simulation or change it. */
   readonly onEvent?: (event: LoggedEvent) => void
-  /** The run fails after so many events: the bound of a program that never stops working. Default 50 million. */
+  /** Fails the run after this many events, to catch endless loops. Default: 50 million. */
   readonly eventsMax?: number
   /** Wraps the handling of each input, with the name of the loop that handles it. Must call `action` once, at once. */
   readonly around?: (loop: string, action: () => void) => void
 }
 
 export interface RunOptions {
-  /** Virtual milliseconds from the start of this call after which it fails, when the predicate has not come true. Default one hour. */
+  /** How long to wait for the predicate before failing, in simulated milliseconds. Default: one hour. */
   readonly limitMs?: number
 }
 
@@ -64,7 +64,7 @@ export class Simulation {
     return this.#time.nowUs
   }
 
-  /** Counts the events that ran: two things that happen in the same turn happen in one turn of a loop. */
+  /** The number of events run so far, which identifies the current event-loop turn. */
   get turn(): number {
     return this.#turn
   }
@@ -83,7 +83,7 @@ export class Simulation {
     return this.#failure
   }
 
-  /** A stream of random numbers of its own for each name. */
+  /** Returns an independent, seeded random stream for this name. */
   random(name: string): SeededRandom {
     return this.#root.fork(name)
   }
@@ -101,17 +101,19 @@ export class Simulation {
     return process
   }
 
-  /** Runs `action` after so many virtual milliseconds, outside of every process: for harnesses. Returns what cancels it. */
+  /**
+   * Runs `action` outside any process, after `delayMs` of simulated time. Returns a function that cancels it.
+   */
   after(delayMs: number, action: () => void): () => void {
     return this.#time.after(delayMs, action)
   }
 
-  /** Puts an event on the heap: the way by which everything in the simulated world happens. Time in whole microseconds. */
+  /** Schedules a low-level event after `delayUs` whole microseconds. */
   schedule(delayUs: number, action: () => void): ScheduledEvent {
     return this.#time.schedule(delayUs, action)
   }
 
-  /** Notes that `loop` handles an input now: what fails until the next event is its doing. */
+  /** Records that `loop` is handling an event, so that failures are attributed to it until the next one. */
   enter(loop: SimulatedLoop, kind: string, detail: string | number): void {
     this.#current = loop
     this.log.add(this.#time.nowUs, kind, loop.name, detail)

@@ -1,19 +1,19 @@
 import type { SimulatedProcess } from './simulated-process.ts'
 
 /**
- * What the system under test must be able to bear. The injector asks before it harms a process for longer than an instant, so that
- * within the rule every loss is a bug and never an excuse.
+ * The faults that the system under test must survive. The injector stays within this rule, so any data loss
+ * is a bug.
  */
 export interface SurvivabilityRule {
-  /** May `candidate` stop (crash, fail for a disk error), while those of `down` are down? */
+  /** Whether `candidate` may stop while the processes in `down` are already down. */
   mayStop(candidate: SimulatedProcess, down: ReadonlySet<SimulatedProcess>): boolean
-  /** May durable data of `candidate` be damaged, while those of `damaged` are and have not been rebuilt? */
+  /** Whether the data of `candidate` may be corrupted while the processes in `damaged` await a rebuild. */
   mayDamage(candidate: SimulatedProcess, damaged: ReadonlySet<SimulatedProcess>): boolean
 }
 
 /**
- * For a group that keeps its data on a majority: any of it may stop, all at once too, for what was synced comes back; but
- * at most a minority may have damaged data.
+ * The rule for majority replication: any number of members may stop, but only a minority may have corrupted
+ * data.
  */
 export function minorityOf(members: readonly SimulatedProcess[]): SurvivabilityRule {
   const minority = Math.floor((members.length - 1) / 2)
@@ -26,5 +26,5 @@ export function minorityOf(members: readonly SimulatedProcess[]): SurvivabilityR
   }
 }
 
-/** Nothing may stop and nothing may be damaged: network, clocks and stalls alone. */
+/** A rule that forbids crashes and corruption, leaving only network faults, clock faults and stalls. */
 export const nothingStops: SurvivabilityRule = { mayStop: () => false, mayDamage: () => false }

@@ -5,7 +5,7 @@ import { Heap } from '../../core/base/heap.ts'
 export interface ScheduledEvent {
   readonly atUs: number
   readonly sequence: number
-  /** `undefined` once cancelled or done, so that what it holds can be freed while it waits in the heap. */
+  /** The function to run, or `undefined` once it has run or been cancelled. */
   action: (() => void) | undefined
 }
 

@@ -24,7 +24,7 @@ export const t = textsOf(
     partitions: 'Partitions',
     unowned: 'Partitions without a host',
     awake: 'Awake',
-    tells: 'Tells waiting',
+    tells: 'Pending messages',
     prefix: 'Keys start with',
     find: 'Find an actor',
     findNote: 'reads the store, and does not wake the actor',

@@ -83,7 +83,7 @@ export const t = textsOf(
     setQuota: 'Set quota',
     save: 'Save',
     quotaMeaning:
-      'Changes that would exceed a bound are refused. Nothing is deleted. An empty field means no bound.',
+      'Changes that would exceed a limit are rejected. Nothing is deleted. An empty field means no limit.',
     quotaSet: 'The quota is saved.',
     checks: 'Check now',
     checksMeaning: 'The nodes also check their blocks by themselves, and replace damaged replicas.',

@@ -10,7 +10,7 @@ export const t = textsOf(
     trace: 'Trace',
     level: 'Level',
     debug: 'All',
-    info: 'Info and worse',
+    info: 'Info and above',
     warn: 'Warnings and errors',
     error: 'Errors',
     none: 'No line matches.',

@@ -5,7 +5,9 @@ import { kvModel } from '../models/kv.ts'
 import type { FindingsCollector } from '../verdict.ts'
 
 export interface SessionOptions {
-  /** Operations of one session follow each other. Default: the process up to its first `#`, so a client keeps its session after an unknown outcome. */
+  /**
+   * Returns the client session that an operation belongs to. Default: its process name up to the first `#`.
+   */
   readonly sessionOf?: (operation: Operation) => string
 }
 

@@ -4,8 +4,9 @@ import { describeAccess, type SessionOptions, traceAccesses } from './accesses.t
 import { Precedence } from './precedence.ts'
 
 /**
- * Judges causal consistency with convergence: all writes have one order that agrees with cause and effect, and a read returns the last write of its causal past. With unique values
- * this needs no search (Bouajjani, Enea, Guerraoui and Hamza, "On Verifying Causal Consistency", 2017).
+ * Checks causal consistency with convergence: all writes have one order that agrees with cause and effect,
+ * and a read returns the last write of its causal past. With unique values this needs no search (Bouajjani,
+ * Enea, Guerraoui and Hamza, "On Verifying Causal Consistency", 2017).
  */
 export function checkCausalConsistency(
   operations: readonly Operation[],

@@ -5,16 +5,22 @@ import { type Access, describeAccess, traceAccesses } from './accesses.ts'
 import { missedWrites, type WriteOrderOptions } from './staleness.ts'
 
 export interface EventualOptions extends WriteOrderOptions {
-  /** The time from which the copies must agree. Writes must have ended, and reads from then on are final. */
+  /**
+   * The time from which replicas must agree. All writes must have ended by then, and later reads count as
+   * final.
+   */
   readonly settledAt: number
 }
 
 export interface EventualResult extends FindingsResult {
-  /** With none, only `written-values` was judged. */
+  /** The number of reads after `settledAt`. If it is 0, convergence was not checked. */
   readonly finalReads: number
 }
 
-/** Judges eventual consistency: reads return only values that were put (`written-values`), final reads of a key agree (`convergence`), and they hold the last write (`nothing-lost`). */
+/**
+ * Checks eventual consistency: reads return only values that were put (`written-values`), final reads of a
+ * key agree (`convergence`), and they hold the last write (`nothing-lost`).
+ */
 export function checkEventualConsistency(
   operations: readonly Operation[],
   { settledAt, versionOf }: EventualOptions,

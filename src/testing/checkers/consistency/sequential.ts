@@ -7,7 +7,7 @@ import { Precedence } from './precedence.ts'
 import { SerialSearch } from './serial-search.ts'
 
 export interface SequentialOptions extends SessionOptions {
-  /** Of the search for an order. Past it the verdict is `unknown`. Default 1,000,000. */
+  /** The maximum number of search steps, after which the verdict is `unknown`. Default: 1,000,000. */
   readonly stepsMax?: number
 }
 
@@ -16,8 +16,10 @@ export interface SequentialResult extends Omit<FindingsResult, 'verdict'> {
 }
 
 /**
- * Judges sequential consistency (Lamport, 1979): one order of all operations explains every read, and keeps the order of each session. Real time does not count. The problem is
- * NP-complete even with unique values (Gibbons and Korach, 1997), so this first infers all that it can of the order, which finds nearly every violation, and then searches.
+ * Checks sequential consistency (Lamport, 1979): one order of all operations explains every read, and keeps
+ * the order of each session. Real time does not count. The problem is NP-complete even with unique values
+ * (Gibbons and Korach, 1997), so this first infers all that it can of the order, which finds nearly every
+ * violation, and then searches.
  */
 export function checkSequentialConsistency(
   operations: readonly Operation[],

@@ -26,8 +26,8 @@ const guarantees = {
 } as const
 
 /**
- * Judges the four session guarantees (Terry et al., 1994) for each key: its writes have one order, in which no session ever goes back. The findings are `read-your-writes`,
- * `monotonic-reads`, `monotonic-writes` and `writes-follow-reads`: all that a contradiction rests on. Nothing is asked of the order between keys: with that, the four add up to causal consistency.
+ * Checks the four session guarantees (Terry et al., 1994) for each key: `read-your-writes`,
+ * `monotonic-reads`, `monotonic-writes` and `writes-follow-reads`. Ordering across keys is not checked.
  */
 export function checkSessionGuarantees(
   operations: readonly Operation[],

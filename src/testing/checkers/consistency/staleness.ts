@@ -6,25 +6,29 @@ import { FindingsCollector, type FindingsResult } from '../verdict.ts'
 import { type Access, describeAccess, traceAccesses } from './accesses.ts'
 
 export interface WriteOrderOptions {
-  /** For stores that order the writes of a key by stamps: the greater is the newer. Default: real time orders them. */
+  /**
+   * Returns a write's version, for stores that order writes by version or timestamp. Default: writes are
+   * ordered by real time.
+   */
   readonly versionOf?: (write: Operation) => number
 }
 
 export interface StalenessOptions extends WriteOrderOptions {
-  /** In the unit of the history's times. */
+  /** The maximum allowed staleness, in the history's unit of time. */
   readonly bound: number
 }
 
 export interface StalenessResult extends FindingsResult {
   /** Reads that missed a write which was acknowledged before their call. */
   readonly staleReads: number
-  /** The longest time from such an acknowledgement to the call. */
+  /** The longest time between a write's acknowledgement and the start of a read that missed it. */
   readonly stalenessMax: number
 }
 
 /**
- * Judges bounded staleness: a read holds every write that was acknowledged more than `bound` before its call. It misses a write if it returns no value, or one that was acknowledged
- * or read before that write began. With a bound of 0 this is a regular register (Lamport, 1986), which quorums with R + W > N give.
+ * Checks bounded staleness: a read holds every write that was acknowledged more than `bound` before its call.
+ * It misses a write if it returns no value, or one that was acknowledged or read before that write began.
+ * With a bound of 0 this is a regular register (Lamport, 1986), which quorums with R + W > N give.
  */
 export function checkBoundedStaleness(
   operations: readonly Operation[],

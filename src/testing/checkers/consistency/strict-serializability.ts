@@ -7,8 +7,9 @@ import {
 import { transactionsModel } from '../models/transactions.ts'
 
 /**
- * Judges strict serializability (Papadimitriou, 1979) of transactions with conditions, deletes and range reads, in the form of {@link transactionsModel}: each takes effect at one
- * moment between its call and its return.
+ * Checks strict serializability (Papadimitriou, 1979) of transactions with conditions, deletes and range
+ * reads, in the form of {@link transactionsModel}: each takes effect at one moment between its call and its
+ * return.
  */
 export function checkStrictSerializability(
   operations: readonly Operation[],

@@ -3,7 +3,7 @@ import type { JsonValue } from '../../../core/base/json-value.ts'
 import { canonicalNull, type CanonicalValue, canonicalValue } from '../canonical-value.ts'
 import { booleanResult, malformedOperation, memberOf, shown } from './decoding.ts'
 
-/** What is done to one value, which is `null` while it does not exist: the alphabet of registers and of key-value stores. */
+/** An operation on a single register or key. A missing value is `null`. */
 export type CellOp =
   /** `value` is undefined when the result is not known. */
   | { readonly type: 'read'; readonly value: CanonicalValue | undefined }
@@ -24,7 +24,10 @@ export type CellVerb = CellOp['type']
 export interface CellOptions {
   /** The value of every key before its first change. Default `null`. */
   readonly initial?: JsonValue
-  /** What a read of `null` says: that nothing was there (the default), or nothing at all, as in Knossos. */
+  /**
+   * Whether a read of `null` means that the value was missing (`'empty'`, the default) or is unknown, as in
+   * Knossos.
+   */
   readonly nilRead?: 'empty' | 'unknown'
 }
 

@@ -15,10 +15,10 @@ import {
 } from './cell.ts'
 import { malformedOperation, shown, unknownOperation } from './decoding.ts'
 
-/** Keys that have the initial value are not in the map. */
+/** The state of the key-value model. Keys that have the initial value are omitted. */
 export type KvState = ReadonlyMap<string, CanonicalValue>
 
-/** One step for a plain operation, any number for a transaction: all at one moment. */
+/** The steps of one atomic operation: one for a plain call, or several for a transaction. */
 export type KvOp = readonly { readonly key: string; readonly cell: CellOp }[]
 
 const verbs: Readonly<Record<string, CellVerb>> = {
@@ -34,9 +34,11 @@ const name = 'kv'
 const operations = [...Object.keys(verbs), 'txn']
 
 /**
- * A map of keys: `get` returns the value or `null`, `put` sets it, `append` extends its text or list, `delete` removes it (and may return whether it was there), `cas` takes
- * `[expected, new]` and returns whether it was set, `txn` takes a list of `["get", key]`, `["put", key, value]`, `["append", key, value]` and `["delete", key]` and returns a
- * list of as many results (`null` for a change). Keys that no transaction joins are judged apart.
+ * A map of keys: `get` returns the value or `null`, `put` sets it, `append` extends its text or list,
+ * `delete` removes it (and may return whether it was there), `cas` takes `[expected, new]` and returns
+ * whether it was set, `txn` takes a list of `["get", key]`, `["put", key, value]`, `["append", key, value]`
+ * and `["delete", key]` and returns a list of as many results (`null` for a change). Keys that no transaction
+ * joins are checked separately.
  */
 export function kvModel(options: CellOptions = {}): SequentialModel<KvState, KvOp> {
   const initial = canonicalValue(options.initial)

@@ -6,7 +6,7 @@ import { malformedOperation, memberOf, shown, unknownOperation } from './decodin
 
 export interface LockState {
   readonly isHeld: boolean
-  /** The newest token granted, or a bound below it when `isExact` is false; 0 at first. */
+  /** The latest fencing token (initially 0), or a lower bound if `isExact` is false. */
   readonly token: number
   /** False after a grant whose answer was lost: the token is then at least `token`. */
   readonly isExact: boolean

@@ -3,7 +3,7 @@ import { canonicalNull, type CanonicalValue, canonicalValue, hashText, mixHash }
 import { partitionByKey, type SequentialModel } from '../sequential-model.ts'
 import { malformedOperation, unknownOperation } from './decoding.ts'
 
-/** First in, first out. */
+/** The elements of the modelled queue, oldest first. */
 export type QueueState = readonly CanonicalValue[]
 
 export type QueueOp =

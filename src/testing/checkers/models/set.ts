@@ -23,8 +23,9 @@ const name = 'set'
 const operations = ['add', 'remove', 'contains', 'read']
 
 /**
- * One set for each key, empty at first: `add` and `remove` may return whether they changed it, `contains` returns whether the element is in it, `read`
- * returns all elements as a list in any order. A set of which the whole is never read is judged element by element.
+ * One set for each key, empty at first: `add` and `remove` may return whether they changed it, `contains`
+ * returns whether the element is in it, `read` returns all elements as a list in any order. A set of which
+ * the whole is never read is checked element by element.
  */
 export function setModel(): SequentialModel<SetState, SetOp> {
   return {

@@ -5,7 +5,7 @@ import type { SequentialModel } from '../sequential-model.ts'
 import { malformedOperation, shown, unknownOperation } from './decoding.ts'
 import { kvModel, type KvState } from './kv.ts'
 
-/** `seen` is absent when the outcome is unknown. */
+/** One step of a transaction. `seen` is the value that it read, and is absent if the outcome is unknown. */
 type Step =
   | { readonly verb: 'get'; readonly key: string; readonly seen?: CanonicalValue }
   | {

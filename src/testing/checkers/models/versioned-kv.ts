@@ -8,7 +8,7 @@ import { findRevisionFault } from './revision-order.ts'
 export interface VersionedState {
   /** `null` while the key does not exist. */
   readonly value: CanonicalValue
-  /** Revision of the newest change of the key, or a bound below it when `isExact` is false; 0 at first. */
+  /** The revision of the key's last change (initially 0), or a lower bound if `isExact` is false. */
   readonly revision: number
   /** False after a change whose answer was lost: its revision is then at least `revision`. */
   readonly isExact: boolean
@@ -18,23 +18,25 @@ export type VersionedOp =
   | {
       readonly type: 'get'
       readonly key: string
-      /** Undefined when the result is not known. */
+      /** The value that was read, or `undefined` if the result is unknown. */
       readonly value: CanonicalValue | undefined
-      /** Of the key's newest change; 0 when the key does not exist; undefined when the result does not tell. */
+      /**
+       * The revision of the key's last change: 0 if the key does not exist, or `undefined` if not reported.
+       */
       readonly modRevision: number | undefined
-      /** Revision of the whole store at which it was read, when the result tells. */
+      /** The store revision at which the key was read, if reported. */
       readonly storeRevision: number | undefined
     }
   | {
       readonly type: 'change'
       readonly key: string
-      /** `null` deletes. */
+      /** The value to write, or `null` to delete the key. */
       readonly value: CanonicalValue
-      /** Changes only a key whose newest change has this revision; 0: that does not exist. */
+      /** The `modRevision` that the key must have for the write to apply. 0 requires a missing key. */
       readonly expected: number | undefined
-      /** `true` and `false` as the result told; undefined when it is not known. */
+      /** Whether the write was applied, or `undefined` if that is unknown. */
       readonly applied: boolean | undefined
-      /** The revision it made; undefined when the result does not tell. */
+      /** The revision that the write created, if reported. */
       readonly revision: number | undefined
       readonly storeRevision: number | undefined
     }

@@ -2,8 +2,8 @@ import type { ByteString } from '../../../core/base/bytes.ts'
 import type { CompareOp } from '../../../core/contracts/store.ts'
 
 /**
- * What a differential run asks of a store: data, in terms that mean something wherever the command stands in a list, so that others can be left out before it. Keys are names
- * within the run.
+ * A random command of a differential test. It refers to revisions and leases relatively, so it stays valid
+ * when earlier commands are removed.
  */
 export type DrawnCommand = { readonly via: number } & (
   | {
@@ -31,15 +31,15 @@ export type DrawnCommand = { readonly via: number } & (
   | { readonly type: 'lapse'; readonly keys: readonly ByteString[] }
 )
 
-/** The newest revision at that moment, less so many; negative: to come. */
+/** The revision that is `back` revisions before the latest. Negative values refer to the future. */
 export type RevisionReference = { readonly back: number }
 
-/** The lease granted so many grants ago; `'unknown'`: one that was never granted. */
+/** The lease granted `ago` grants earlier, or `'unknown'` for one that was never granted. */
 export type LeaseReference = { readonly ago: number } | 'unknown'
 
 export interface DrawnKeys {
   readonly key: ByteString
-  /** `null`: to the end. */
+  /** The end of the key range, or `null` for no upper limit. */
   readonly end?: ByteString | null
 }
 

@@ -8,17 +8,17 @@ import { type Difference, play } from './play.ts'
 import { shrinkCommands } from './shrink-commands.ts'
 
 export interface DifferentialOptions {
-  /** Clients of one server, to whom the commands are given in turn, one after the other. Nobody else may write to it meanwhile. */
+  /** Connections to one server, used in rotation. Nothing else may write to it during the run. */
   readonly stores: readonly Store[]
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
-  /** Decides the commands. */
+  /** The seed from which the commands are generated. */
   readonly seed: number | string
   readonly commands: number
-  /** A new model each time. Default: the store model of the built-in engines. */
+  /** Creates a fresh reference model. Default: the store model of the built-in engines. */
   readonly model?: () => StoreModel
-  /** Leases that are left to run out, each of which takes its time. Default 1. */
+  /** How many leases to let expire. The test waits for each one. Default: 1. */
   readonly lapses?: number
-  /** Runs made to shorten the list of a failing one. Default 200. */
+  /** The maximum number of reruns spent on shrinking a failure. Default: 200. */
   readonly shrinkRunsMax?: number
 }
 
@@ -26,17 +26,16 @@ export interface DifferentialResult {
   readonly seed: number | string
   readonly commands: number
   readonly difference?: Difference & {
-    /** Fails too, and is as short as could be found. */
+    /** The shortest list of commands found that still fails. */
     readonly shortest: readonly DrawnCommand[]
-    /** Seed, commands and both answers, for people. */
+    /** A readable report with the seed, the commands and both results. */
     readonly text: string
   }
 }
 
 /**
- * The differential test: random transactions, reads of all kinds, compactions, leases and watches, given to an engine and to the pure store model; every reply, every event and the state at the
- * end must be the same. Revisions and leases are compared by what they stand for, so the engine may have a past. Past a difference the list of commands is
- * shortened as far as it still shows one.
+ * Runs the same random commands against an engine and the reference model, and compares every response, event
+ * and the final state. Shrinks the commands on a mismatch. The engine need not be empty.
  */
 export async function differentialRun(options: DifferentialOptions): Promise<DifferentialResult> {
   const { stores, world, seed, lapses = 1, shrinkRunsMax = 200 } = options

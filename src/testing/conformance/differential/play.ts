@@ -40,9 +40,9 @@ import {
 
 type Command<Type extends DrawnCommand['type']> = DrawnCommand & { readonly type: Type }
 
-/** Where the engine and the model part. */
+/** The first mismatch between the engine and the model. */
 export interface Difference {
-  /** Place in the list; its length for what is found at the end. */
+  /** The index of the mismatching command, or the number of commands if the final check failed. */
   readonly at: number
   readonly command?: DrawnCommand
   readonly expected: string
