@@ -48,6 +48,7 @@ export interface ComputeOptions extends ServiceOptions {
   readonly files?: () => FileService
 }
 
+/** Options for submitting a task. */
 export interface SubmitOptions extends TaskOptions {
   /**
    * An idempotency key. Submitting adds nothing while a task or result with this id exists. Default: a

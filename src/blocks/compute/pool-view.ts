@@ -18,6 +18,7 @@ import { instancesIn } from './scheduling/service-keeper.ts'
 import type { SchedulerSettings } from './scheduling/settings.ts'
 import { unknownTask } from './task-board.ts'
 
+/** The current state of a task. */
 export interface TaskStatus {
   /** The id of the task. */
   readonly id: string
@@ -36,20 +37,25 @@ export interface TaskStatus {
   readonly failure?: TaskFailure
 }
 
+/** A task's state, with an explanation of why it is waiting. */
 export interface TaskReport extends TaskStatus {
   /** A one-sentence explanation of the task's state. */
   readonly summary: string
+  /** What keeps each worker from running the task. */
   readonly obstacles: readonly Obstacle[]
 }
 
 export interface WorkerStatus extends WorkerRecord {
   readonly id: string
+  /** The number of tasks running on the worker. */
   readonly running: number
   /** The resources reserved by the worker's tasks. */
   readonly promised: Resources
+  /** The resources that the worker is running short of. */
   readonly alarms: readonly (ResourceName | 'event-loop' | 'heap')[]
 }
 
+/** A snapshot of the pool's workers, tenants, tasks, services and jobs. */
 export interface ComputeStatus {
   readonly settings: SchedulerSettings
   readonly workers: readonly WorkerStatus[]

@@ -111,6 +111,7 @@ export interface WorkerRecord {
   readonly measured: Measured
 }
 
+/** An autoscaling rule. `target` is the desired CPU share, queue length or metric value per instance. */
 export type Scaling =
   /** `target`: the share of its `cpu` that an instance should use. */
   | { readonly by: 'cpu'; readonly target: number }
@@ -130,6 +131,7 @@ export interface ServiceRecord {
   readonly cooldownMs: number
 }
 
+/** The progress of one stage of a map-reduce job. */
 export interface StageProgress {
   readonly name: 'map' | 'reduce'
   readonly tasks: number

@@ -8,6 +8,7 @@ import { boundedJson } from '../../core/messages/bounded-json.ts'
 import type { Scaling, ServiceRecord } from './records.ts'
 import { type Runnable, type TaskOptions, taskSpec } from './task-options.ts'
 
+/** Options for deploying a long-running service. */
 export interface DeployOptions extends Omit<TaskOptions, 'attempts' | 'timeout' | 'keepFor' | 'speculate'> {
   /** The input passed to each instance. */
   readonly input?: unknown

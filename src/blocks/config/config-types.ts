@@ -6,6 +6,7 @@ import type { JsonValue } from '../../core/base/json-value.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { MaybeStale } from '../../core/block/last-known.ts'
 
+/** Options for opening a live view of a configuration. */
 export interface OpenConfigOptions<Values> {
   /**
    * A Standard Schema, such as Zod's, that validates and types the merged values. Its defaults and
@@ -106,6 +107,7 @@ export interface ConfigReader<Values = Readonly<Record<string, JsonValue>>> {
   pull(): Promise<void>
   /** Stops watching, and removes this instance's version report. Safe to call more than once. */
   close(): Promise<void>
+  /** Calls `close()` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>
 }
 
@@ -116,6 +118,7 @@ export type ShownValue =
 
 export type ShownValues = Readonly<Record<string, ShownValue>>
 
+/** Who created a configuration version, when and why. */
 export interface VersionInfo {
   readonly version: number
   readonly cause: VersionCause

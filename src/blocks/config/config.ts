@@ -81,6 +81,7 @@ export const configRequirements: Requirements = {
   needs: ['linearizable', 'watch-resume'],
 }
 
+/** The default values of the configuration options. */
 export const configDefaults = { pullEvery: '1m', staleAfter: '10s', historyMax: 100 } as const
 
 export interface ConfigServiceOptions extends ServiceOptions {

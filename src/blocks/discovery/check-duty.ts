@@ -73,6 +73,7 @@ export class CheckDuty {
     await this.#running
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
   }

@@ -47,6 +47,7 @@ interface ActiveCheckOptions extends CheckSchedule {
   readonly removeAfter?: Duration
 }
 
+/** A health check that requests a URL. */
 export interface HttpCheck extends ActiveCheckOptions {
   /** The URL to request with GET, without credentials. Redirects are not followed. */
   readonly http: string
@@ -54,17 +55,20 @@ export interface HttpCheck extends ActiveCheckOptions {
   readonly expectStatus?: number | readonly [number, number]
 }
 
+/** A health check that opens a TCP connection. */
 export interface TcpCheck extends ActiveCheckOptions {
   /** The `host:port` that must accept a TCP connection. */
   readonly tcp: string
 }
 
+/** A health check that runs a program. */
 export interface ScriptCheck extends ActiveCheckOptions {
   /** Program and arguments, run without a shell: exit code 0 is healthy. Nodes of a cluster run such checks only where their operator has enabled it. */
   readonly script: readonly [string, ...string[]]
 }
 
 export type ActiveCheck = HttpCheck | TcpCheck | ScriptCheck
+/** A health check: a function, an HTTP request, a TCP connection or a script. */
 export type HealthCheck = FunctionCheck | ActiveCheck
 
 export interface CheckTiming {

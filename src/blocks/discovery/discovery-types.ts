@@ -64,6 +64,7 @@ export function isEligible(instance: ServiceInstance): boolean {
   return instance.state === 'up' && instance.health.state === 'healthy' && instance.weight > 0
 }
 
+/** Options for registering a service instance. */
 export interface RegisterOptions {
   /** The service name, 1 to 128 characters of `A-Z a-z 0-9 . _ -`. */
   readonly service: string
@@ -94,6 +95,7 @@ export interface RegisterOptions {
   readonly signal?: AbortSignal
 }
 
+/** The fields of a registration that `update()` can change. */
 export type InstanceUpdate = Partial<
   Pick<RegisterOptions, 'address' | 'zone' | 'version' | 'weight' | 'metadata'>
 >

@@ -39,6 +39,7 @@ const policies = {
  */
 export type BalancingPolicy = keyof typeof policies
 
+/** Options for client-side load balancing. */
 export interface BalancerOptions {
   /** The load-balancing algorithm. Default: `'power-of-two'`. */
   readonly policy?: BalancingPolicy
@@ -70,6 +71,7 @@ export interface BalancerOptions {
  * failures.
  */
 export interface Picked {
+  /** The instance to send the call to. */
   readonly instance: ServiceInstance
   /** Reports that the call succeeded. Only the first `done()` or `failed()` counts. */
   done(): void
@@ -168,6 +170,7 @@ export class ServiceBalancer {
     this.#liveSet.close()
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.close()
   }

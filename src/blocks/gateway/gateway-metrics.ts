@@ -6,6 +6,7 @@ import { Histogram } from '../../core/metrics/histogram.ts'
 
 /** A gateway's counters since it started, and its current gauges, as plain JSON. */
 export interface GatewayMetrics {
+  /** The number of requests received. */
   readonly requests: number
   /** The number of requests that matched no rule. */
   readonly unrouted: number
@@ -15,6 +16,7 @@ export interface GatewayMetrics {
   readonly refusals: Readonly<Partial<Record<ErrorCode, number>>>
   /** Failed attempts, by kind. */
   readonly failures: Readonly<Record<AttemptFailure['kind'], number>>
+  /** The number of retries. */
   readonly retries: number
   /** Retries and hedges that would have been safe and that the budget did not allow. */
   readonly retriesDenied: number
@@ -26,12 +28,17 @@ export interface GatewayMetrics {
   readonly broken: number
   /** The number of requests whose client disconnected before the response was complete. */
   readonly abandoned: number
+  /** How many times an instance was ejected. */
   readonly ejections: number
   /** Sessions that were moved to another instance, by cause. */
   readonly moves: Readonly<Record<MoveCause, number>>
+  /** The total number of WebSockets opened. */
   readonly tunnelsOpened: number
+  /** The number of requests in flight. */
   readonly requestsOpen: number
+  /** The number of open WebSockets. */
   readonly tunnelsOpen: number
+  /** The number of sticky sessions tracked. */
   readonly sessions: number
   readonly replyTimes: ReplyTimes
 }

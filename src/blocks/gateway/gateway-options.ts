@@ -123,6 +123,7 @@ export interface RoutingOptions {
   readonly routeHeaders?: 'none' | 'node' | 'route'
 }
 
+/** The default values of the gateway's routing options. */
 export const gatewayDefaults = {
   balancer: 'consistent-hash',
   userHeader: 'x-user-id',

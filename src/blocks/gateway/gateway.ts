@@ -49,6 +49,7 @@ export interface RuleSource {
   subscribe(listener: (state: { readonly values: { readonly routes?: unknown } }) => void): () => void
 }
 
+/** Options of a gateway for a single service. */
 export interface GatewayOptions extends RoutingOptions {
   /**
    * The service to route to, by its name in discovery. Its instances must serve plain HTTP at `host:port`.
@@ -130,12 +131,17 @@ export interface Gateway extends AsyncDisposable {
  * the client.
  */
 export interface WhyQuestion {
+  /** The client's user id. */
   readonly userId?: string
+  /** The client's device id. */
   readonly deviceId?: string
+  /** The client's IP address. */
   readonly address?: string
+  /** Whether the request is a WebSocket upgrade. */
   readonly isUpgrade?: boolean
   /** The HTTP method. Default: `'GET'`. */
   readonly method?: string
+  /** The request's host name. */
   readonly host?: string
   /** The request path. Default: `'/'`. */
   readonly path?: string

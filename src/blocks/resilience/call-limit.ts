@@ -1,6 +1,7 @@
 import type { World } from '../../core/contracts/world.ts'
 import type { PolicyLimit } from './rate-limit.ts'
 
+/** A rate limiter's decision about one call. */
 export interface Allowance {
   /** Milliseconds to wait before trying again, or 0 if the call is allowed. */
   readonly waitMs: number

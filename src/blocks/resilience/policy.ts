@@ -12,6 +12,7 @@ import {
 } from './policy-call.ts'
 import { parseRules, type PolicyRules, type Sharing } from './policy-rules.ts'
 
+/** Decides which results a policy treats as failures. */
 export interface PolicyOptions {
   /**
    * Decides whether an error counts as a failure of the dependency. Default: all but caller errors, such as
@@ -22,6 +23,7 @@ export interface PolicyOptions {
   readonly isBadAnswer?: (answer: unknown) => boolean
 }
 
+/** Options for one call under a policy. */
 export interface RunOptions<T> {
   /**
    * Marks the call as non-idempotent. It is never hedged, and is retried only after errors with
@@ -39,10 +41,12 @@ export interface RunOptions<T> {
 /** The policy's current state and its counters since creation, as plain JSON. */
 export interface PolicyView {
   readonly name: string
+  /** The state of the circuit breaker. */
   readonly state: BreakerState
   readonly calls: number
   readonly failures: number
   readonly timeouts: number
+  /** The number of retries. */
   readonly retries: number
   readonly hedges: number
   readonly fallbacks: number

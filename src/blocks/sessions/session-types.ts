@@ -41,6 +41,7 @@ export interface Session<State = unknown> {
   end(): void
 }
 
+/** The handlers and limits for sessions with one name. */
 export interface SessionsOptions<State> {
   /** Returns the initial state of a new session. */
   readonly state: (user: string | undefined) => State

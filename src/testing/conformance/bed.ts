@@ -48,6 +48,7 @@ export interface ConformanceOptions {
    * client's.
    */
   readonly capabilities: StoreCapabilities
+  /** The optional features that the test fixture supports. */
   readonly abilities?: readonly ConformanceAbility[]
 }
 

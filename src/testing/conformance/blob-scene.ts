@@ -31,6 +31,7 @@ export interface BlobConformanceOptions {
    * client's.
    */
   readonly capabilities: BlobCapabilities
+  /** The optional features that the test fixture supports. */
   readonly abilities?: readonly BlobAbility[]
 }
 

@@ -41,6 +41,7 @@ export interface LogConformanceOptions {
    * client's.
    */
   readonly capabilities: LogCapabilities
+  /** The optional features that the test fixture supports. */
   readonly abilities?: readonly LogAbility[]
 }
 

@@ -62,6 +62,7 @@ export class HistoryRecorder {
     return pairOperations(this.#events)
   }
 
+  /** Records the start of a call. Use the returned handle to record its outcome. */
   call(process: string, op: string, args: CallArguments = {}): RecordedCall {
     if (this.#calls >= this.#callsMax) {
       throw refusal('overloaded', `the history has reached its limit of ${this.#calls} calls; raise callsMax`)

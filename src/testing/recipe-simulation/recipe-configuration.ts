@@ -10,6 +10,7 @@ export type RecipeEngine = 'local' | 'cluster'
 export interface RecipeSimulationOptions {
   readonly recipe: RecipeName
   readonly engine: RecipeEngine
+  /** The seed that determines all randomness in the run. */
   readonly seed: number
   /** The allowed fault classes. The seed decides which occur, and how often. */
   readonly faults: readonly FaultClass[]

@@ -16,6 +16,7 @@ export interface ServerSetUps {
   readonly postgres?: 'durable' | 'lossy'
 }
 
+/** Options for `simulate`. */
 export interface SimulateOptions {
   /**
    * The number of seeds to run, starting at 1, or a list of seeds. `ALTHING_SEEDS` and `ALTHING_SEED`

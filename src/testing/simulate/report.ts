@@ -20,6 +20,7 @@ export interface Finding {
 /** Thrown by `simulate` when a seed fails. Its message lists the faults, and says how to replay them. */
 export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure'
+  /** The seed that failed. */
   readonly seed: number
   /** Set `ALTHING_SEED` to this value to replay the failure. */
   readonly replay: string

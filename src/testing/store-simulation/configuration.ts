@@ -9,6 +9,7 @@ import type { PartitionOptions } from '../../cluster/storage/storage.ts'
 type ClusterSize = 3 | 4 | 5 | 7
 
 export interface StoreSimulationOptions {
+  /** The seed that determines all randomness in the run. */
   readonly seed: number
   /** The allowed fault classes. The seed decides which occur, and how often. */
   readonly faults: readonly FaultClass[]

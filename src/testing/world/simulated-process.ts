@@ -136,6 +136,7 @@ export class SimulatedProcess {
     this.#end(incarnation, kind, { reason: 'crashed', timeMs: this.#simulation.nowMs })
   }
 
+  /** Crashes the process, and starts it again on the same disk. */
   restart(kind: CrashKind = 'power'): void {
     this.crash(kind)
     this.start()

@@ -58,6 +58,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
     }
   }
 
+  /** Yields the key-value pairs one at a time, in key order. */
   async *[Symbol.asyncIterator](): AsyncGenerator<[K, Value]> {
     for await (const batch of this.batches()) yield* batch
   }
@@ -84,6 +85,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
     await this.#run.close()
   }
 
+  /** Calls `close()` at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
   }

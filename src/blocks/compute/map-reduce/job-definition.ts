@@ -1,6 +1,7 @@
 /** A map-reduce key. Numbers sort before strings, and strings sort by UTF-16 code unit. */
 export type Key = string | number
 
+/** The third argument of a job's `map` function. */
 export interface MapContext<Params = unknown> {
   /** The `params` option that was passed to `mapReduce`. */
   readonly params: Params

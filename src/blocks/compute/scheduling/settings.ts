@@ -8,6 +8,7 @@ import { checkedName } from '../../../core/block/names.ts'
 export const policies = ['fair', 'capacity', 'fifo'] as const
 export const placements = ['spread', 'pack'] as const
 
+/** How much of the pool one tenant may use. */
 export interface TenantRules {
   /** With policy `fair`: a tenant of weight 2 gets twice the share. Default 1. */
   readonly weight?: number

@@ -28,6 +28,7 @@ import { checkedLabels } from '../task-options.ts'
 import { Attempt, type AttemptParts } from './attempt.ts'
 import { graceMs, type Machine, type MachineOptions } from './machine.ts'
 
+/** Options for joining the pool as a worker. */
 export interface ComputeWorkerOptions extends MachineOptions {
   /** The worker's name. Default: the host name. */
   readonly name?: string

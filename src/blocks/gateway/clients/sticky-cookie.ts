@@ -5,6 +5,7 @@ import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import { secretBytesMin } from '../../../core/contracts/secret-text.ts'
 import { cookieNamed } from '../header-fields.ts'
 
+/** Configures the signed cookie that keeps a client on one instance. */
 export interface StickyCookieOptions {
   /** 1 to 4 secrets of at least 16 bytes, the same in all gateways. The first signs; cookies signed with any are accepted, so put a new one first and remove the old one a `sessionIdle` later. */
   readonly secrets: readonly string[]

@@ -8,6 +8,7 @@ import { secretBytesMin } from '../../../core/contracts/secret-text.ts'
 import { identityLengthMax } from './client-identity.ts'
 import { cookieNamed } from '../header-fields.ts'
 
+/** Configures how the gateway verifies JWTs to identify users. */
 export interface TokenOptions {
   /** The content of a key file: a JWK set (JSON), or one public key (PEM). For tokens signed with RS256 or ES256. */
   readonly keys?: string

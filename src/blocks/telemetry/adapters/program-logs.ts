@@ -22,6 +22,7 @@ export class ProgramLogs implements ProgramLog {
     this.#logger = new CollectedLogger(options.world, this.#origin, (line) => this.#outgoing.add([line]))
   }
 
+  /** Writes a log line with optional structured fields. */
   log(level: LogLevel, message: string, fields?: Readonly<Record<string, unknown>>): void {
     this.#logger.log(level, message, fields)
   }

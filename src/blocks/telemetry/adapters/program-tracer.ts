@@ -12,6 +12,7 @@ import { backEndOf } from './otlp-receiver.ts'
 import { ProgramFigures } from './program-figures.ts'
 import { SpanSink } from './span-sink.ts'
 
+/** Configures tracing. Pass it to `open()` as `traces`. */
 export interface TraceOptions {
   /** Name of this program in its traces. Default: `$OTEL_SERVICE_NAME`, else the name of its main file. */
   readonly service?: string

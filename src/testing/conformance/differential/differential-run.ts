@@ -13,6 +13,7 @@ export interface DifferentialOptions {
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   /** The seed from which the commands are generated. */
   readonly seed: number | string
+  /** The number of random commands to run. */
   readonly commands: number
   /** Creates a fresh reference model. Default: the store model of the built-in engines. */
   readonly model?: () => StoreModel
