@@ -170,9 +170,14 @@ class Call<T> {
     // One caller's short deadline must not cost all others their connection.
     const isHasty = (): boolean =>
       remainingMs < (connection.framesReceived > framesReceived ? attemptTimeoutMs : silenceMsMin)
+    const waitMs = Math.min(attemptTimeoutMs, remainingMs)
+    let isFirstWait = true
     const unanswered = (): void => {
+      // After a pause of this process, timers fire before the answer is read.
+      const wasPaused = isFirstWait && this.#world.clock.monotonicMs() - sentMs > waitMs + attemptTimeoutMs
+      isFirstWait = false
       // Reconnecting would send every call in flight to a busy node again.
-      if (connection.isBusy || isHasty()) {
+      if (connection.isBusy || isHasty() || wasPaused) {
         this.#timer = this.#world.timers.after(attemptTimeoutMs, unanswered)
         return
       }
@@ -184,7 +189,7 @@ class Call<T> {
         new AlthingError('timeout', `${connection.address} does not answer`, { outcome: 'unknown' }),
       )
     }
-    this.#timer = this.#world.timers.after(Math.min(attemptTimeoutMs, remainingMs), unanswered)
+    this.#timer = this.#world.timers.after(waitMs, unanswered)
     id = connection.request(
       method,
       remainingMs,

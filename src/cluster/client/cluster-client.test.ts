@@ -76,6 +76,27 @@ describe('a call', () => {
     })
   })
 
+  test('keeps its connection when a pause of its own process delays the answers', async () => {
+    await withScriptedNodes(1, async (world, [node], simulation) => {
+      if (node === undefined) return
+      node.answer = commandAnswers()
+      const store = open(world, 1)
+      await write(store)
+      node.answer = () => undefined
+      const reads = [4_000, 5_000].map((timeoutMs) => store.range({ key: 'k' }, { timeoutMs }))
+      const client = simulation.processes.find(({ name }) => name === 'client')
+      simulation.process('operator', async ({ timers }) => {
+        client?.pause()
+        timers.after(10_000, () => client?.resume())
+      })
+      const timedOut = { reason: { code: 'timeout' } }
+      expect(await Promise.allSettled(reads)).toMatchObject([timedOut, timedOut])
+      await new Promise<void>((resolve) => world.timers.after(100, resolve))
+      expect(node.open.size).toBe(1)
+      await store.close()
+    })
+  })
+
   test('passes over an endpoint that swallows everything', async () => {
     await withScriptedNodes(3, async (world, nodes, simulation) => {
       for (const node of nodes) node.answer = commandAnswers()
