@@ -16,7 +16,7 @@ import { quorumOf } from '../node/cluster-protocol.ts'
  */
 export interface GroupDescriptor {
   readonly id: GroupId
-  /** Unique among the groups that exist. */
+  /** The group's name, which is unique within the cluster. */
   readonly name: string
   /** The name of the group's data model. Default: a key-value store. */
   readonly model?: string

@@ -197,10 +197,7 @@ export class ClusterNode {
     return this.#duties?.doors.of(member) ?? []
   }
 
-  /**
-   * Checks that all members support this peer protocol version. Throws `incompatible-peer` if one is older,
-   * or `unavailable` if one was never seen.
-   */
+  /** Throws `incompatible-peer` if any member is older than this peer protocol version, or was never seen. */
   assertAllSpeak(version: number): void {
     try {
       this.#duties?.membership.assertAllSpeak(version)

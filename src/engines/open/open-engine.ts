@@ -26,8 +26,8 @@ import type { EngineAdapters } from '../engine-adapters.ts'
 /** Options for connecting to the engine that a URL selects. */
 export interface EngineOptions extends ClientSecurity {
   /**
-   * The clock, network and disk to run on, real or simulated. A custom world has its own TLS settings, which
-   * replace `secret` and `tls`. Default: this machine.
+   * The clock, network and disk to run on, real or simulated. A custom world has its own TLS settings, so
+   * with `althing://` do not also set `secret` or `tls`. Default: this machine.
    */
   readonly world?: World
   /**

@@ -158,7 +158,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
       case 'compact':
         return { ok: true, type: 'compact', compactRevision: await this.#compact(mutation.revision, options) }
       case 'closeSession':
-        throw new AlthingError('internal', 'this engine has no sessions')
+        throw new AlthingError('internal', 'this engine does not support client session commands')
     }
   }
 

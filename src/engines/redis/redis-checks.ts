@@ -18,7 +18,7 @@ export const plugin: CheckServer = async (url, world) => {
     warn('caches, rate limits and web sessions use the slower store format', `upgrade and ${restart}`)
   else if (mode === 'cluster' && store.plainKeys.partitions === 1)
     warn(
-      'all keys are in one slot',
+      'all keys are in one Redis Cluster slot, so one node serves them all',
       'grant the Cluster permissions of docs/engines/redis.md, and use a new prefix',
     )
   return [
