@@ -93,27 +93,15 @@ export const upkeepMetrics = (): MetricTable<OperationsStatus> => ({
     ({ store }) => store.historyBytes,
   ],
   store_quota_bytes: ['Quota of the default store', ({ store }) => store.quotaBytes],
-  groups_crowded: [
-    'Groups on this node, besides the default store, that are full or nearly full',
-    ({ crowded }) => crowded.length,
-  ],
-  groups_leaderless: [
-    'Groups on this node, besides the default store, that have no leader',
-    ({ leaderless }) => leaderless.length,
-  ],
+  groups_crowded: ['Full or nearly full named groups on this node', ({ crowded }) => crowded.length],
+  groups_leaderless: ['Named groups on this node without a leader', ({ leaderless }) => leaderless.length],
   leader_stable_seconds: [
     'Time since the leader last changed or was lost',
     ({ leadership }) => seconds(leadership.forMs),
   ],
   disk_free_bytes: ['Free space on the disk of the data folder', ({ disk }) => disk.freeBytes],
-  disk_low: [
-    '1 if the disk is almost full, so that writes that need space are rejected',
-    ({ disk }) => disk.isLow,
-  ],
-  watchers_set_aside: [
-    'Watches that are paused because their clients read too slowly',
-    ({ watchers }) => watchers.setAside,
-  ],
+  disk_low: ['1 if the disk is almost full', ({ disk }) => disk.isLow],
+  watchers_set_aside: ['Watches paused for slow clients', ({ watchers }) => watchers.setAside],
   may_lead: ['1 if the node can become leader', ({ isEligible }) => isEligible],
   draining: ['1 if the node is draining', ({ hindrances }) => hindrances.includes('draining')],
   access_enabled: ['1 if access control is enabled', ({ access }) => access.isEnabled],
