@@ -1,8 +1,8 @@
-// `npm run bench -- <area> [options]`: builds when needed, finds or installs the peers, then measures. See `bench/` and `npm run bench -- --help`.
+// `npm run bench -- <area> [options]`: builds when needed, measures, and names the peers that are missing. See `bench/` and `npm run bench -- --help`.
 import { provideNativeErasure } from './native-erasure.mjs'
 import { prepareOrExit } from './prepare.mjs'
 import { show } from './run.mjs'
-import { flink, proxies, programs, provide } from './servers.mjs'
+import { flink, missingOf, missingText, programs, proxies } from './servers.mjs'
 
 const forBenchmarks = ['etcd', 'postgres', 'redis-server', 'h2load', 'nats-server']
 const isOfFiles = process.argv.includes('files')
@@ -12,12 +12,12 @@ const isNexmark = process.argv.includes('nexmark')
 if (isNexmark) forBenchmarks.push('mvn', 'javac')
 
 await prepareOrExit()
-const missing = await provide([
+const missing = missingOf([
   ...programs.filter(({ command }) => forBenchmarks.includes(command)),
   ...proxies,
   ...(isNexmark ? [flink] : []),
 ])
 if (isOfFiles || process.argv.includes('erasure')) await provideNativeErasure()
 const code = await show(process.execPath, ['dist/bench/main.js', ...process.argv.slice(2)])
-for (const each of missing) process.stderr.write(`Not tested: ${each.for}: ${each.command} is not on PATH\n`)
+if (missing.length > 0) process.stderr.write(`${missingText(missing)}\n`)
 process.exit(code)

@@ -1,9 +1,14 @@
 // `npm run headline -- <name>`: builds when needed, then measures what a block is known for, beside its rivals. See `bench/headline/`.
+import { ltsNode } from './lts-node.mjs'
 import { prepareOrExit } from './prepare.mjs'
 import { show } from './run.mjs'
-import { programs, provide, proxies } from './servers.mjs'
+import { missingOf, missingText, programs, proxies } from './servers.mjs'
 
 const rivals = {
+  queue: ['redis-server', 'postgres'],
+  workflows: ['postgres'],
+  'shared-cache': ['redis-server'],
+  gateway: ['wrk', 'nginx'],
   store: ['etcd', 'h2load'],
   partition: ['etcd'],
   traffic: ['nginx', 'haproxy'],
@@ -11,16 +16,18 @@ const rivals = {
   actors: ['redis-server'],
 }
 
-function rivalsOf(args) {
+function namesOf(args) {
   if (args.includes('--help') || args.includes('--pages')) return []
-  if (args.includes('--overhead')) return ['wrk']
   const name = args.find((each) => each !== '--write' && each !== '--json')
-  return name === undefined || name.startsWith('-') ? Object.values(rivals).flat() : (rivals[name] ?? [])
+  return name === undefined || name.startsWith('-') ? Object.keys(rivals) : [name]
 }
 
 await prepareOrExit()
-const wanted = rivalsOf(process.argv.slice(2))
-const missing = await provide([...programs, ...proxies].filter(({ command }) => wanted.includes(command)))
-for (const { command, debianPackage } of missing)
-  process.stderr.write(`${command} is not on PATH (Debian package ${debianPackage})\n`)
+const names = namesOf(process.argv.slice(2))
+const wanted = process.argv.includes('--overhead') ? ['wrk'] : names.flatMap((name) => rivals[name] ?? [])
+const missing = missingOf([...programs, ...proxies].filter(({ command }) => wanted.includes(command)))
+if (missing.length > 0) process.stderr.write(`${missingText(missing)}\n`)
+// pg-boss needs Node.js 22 or later.
+if (names.includes('queue') && Number.parseInt(process.versions.node, 10) < 22)
+  process.env.ALTHING_BENCH_NODE ??= (await ltsNode()) ?? process.execPath
 process.exit(await show(process.execPath, ['dist/bench/headline/main.js', ...process.argv.slice(2)]))

@@ -1,7 +1,7 @@
 // `npm run kazoo [-- test_lock.py -k NAME]`: runs the tests that come with Debian's kazoo against three nodes. Arguments go to pytest.
 import { prepareOrExit } from './prepare.mjs'
 import { line, show } from './run.mjs'
-import { provide } from './servers.mjs'
+import { missingOf } from './servers.mjs'
 import { inTree } from './tree.mjs'
 
 const modules = '/usr/lib/python3/dist-packages'
@@ -11,7 +11,7 @@ const packages = [...needed, ['objgraph', 'objgraph.py'], ['pure-sasl', 'puresas
   file: `${modules}/${file}`,
 }))
 
-const missing = await provide(packages)
+const missing = missingOf(packages)
 if (missing.length > 0) {
   line(`Install these Debian packages first: ${missing.map((each) => each.debianPackage).join(' ')}`)
   process.exit(1)

@@ -90,6 +90,9 @@ export const flink = {
   for: 'Apache Flink, beside stream jobs in benchmarks',
 }
 
+/** What each flag of `npm run servers` adds. */
+export const extras = { '--long': longPrograms, '--bench': proxies, '--flink': [flink] }
+
 function isOnPath(command) {
   return (process.env.PATH ?? '').split(path.delimiter).some((folder) => {
     try {
@@ -122,7 +125,8 @@ export function missingText(missing) {
       each.debianPackage ?? (each.pom ? `list ${each.pom}` : `${each.condaPackage} of conda-forge`)
     return `${each.command} is missing (package ${source}). It is needed for ${each.for}.`
   })
-  const command = `npm run servers${missing.some((each) => longPrograms.includes(each)) ? ' -- --long' : ''}`
+  const flags = Object.keys(extras).filter((flag) => missing.some((each) => extras[flag].includes(each)))
+  const command = `npm run servers${flags.length > 0 ? ` -- ${flags.join(' ')}` : ''}`
   return [...lines, `\`${command}\` installs them, as root on Debian with micromamba on PATH.`].join('\n')
 }
 

@@ -16,8 +16,8 @@ export function openCounters({ actors }: Althing) {
   })
 }
 
-/** On `file` the callers are in the host. On `cluster` they have a client of their own, and reach the host over TCP. */
-export async function startOurCounters(name: 'file' | 'cluster'): Promise<CounterSide> {
+/** On `file` the callers are in the host. Elsewhere they have a client of their own, and reach the host over TCP. */
+export async function startOurCounters(name: 'file' | 'cluster' | 'redis'): Promise<CounterSide> {
   const engine = await engineTable[name].start()
   const hosting = await open(engine.url)
   const calling = name === 'file' ? hosting : await open(engine.url)

@@ -58,6 +58,17 @@ export async function benchRedis(options: BenchOptions, print: (text: string) =>
   return resultOfFigures(options, figures, { ours: 'althing.caches and shared limits', peer }, print)
 }
 
+/** Fills both caches. Each call then reads the next key. */
+export async function openCacheReads(url: string) {
+  const { writes, reads, close } = await connect(url)
+  for (const write of writes) await callEachKey(write)
+  return {
+    ours: inTurn(reads[0]),
+    peer: inTurn(reads[1]),
+    [Symbol.asyncDispose]: async () => void (await close()),
+  }
+}
+
 async function connect(url: string) {
   const [althing, redis] = [await open(url), new Redis(url)]
   const connection = { host: redis.options.host, port: redis.options.port }
@@ -81,12 +92,14 @@ async function connect(url: string) {
     (key) => cache.set(key, of),
     (key) => redis.set(`users:${key}`, JSON.stringify(of), 'PX', 3_600_000),
   ]
+  const writes: [Call, Call] = [(key) => cache.set(key, value), (key) => bento.set({ key, value })]
+  const reads: [Call, Call] = [
+    async (key) => must(await cache.get(key)),
+    async (key) => must(await bento.get({ key })),
+  ]
   const rates: Record<string, [ours: Call, peer: Call, keys?: number]> = {
-    'cache writes': [(key) => cache.set(key, value), (key) => bento.set({ key, value })],
-    'first-level misses': [
-      async (key) => must(await cache.get(key)),
-      async (key) => must(await bento.get({ key })),
-    ],
+    'cache writes': writes,
+    'first-level misses': reads,
     'loads of new keys': [
       (key) => cache.getOrLoad(key, () => value),
       (key) => bento.getOrSet({ key, factory: () => value }),
@@ -103,6 +116,8 @@ async function connect(url: string) {
   }
   return {
     redis,
+    writes,
+    reads,
     rates,
     sizes,
     close: () => Promise.all([althing.close(), bento.disconnectAll(), redis.quit()]),

@@ -10,10 +10,10 @@ import type { BenchOptions } from '../options.ts'
 import type { AreaResult } from '../report.ts'
 import { spreadOf } from '../statistics.ts'
 import { inTurn } from '../workflows/in-turn.ts'
+import { openThreeSteps } from '../workflows/three-steps.ts'
 
 type Print = (text: string) => void
 
-const stepNames = ['reserve', 'charge', 'ship']
 const idleSeconds = 10
 
 async function onPostgres<T>(use: (url: string) => Promise<T>): Promise<T> {
@@ -27,23 +27,14 @@ async function onPostgres<T>(use: (url: string) => Promise<T>): Promise<T> {
   }
 }
 
-/** DBOS runs a workflow in its caller, without a queue: its fastest way. Both sides sync every commit. */
+/** Both sides sync every commit. */
 async function besideDbos(
-  { transactions }: Althing,
+  althing: Althing,
   url: string,
   { seconds, rounds }: BenchOptions,
 ): Promise<Figure[]> {
-  const { DBOS } = await import('@dbos-inc/dbos-sdk')
-  const workflow = async (): Promise<void> => {
-    for (const name of stepNames) await DBOS.runStep(async () => 1, { name })
-  }
-  const peer = DBOS.registerWorkflow(workflow, { name: 'order' })
-  DBOS.setConfig({ name: 'bench', systemDatabaseUrl: url, systemDatabasePoolSize: 20, logLevel: 'error' })
-  await DBOS.launch()
-  const order = transactions.saga('order', async (saga) => {
-    for (const name of stepNames) await saga.step(name, () => 1)
-  })
-  const ours = () => order.run(null)
+  await using workflows = await openThreeSteps(althing, url)
+  const { ours, peer } = workflows
   const figures: Figure[] = []
   for (const [callers, must] of [
     [1, 1],
@@ -62,7 +53,6 @@ async function besideDbos(
       { name: '... p99', unit: 'ms', better: 'less', ...sides('p99Ms') },
     )
   }
-  await DBOS.shutdown()
   return figures
 }
 

@@ -34,7 +34,10 @@ export async function startProxies(upstreams: readonly string[]): Promise<readon
   }
 }
 
-async function startNodeProxy(name: NodeProxyName, upstreams: readonly string[]): Promise<RunningProxy> {
+export async function startNodeProxy(
+  name: NodeProxyName,
+  upstreams: readonly string[],
+): Promise<RunningProxy> {
   const program = new BenchProcess<{ start: ProxyCalls['start'] }>(
     new URL('./proxy-process.js', import.meta.url),
   )

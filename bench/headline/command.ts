@@ -20,7 +20,7 @@ function lineOf(name: HeadlineName): string {
   return `  ${name.padEnd(12)}${String(minutes).padStart(4)} min  ${options ?? ''}`.trimEnd()
 }
 
-export const usage = `Usage: npm run headline [-- --skip NAME[,NAME]]
+export const usage = `Usage: npm run headline [-- [--table] [--skip NAME[,NAME]]]
        npm run headline -- NAME [--write] [its options]
 
 Measures what a block is known for, side by side with its rivals. Without a name, it runs all of these in turn, and writes
@@ -29,6 +29,7 @@ the README's table and docs/headlines.md after each:
 ${headlineNames.map(lineOf).join('\n')}
 
   --write  with a name: renew this headline's figures in the README and docs/headlines.md
+  --table  without a name: run only those of the README's table
   --skip   without a name: leave these out, and keep their figures
   --pages  run nothing: write the pages again from bench/headline/figures.json
   --json   print one JSON object after each headline
@@ -53,12 +54,13 @@ function allSteps(args: readonly string[]): Step[] {
   const flag = { type: 'boolean' } as const
   const { values } = parseArgs({
     args: [...args],
-    options: { skip: { type: 'string', multiple: true }, pages: flag, json: flag, write: flag },
+    options: { skip: { type: 'string', multiple: true }, table: flag, pages: flag, json: flag, write: flag },
   })
   const skipped = new Set(values.skip?.flatMap((names) => names.split(',')).map(nameOf))
   if (values.pages === true) return []
   return headlineNames
     .filter((name) => !skipped.has(name))
+    .filter((name) => values.table !== true || headlines[name].featured !== undefined)
     .map((name) => {
       const { minutes, argsInAll = [] }: Headline = headlines[name]
       return { name, args: argsInAll, limitMs: (2 * minutes + 5) * 60_000 }

@@ -29,8 +29,6 @@ export interface Comparison {
   readonly summary: string
   /** The columns beside Althing's. */
   readonly rivals: readonly string[]
-  /** The README's figure, against the strongest rival. */
-  readonly featured?: { readonly ours: string; readonly theirs: string; readonly rival: Text }
   readonly rows: readonly Row[]
   /** Paragraphs. */
   readonly method: readonly string[]
@@ -38,10 +36,20 @@ export interface Comparison {
   readonly json?: Readonly<Record<string, unknown>>
 }
 
+/** A row of the README's table. */
+export interface Featured {
+  readonly what: Text
+  readonly rival: Text
+  /** Makes the rival's rate a goal. */
+  readonly mustMatchRival?: true
+}
+
 export interface Headline {
   readonly title: Text
-  /** The name of its figure in the README, if it has one. */
-  readonly featured?: Text
+  /** Its rows in the README's table. */
+  readonly featured?: readonly Featured[]
+  /** A sentence below that table, from the saved rows. */
+  readonly highlight?: (comparison: Comparison) => Text
   /** A conclusion that the page draws from the saved rows. */
   readonly remark?: (comparison: Comparison) => string
   /** About how long it takes in a run of all headlines. */

@@ -1,24 +1,32 @@
 import { actorsHeadline } from './actors/actors-headline.ts'
 import { agoraHeadline } from './agora/agora-headline.ts'
 import { cacheHeadline } from './cache/cache-headline.ts'
+import { sharedCacheHeadline } from './cache/shared-cache-headline.ts'
+import { gatewayHeadline } from './gateway/gateway-headline.ts'
 import type { Headline } from './headline.ts'
 import { mapReduceHeadline } from './map-reduce/map-reduce-headline.ts'
 import { partitionHeadline } from './partition/partition-headline.ts'
+import { queueHeadline } from './queue/queue-headline.ts'
 import { resilienceHeadline } from './resilience/resilience-headline.ts'
 import { ringHeadline } from './ring/ring-headline.ts'
 import { schedulerHeadline } from './scheduler/scheduler-headline.ts'
 import { storeHeadline } from './store/store-headline.ts'
 import { tracingHeadline } from './tracing/tracing-headline.ts'
 import { trafficHeadline } from './traffic/traffic-headline.ts'
+import { workflowsHeadline } from './workflows/workflows-headline.ts'
 
 /** In the order in which they run and are shown. */
 export const headlines = {
+  queue: queueHeadline,
+  workflows: workflowsHeadline,
+  actors: actorsHeadline,
   store: storeHeadline,
+  'shared-cache': sharedCacheHeadline,
+  gateway: gatewayHeadline,
   partition: partitionHeadline,
   traffic: trafficHeadline,
   cache: cacheHeadline,
   scheduler: schedulerHeadline,
-  actors: actorsHeadline,
   'map-reduce': mapReduceHeadline,
   ring: ringHeadline,
   resilience: resilienceHeadline,

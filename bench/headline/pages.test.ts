@@ -9,7 +9,10 @@ import { pagesOf, readFigures, save } from './pages.ts'
 import { readmeTable } from './readme-table.ts'
 
 const titles = {
-  locks: { title: { en: 'Fair locks', zh: '公平锁' }, featured: { en: 'wait', zh: '等待' } },
+  locks: {
+    title: { en: 'Fair locks', zh: '公平锁' },
+    featured: [{ what: { en: 'wait', zh: '等待' }, rival: { en: 'spinning', zh: '自旋' } }],
+  },
   queues: { title: { en: 'Queues', zh: '队列' } },
 }
 
@@ -20,9 +23,9 @@ const run: Run = {
   args: ['--seconds', '5'],
   summary: 'five seconds',
   rivals: ['spinning'],
-  featured: { ours: '1 s', theirs: '9 s', rival: { en: 'spinning', zh: '自旋' } },
   rows: [
-    { what: 'wait', rivals: ['9 s'], ours: '1 s', goal: { text: '≤ 2 s', isMet: true } },
+    { what: 'wait, 64 callers', rivals: ['7 s'], ours: '3 s' },
+    { what: 'wait, 1 caller', rivals: ['9 s'], ours: '1 s', goal: { text: '≤ 2 s', isMet: true } },
     { what: '  of', rivals: ['10'], ours: '11' },
     { what: 'lost', rivals: ['3'], ours: '0', goal: { text: '0', isMet: true } },
     { what: 'late', rivals: ['4'], ours: '2', goal: { text: '0', isMet: false } },
@@ -42,26 +45,26 @@ function checkout(readme = `before\n${markers}\nafter\n`) {
 
 test('the table has the featured figures, the machine, and every headline that misses a goal', () => {
   expect(
-    readmeTable(titles, { locks: { run: { ...run, rows: [] } }, queues: { run } }, 'en')
+    readmeTable(titles, { locks: { run: { ...run, rows: run.rows.slice(0, 2) } }, queues: { run } }, 'en')
       .split('\n')
       .slice(2),
   ).toEqual([
-    '| [Fair locks](docs/headlines.md#fair-locks): wait | 1 s | 9 s | spinning |',
+    '| [Fair locks](docs/headlines.md#fair-locks): wait | spinning | 1 s / 9 s | 3 s / 7 s |',
     '',
     expect.stringContaining(
       'on 2 cores, Z80, 8 GiB, Node.js 20.1.0. Althing misses some of its goals in: [Queues](docs/headlines.md#queues). ',
     ),
   ])
-  expect(readmeTable(titles, {}, 'en')).toContain(': wait | not measured yet | | |')
+  expect(readmeTable(titles, {}, 'en')).toContain(': wait | spinning | not measured yet | not measured yet |')
 })
 
-test('the README features at most six figures', () => {
+test('the README features at most six blocks', () => {
   expect(Object.values(headlines).filter(({ featured }) => featured).length).toBeLessThanOrEqual(6)
 })
 
 test('the Chinese table has the same figures', () => {
   expect(readmeTable(titles, { locks: { run: { ...run, load: 'busy' } } }, 'zh')).toContain(
-    '| [公平锁](docs/headlines.md#fair-locks)：等待（机器繁忙） | 1 s | 9 s | 自旋 |',
+    '| [公平锁](docs/headlines.md#fair-locks)：等待（机器繁忙） | 自旋 | 1 s / 9 s | 3 s / 7 s |',
   )
 })
 
@@ -89,7 +92,7 @@ test('a failure is shown beside the older figures until a run succeeds', () => {
   const { folder } = checkout()
   const failed = renewed({ locks: { run } }, 'locks', { failedOn: '2026-03-04' })
   const pages = pagesOf(folder, titles, failed)
-  expect(pages['README.md']).toContain('wait (the run of 2026-03-04 failed) | 1 s | 9 s')
+  expect(pages['README.md']).toContain('wait (the run of 2026-03-04 failed) | spinning | 1 s / 9 s')
   expect(pages['docs/headlines.md']).toContain('**The run of 2026-03-04 failed.**')
   expect(renewed(failed, 'locks', { run })).toEqual({ locks: { run } })
 })
@@ -97,15 +100,15 @@ test('a failure is shown beside the older figures until a run succeeds', () => {
 test('saving changes only the text between the markers, and keeps a cell in its column', () => {
   const { folder, read } = checkout()
   const figures: Figures = {
-    locks: { run: { ...run, featured: { ours: "a|b $& $'", theirs: '', rival: { en: '', zh: '' } } } },
+    locks: { run: { ...run, rows: [{ what: 'wait, 1 caller', rivals: [], ours: "a|b $& $'" }] } },
   }
   save(folder, titles, figures)
   const first = read('README.md')
   expect(first).toMatch(
-    /^before\n<!-- headlines: begin.*\n\n\| benchmark [\s\S]*\n\n<!-- headlines: end -->\nafter\n$/,
+    /^before\n<!-- headlines: begin.*\n\n\| per second [\s\S]*\n\n<!-- headlines: end -->\nafter\n$/,
   )
   expect(first).toContain("a\\|b $& $'")
-  expect(read('README.zh-CN.md')).toContain('| 基准测试 |')
+  expect(read('README.zh-CN.md')).toContain('| 每秒次数 |')
   expect(readFigures(folder)).toEqual(figures)
   save(folder, titles, readFigures(folder))
   expect(read('README.md')).toBe(first)

@@ -15,6 +15,7 @@ const introduction = `# Headline figures
 Each benchmark runs Althing and its rivals on the same workload. Servers and clients share one machine, so compare results only within a table. A command writes every result here, including losses and missed goals.
 
     npm run headline                      # runs all, and writes this page and the README's table
+    npm run headline -- --table           # runs only those of the README's table
     npm run headline -- cache --write     # runs one; without --write, it only prints
     npm run headline -- --help            # options, durations and exit codes
 

@@ -1,12 +1,13 @@
 import type { Entry, Figures } from './figures.ts'
-import { type Headline, meetsGoals, type Text } from './headline.ts'
+import { type Featured, type Headline, meetsGoals, type Text } from './headline.ts'
 import type { Machine } from './machine.ts'
+import { callerCounts, manyCallers, rowName } from './throughput.ts'
 
-export type Titles = Readonly<Record<string, Pick<Headline, 'title' | 'featured' | 'remark'>>>
+export type Titles = Readonly<Record<string, Pick<Headline, 'title' | 'featured' | 'highlight' | 'remark'>>>
 
 const english = {
   language: 'en' as keyof Text,
-  head: ['benchmark', 'Althing', 'rival', "rival's setup"],
+  head: ['per second', 'rival', '1 caller: Althing / rival', `${manyCallers} callers: Althing / rival`],
   notMeasured: 'not measured yet',
   failedOn: (date: string) => `the run of ${date} failed`,
   load: { idle: '', busy: 'busy machine', overloaded: 'overloaded machine' },
@@ -21,7 +22,7 @@ const english = {
 
 const chinese: typeof english = {
   language: 'zh',
-  head: ['基准测试', 'Althing', '对手', '对手的配置'],
+  head: ['每秒次数', '对手', '1 个调用方：Althing / 对手', `${manyCallers} 个调用方：Althing / 对手`],
   notMeasured: '尚未测量',
   failedOn: (date) => `${date} 的运行失败`,
   load: { idle: '', busy: '机器繁忙', overloaded: '机器过载' },
@@ -36,32 +37,39 @@ const chinese: typeof english = {
 
 type Words = typeof english
 
-/** One row for each featured headline. Below it are the hardware and every headline that misses a goal. */
+/** The featured rows. Below them are the highlights, the hardware and every headline that misses a goal. */
 export function readmeTable(titles: Titles, figures: Figures, language: keyof Text): string {
   const words = language === 'en' ? english : chinese
   const rows: string[][] = []
+  const highlights: string[] = []
   const missed: string[] = []
   const machines = new Set<string>()
-  for (const [name, { title, featured }] of Object.entries(titles)) {
+  for (const [name, { title, featured = [], highlight }] of Object.entries(titles)) {
     const entry = figures[name] ?? {}
     const link = `[${title[language]}](docs/headlines.md#${title.en.toLowerCase().replaceAll(' ', '-')})`
-    if (featured !== undefined) rows.push(rowOf(link + words.colon + featured[language], entry, words))
-    if (entry.run?.featured !== undefined) machines.add(machineText(entry.run.machine, words))
-    if (entry.run !== undefined && !meetsGoals(entry.run)) missed.push(link)
+    rows.push(...featured.map((each) => rowOf(link, each, entry, words)))
+    if (entry.run === undefined) continue
+    if (highlight !== undefined) highlights.push(highlight(entry.run)[language])
+    if (featured.length > 0 || highlight !== undefined) machines.add(machineText(entry.run.machine, words))
+    if (!meetsGoals(entry.run)) missed.push(link)
   }
   const hardware = machines.size === 0 ? '' : words.measuredOn([...machines].join(' / '))
   const misses = missed.length === 0 ? '' : words.missed(missed.join(words.comma))
-  return `${markdownTable([words.head, ...rows])}\n\n${hardware}${misses}${words.more}`
+  return [markdownTable([words.head, ...rows]), ...highlights, hardware + misses + words.more].join('\n\n')
 }
 
-function rowOf(what: string, { run, failedOn }: Entry, words: Words): string[] {
-  const caveats = [run?.featured && words.load[run.load], failedOn && words.failedOn(failedOn)].filter(
-    Boolean,
-  )
-  const name = caveats.length === 0 ? what : what + words.aside(caveats.join(words.comma))
-  if (run?.featured === undefined) return [name, words.notMeasured, '', '']
-  const { ours, theirs, rival } = run.featured
-  return [name, ours, theirs, rival[words.language]]
+function rowOf(link: string, featured: Featured, { run, failedOn }: Entry, words: Words): string[] {
+  const caveats = [run && words.load[run.load], failedOn && words.failedOn(failedOn)].filter(Boolean)
+  const aside = caveats.length === 0 ? '' : words.aside(caveats.join(words.comma))
+  const rates = callerCounts.map((callers) => {
+    const row = run?.rows.find(({ what }) => what === rowName(featured, callers))
+    return row === undefined ? words.notMeasured : [row.ours, ...row.rivals].join(' / ')
+  })
+  return [
+    link + words.colon + featured.what[words.language] + aside,
+    featured.rival[words.language],
+    ...rates,
+  ]
 }
 
 export function machineText({ cores, processor, memoryGiB, node }: Machine, words = english): string {

@@ -80,6 +80,11 @@ test('--skip leaves headlines out, and --pages runs none', () => {
   expect(parseCommand(['--pages']).steps).toEqual([])
 })
 
+test("--table runs the headlines of the README's table", () => {
+  const names = parseCommand(['--table', '--skip', 'store']).steps.map(({ name }) => name)
+  expect(names).toEqual(['queue', 'workflows', 'actors', 'shared-cache', 'gateway'])
+})
+
 test.each([
   ['cash', /"cash", but must be one of: .*cache/],
   ['--skip cash', /"cash", but must be one of/],

@@ -12,17 +12,22 @@ const stalledMs = 60_000
 /** The processes on one queue. They stay from round to round, so that their code is warm. */
 export class Crew {
   readonly #target: QueueTarget
+  readonly #execPath: string
   readonly #members: BenchProcess<QueueCalls>[] = []
   #workers: BenchProcess<QueueCalls>[] = []
 
-  constructor(target: QueueTarget) {
+  constructor(target: QueueTarget, execPath = process.execPath) {
+    this.#execPath = execPath
     this.#target = target
   }
 
   /** Processes open one after the other, since the first may create tables. */
   async member(index = 0): Promise<BenchProcess<QueueCalls>> {
     while (this.#members.length <= index) {
-      const member = new BenchProcess<QueueCalls>(new URL('./queue-process.js', import.meta.url))
+      const member = new BenchProcess<QueueCalls>(
+        new URL('./queue-process.js', import.meta.url),
+        this.#execPath,
+      )
       this.#members.push(member)
       await member.ask('open', this.#target)
     }

@@ -1,41 +1,52 @@
-import { type CounterRates, measureCounters } from '../../actors/counter-rates.ts'
 import type { CounterSide } from '../../actors/counters.ts'
 import { startOurCounters } from '../../actors/our-counters.ts'
 import { startRedisCounters } from '../../actors/redis-counters.ts'
-import { spreadOf } from '../../statistics.ts'
-import { type Comparison, count, type Headline, type Rounds, rowsOf, withRounds } from '../headline.ts'
+import { type Comparison, count, type Featured, type Headline, type Rounds, withRounds } from '../headline.ts'
+import { compareThroughput, defaultRounds, roundsText, type Throughput } from '../throughput.ts'
+
+const counters = 1_000
+const featured: Featured = {
+  what: { en: 'durable remote calls on Redis', zh: 'Redis 上的持久远程调用' },
+  rival: { en: 'a bare Lua script', zh: '单个 Lua 脚本' },
+}
 
 export const actorsHeadline: Headline = {
   title: { en: 'Actors', zh: 'Actor' },
-  featured: { en: 'durable writes per second, embedded', zh: '每秒持久写入（嵌入式）' },
-  minutes: 1.4,
-  ...withRounds({ rounds: 5, seconds: 1 }, measureActors),
+  featured: [featured],
+  minutes: 2.3,
+  ...withRounds(defaultRounds, measureActors),
 }
 
 async function measureActors(options: Rounds): Promise<Comparison> {
-  const sides = new Map<string, CounterSide>()
+  const theirs = await startRedisCounters()
+  let ours: CounterSide | undefined
   try {
-    sides.set('redis', await startRedisCounters())
-    for (const engine of ['file', 'cluster'] as const) sides.set(engine, await startOurCounters(engine))
-    const loads = await measureCounters(sides, options)
-    const rate = (load: CounterRates | undefined, side: string): string =>
-      count(spreadOf(load?.rates.get(side) ?? []).median)
-    const row = rowsOf(['redis', 'cluster'], 'file')
+    ours = await startOurCounters('redis')
     return {
-      summary: 'durable counters with 100 bytes of state and 64 concurrent callers',
-      rivals: ['Redis script', 'Althing, three nodes'],
-      featured: {
-        ours: rate(loads[0], 'file'),
-        theirs: rate(loads[0], 'redis'),
-        rival: { en: 'Redis, one Lua script, fsync always', zh: 'Redis，单个 Lua 脚本，每次写入 fsync' },
-      },
-      rows: loads.map((load) => row(`${load.title}, per second`, (side) => rate(load, side))),
+      summary: `increments per second of ${count(counters)} counters with 100 bytes of state`,
+      rivals: [featured.rival.en],
+      rows: await compareThroughput(
+        featured,
+        { ours: increments(ours), theirs: increments(theirs) },
+        options,
+      ),
       method: [
-        `The rival is ${sides.get('redis')?.description}. Its client pipelines calls. The last column is the embedded engine, which is equally durable but has no network hop. Three nodes add replication, and callers reach the actors over TCP.`,
-        `Results are medians of ${options.rounds} alternating rounds of ${options.seconds} s. The run fails if any update is lost or duplicated.`,
+        `Both use ${ours.description}. The script takes one pipelined round trip. An actor call takes two: over TCP to its host, which shares the callers' process, and from there to Redis.`,
+        `${roundsText(options)} The run fails if any update is lost or duplicated.`,
       ],
     }
   } finally {
-    for (const side of sides.values()) await side.stop()
+    await ours?.stop()
+    await theirs.stop()
+  }
+}
+
+function increments(side: CounterSide): Throughput {
+  return async (callers, seconds) => {
+    const before = await side.sum(counters)
+    const { calls, ms } = await side.run({ method: 'add', counters, callers, ms: 1_000 * seconds })
+    const added = (await side.sum(counters)) - before
+    if (added !== calls) throw new Error(`${side.description} counted ${added} of ${calls} calls`)
+    return (1_000 * calls) / ms
   }
 }

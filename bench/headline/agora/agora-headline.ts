@@ -25,8 +25,18 @@ export interface AgoraResult {
   readonly faults: readonly Fault[]
 }
 
+const rateRow = 'interactions per second'
+const p99Row = 'latency, p99'
+
 export const agoraHeadline: Headline = {
   title: { en: 'Agora', zh: 'Agora' },
+  highlight: ({ summary, rows }) => {
+    const [rate, p99] = [rateRow, p99Row].map((name) => rows.find(({ what }) => what === name)?.ours)
+    return {
+      en: `The Agora demo serves ${rate} interactions per second with a p99 of ${p99} (${summary}).`,
+      zh: `Agora 演示应用每秒处理 ${rate} 次交互，p99 延迟为 ${p99}。`,
+    }
+  },
   minutes: 6,
   argsInAll: ['--minutes', '3', '--faults'],
   options: 'those of `npm run bench -- agora`, such as --minutes 30 --faults --data FOLDER',
@@ -86,9 +96,9 @@ function goalRows(figures: RunFigures): Row[] {
     )
   const { lost = 0, doubled = 0, unanswered = 0 } = whole.audit
   return [
-    row('interactions per second', count(Math.floor(rate)), atLeast(rate, 10_000, count)),
+    row(rateRow, count(Math.floor(rate)), atLeast(rate, 10_000, count)),
     share('share of durable writes', figures.writeShare, atLeast, 30),
-    row('latency, p99', ms(latency.p99), below(latency.p99, 100, ms)),
+    row(p99Row, ms(latency.p99), below(latency.p99, 100, ms)),
     share('errors', figures.errorShare, below, 0.1),
     share('availability: answered within 1 s', figures.answeredWithinSecond, atLeast, 99.9),
     share('availability: good seconds', figures.goodSeconds, atLeast, 99.9),

@@ -25,8 +25,7 @@ const quietMs = 3_000
 const world = createNodeWorld({ dataFolder: 'unused' })
 
 export const cacheHeadline: Headline = {
-  title: { en: 'Cache', zh: '缓存' },
-  featured: { en: 'mean read latency under concurrent updates', zh: '并发更新时的平均读延迟' },
+  title: { en: 'Replicated cache', zh: '复制缓存' },
   minutes: 1.3,
   prepare: withoutOptions(measureCaches),
 }
@@ -91,11 +90,6 @@ function comparisonOf(plain: CacheVerdict, redis: CacheVerdict, ours: CacheVerdi
   return {
     summary: `${processes} processes update the same ${count(plan.entries)} entries`,
     rivals: ['naive invalidation', 'Redis, compare-and-set'],
-    featured: {
-      ours: us(ours.readMsMean),
-      theirs: us(redis.readMsMean),
-      rival: { en: 'Redis, compare-and-set, client-side caching', zh: 'Redis，CAS 加客户端缓存' },
-    },
     rows: [
       row('consistent reads', (each) => percent(each.consistent), atLeast(ours.consistent, 0.999, percent)),
       row(`  without the ${graceMs} ms grace period`, (each) => percent(each.consistentAtOnce)),

@@ -5,14 +5,10 @@ import { type Comparison, count, type Headline, rowsOf, seconds, withoutOptions 
 const jobs = ['wordCount', 'join'] as const
 const titles = { wordCount: 'word count', join: 'join' }
 const rivals = ['by hand', 'awk'] as const
-const names = {
-  'by hand': { en: 'one Node.js process', zh: '单个 Node.js 进程' },
-  awk: { en: 'awk', zh: 'awk' },
-}
+const names = { 'by hand': 'one Node.js process', awk: 'awk' }
 
 export const mapReduceHeadline: Headline = {
   title: { en: 'Map-reduce', zh: 'MapReduce' },
-  featured: { en: 'word count, time and total memory', zh: '词频统计的耗时和总内存' },
   minutes: 2.5,
   options: 'needs a text file in ALTHING_BENCH_TEXT; bench/README.md names one',
   prepare: withoutOptions(measureMapReduce),
@@ -27,15 +23,10 @@ async function measureMapReduce(): Promise<Comparison> {
   const mebibytes = (bytes: number): string => `${count(bytes / 1024 ** 2)} MiB`
   const time = (job: Job, side: string): string => seconds(1_000 * runs.of(job, side).seconds)
   const memory = (job: Job, side: string): string => mebibytes(runs.of(job, side).memory)
-  const cost = (side: string): string => `${time('wordCount', side)}, ${memory('wordCount', side)}`
-  const best = rivals.reduce((a, b) =>
-    runs.of('wordCount', b).seconds < runs.of('wordCount', a).seconds ? b : a,
-  )
   const row = rowsOf<string>(rivals, 'Althing')
   return {
     summary: `a word count over ${mebibytes(statSync(runs.inputs.wordCount[0]).size)} of text, and a join of 2 million users with 6 million orders`,
-    rivals: rivals.map((side) => names[side].en),
-    featured: { ours: cost('Althing'), theirs: cost(best), rival: names[best] },
+    rivals: rivals.map((side) => names[side]),
     rows: jobs.flatMap((job) => [
       row(titles[job], (side) => time(job, side)),
       row('  peak memory', (side) => memory(job, side)),

@@ -31,7 +31,6 @@ type Kind = keyof typeof loads
 
 export const schedulerHeadline: Headline = {
   title: { en: 'Scheduler', zh: '调度器' },
-  featured: { en: 'mixed tasks per second', zh: '每秒完成的混合任务' },
   minutes: 5,
   options: '--seconds N (120), --slots N[,N] (the best in a simulated sweep), --simulated (1,000 workers)',
   prepare: (args) => {
@@ -74,19 +73,10 @@ async function measureScheduler(kind: Kind, seconds: number, given?: readonly nu
   const simulated = await sweep(slotCandidates, (slots) => simulateMix(workerCounts.real, slots, options))
   const pools = await sweep(given ?? [fastest(simulated).slots], run)
   const ours = await run('Althing')
-  const best = fastest(pools)
   const rate = ({ perSecond }: MixFigures): string => formatNumber(perSecond)
   return {
     summary: `mixed tasks on ${count(workerCounts[kind])} ${kind} workers for ${seconds} s`,
     rivals: pools.map(({ slots }) => `${slots}-slot workers`),
-    featured: {
-      ours: rate(ours),
-      theirs: rate(best),
-      rival: {
-        en: `fixed concurrency, tuned to ${best.slots} per worker`,
-        zh: `固定并发，调优为每进程 ${best.slots} 个`,
-      },
-    },
     rows: rowsOfMixes(pools, ours),
     method: [
       `Each worker has ${workerSize.cpu} cores and ${workerSize.memoryMiB} MiB, and the offered load is ${percent(loads[kind])} of their CPU. A quarter of the tasks are CPU-bound, a quarter memory-bound and half I/O-bound. Althing places tasks by their declared resource requests.`,

@@ -50,8 +50,7 @@ const runMs = script.reduce((sum, { forMs }) => sum + forMs, 0)
 const world = createNodeWorld({ dataFolder: 'unused' })
 
 export const trafficHeadline: Headline = {
-  title: { en: 'Gateway', zh: '网关' },
-  featured: { en: 'session affinity while workers fail', zh: '工作进程故障时的会话保持率' },
+  title: { en: 'Session affinity', zh: '会话保持' },
   minutes: 2.5,
   prepare: withoutOptions(measureTraffic),
 }
@@ -107,14 +106,12 @@ async function allHealthy(althing: Althing, workers: number): Promise<void> {
 
 function comparisonOf(rivals: readonly Verdict[], ours: Verdict): Comparison {
   const row = rowsOf(rivals, ours)
-  const best = rivals.reduce((a, b) => (b.kept > a.kept ? b : a))
   const ms = (value: number): string => `${formatNumber(value)} ms`
   const opened = ({ webSockets, webSocketsFailed }: TrafficVerdict): number =>
     1 - webSocketsFailed / webSockets
   return {
     summary: `${load.clients} clients call six workers, while three join, two leave, two crash, one hangs and one slows down`,
     rivals: rivals.map(({ name }) => name.en),
-    featured: { ours: percent(ours.kept), theirs: percent(best.kept), rival: best.name },
     rows: [
       row('session affinity', ({ kept }) => percent(kept), atLeast(ours.kept, 0.99, percent)),
       row('  including forced moves', ({ keptRaw }) => percent(keptRaw)),
