@@ -1,4 +1,4 @@
-// Writes the generated parts of the docs: the tables of docs/engines/README.md, as the engines declare them.
+// Writes the generated parts of the docs: docs/reference, and the tables of docs/engines/README.md.
 // A part of `npm run fix`; also `node scripts/pages.mjs`.
 import { argv } from 'node:process'
 import { fileURLToPath } from 'node:url'
@@ -7,9 +7,13 @@ import { inTree } from './tree.mjs'
 
 export async function writePages() {
   const command = [inTree('node_modules/vitest/vitest.mjs'), 'run', '--project', 'unit']
-  const { code, output } = await capture(process.execPath, [...command, 'test/engine-pages.test.ts'], {
-    env: { ...process.env, ALTHING_WRITE_PAGES: '1' },
-  })
+  const { code, output } = await capture(
+    process.execPath,
+    [...command, 'test/engine-pages.test.ts', 'test/site-generated.test.ts'],
+    {
+      env: { ...process.env, ALTHING_WRITE_PAGES: '1', ALTHING_TEST_LEVEL: 'long' },
+    },
+  )
   if (code !== 0) process.stderr.write(output)
   return code
 }

@@ -13,7 +13,7 @@ import { navigationOf } from './navigation.ts'
 import { passagesOf } from './passages.ts'
 import { Place } from './place.ts'
 import { redirectsOf } from './redirects.ts'
-import { referencesOf } from './reference/references.ts'
+import { apiReference } from './reference/api.ts'
 import { Repository } from './repository.ts'
 
 export interface BuiltSite {
@@ -35,7 +35,7 @@ export async function buildSite(root: string, folder: string): Promise<BuiltSite
     writeFileSync(path.join(folder, address), text)
   }
   const { examples, program } = checkedExamples(library)
-  for (const [file, text] of referencesOf(repository, program)) library.append(file, text)
+  for (const [file, text] of apiReference(root, program)) library.append(file, text)
   const editions = languages.map((language) => ({
     language,
     library,

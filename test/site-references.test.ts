@@ -10,6 +10,7 @@ import { environmentReference } from '../site/reference/environment.ts'
 import { errorReference, errorsFile } from '../site/reference/errors.ts'
 import { meteredKeys, metricNotes } from '../site/reference/metric-notes.ts'
 import { allMetrics, metricReference } from '../site/reference/metrics.ts'
+import { writtenPartOf } from '../site/reference/references.ts'
 import { Repository } from '../site/repository.ts'
 import { createProgram } from '../src/cli/program.ts'
 import { readText, root } from './architecture/source-tree.ts'
@@ -48,7 +49,10 @@ describe('commands', () => {
 
   test('and flags that the written parts name exist', () => {
     const known = ['--help', ...commands.flatMap(({ options }) => options.map(({ long }) => long))]
-    const written = [readText('docs/reference/commands.md'), ...Object.values(commandNotes)].join(' ')
+    const written = [
+      writtenPartOf(readText('docs/reference/commands.md')),
+      ...Object.values(commandNotes),
+    ].join(' ')
     expect(written.match(/--[a-z][a-z-]+/g)?.filter((flag) => !known.includes(flag))).toEqual([])
     expect(commands.map(nameOf)).toEqual(expect.arrayContaining(Object.keys(commandNotes)))
   })

@@ -10,7 +10,7 @@ export function resolved(checker: ts.TypeChecker, symbol: ts.Symbol): ts.Symbol 
 }
 
 /** Declared by Althing, and not hidden from its users. */
-function isPublic(node: ts.Declaration): boolean {
+export function isPublic(node: ts.Declaration): boolean {
   const name = ts.getNameOfDeclaration(node)
   return (
     !node.getSourceFile().isDeclarationFile &&
@@ -24,6 +24,16 @@ function isPublic(node: ts.Declaration): boolean {
 function visible(declarations: readonly ts.Declaration[] = []): ts.Declaration[] {
   const overloads = declarations.filter((node) => ts.isFunctionLike(node) && !('body' in node && node.body))
   return (overloads.length > 0 ? overloads : declarations.slice(0, 1)).filter(isPublic)
+}
+
+export function commentOf(checker: ts.TypeChecker, symbol: ts.Symbol): string {
+  const tags = symbol
+    .getJsDocTags(checker)
+    .map(({ name, text }) => `*${name}*\n${ts.displayPartsToString(text)}`)
+  return paragraphs([ts.displayPartsToString(symbol.getDocumentationComment(checker)), ...tags])
+    .replaceAll(/\{@link (.+?) ?\}/g, '`$1`')
+    .replaceAll('```ts', '```js')
+    .replaceAll(/^#+ (.*)/gm, '**$1**')
 }
 
 export class ApiEntry {
@@ -124,13 +134,7 @@ export class ApiEntry {
   #comment(symbol: ts.Symbol): string {
     for (const node of symbol.declarations ?? [])
       for (const comment of ts.getJSDocCommentsAndTags(node)) this.#collect(comment)
-    const tags = symbol
-      .getJsDocTags(this.#checker)
-      .map(({ name, text }) => `*${name}*\n${ts.displayPartsToString(text)}`)
-    return paragraphs([ts.displayPartsToString(symbol.getDocumentationComment(this.#checker)), ...tags])
-      .replaceAll(/\{@link (.+?) ?\}/g, '`$1`')
-      .replaceAll('```ts', '```js')
-      .replaceAll(/^#+ (.*)/gm, '**$1**')
+    return commentOf(this.#checker, symbol)
   }
 
   #printed(node: ts.Node): string {

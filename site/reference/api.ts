@@ -60,6 +60,13 @@ class ApiPages {
   }
 }
 
+/** The names that each import path describes. Rendering its page finds those that are mentioned but not exported. */
+export function publicSymbols(root: string, program: ts.Program): [importPath: string, ts.Symbol[]][] {
+  const api = new ApiPages(root, program)
+  for (const page of api.pages) api.textOf(page)
+  return api.pages.map(({ name, own }) => [name, own.map(({ symbol }) => symbol)])
+}
+
 export function apiReference(root: string, program: ts.Program): [file: string, text: string][] {
   const api = new ApiPages(root, program)
   const list = api.pages.map(({ name, file }) => `- [\`${name}\`](api/${file})`).join('\n')

@@ -23,28 +23,54 @@ export function nameOf(command: Command): string {
   return command.parent === null ? command.name() : `${nameOf(command.parent)} ${command.name()}`
 }
 
+/** A flag that this many commands share is described once. */
+const commonFrom = 25
+
+function flagsOf(command: Command): string[][] {
+  return command.options
+    .filter(({ hidden }) => !hidden)
+    .map((each) => [inlineCode(each.flags), help.optionDescription(each)])
+}
+
+/** Descriptions, by flag. */
+function commonFlags(commands: readonly Command[]): Map<string, string> {
+  const uses = new Map<string, number>()
+  const common = new Map<string, string>()
+  for (const [flag = '', text = ''] of commands.flatMap(flagsOf)) {
+    uses.set(flag + text, (uses.get(flag + text) ?? 0) + 1)
+    if (uses.get(flag + text) === commonFrom && !common.has(flag)) common.set(flag, text)
+  }
+  return common
+}
+
 export function commandReference(program: Command): string {
-  return paragraphs(
-    commandsBelow(program).flatMap((command) => {
-      const rows = [
-        ...help
-          .visibleArguments(command)
-          .map((each) => [inlineCode(each.name()), help.argumentDescription(each)]),
-        ...command.options
-          .filter(({ hidden }) => !hidden)
-          .map((each) => [inlineCode(each.flags), help.optionDescription(each)]),
-      ]
-      const epilogue = epilogueOf(command)
-      return [
-        `${command.parent === program ? '##' : '###'} ${nameOf(command)}`,
-        `${command.description().replace(/^./, (first) => first.toUpperCase())}.`,
-        fenced('text', help.commandUsage(command)),
-        table(['Argument or flag', 'Meaning'], rows),
-        commandNotes[nameOf(command)],
-        epilogue && fenced('text', epilogue),
-      ]
-    }),
-  )
+  const commands = commandsBelow(program)
+  const common = commonFlags(commands)
+  const isCommon = ([flag = '', text]: readonly string[]): boolean => common.get(flag) === text
+  const sections = commands.flatMap((command) => {
+    const flags = flagsOf(command)
+    const rows = [
+      ...help
+        .visibleArguments(command)
+        .map((each) => [inlineCode(each.name()), help.argumentDescription(each)]),
+      ...flags.filter((row) => !isCommon(row)),
+    ]
+    const shared = flags
+      .filter(isCommon)
+      .map(([flag]) => flag)
+      .join(', ')
+    const epilogue = epilogueOf(command)
+    return [
+      `${command.parent === program ? '##' : '###'} ${nameOf(command)}`,
+      `${command.description().replace(/^./, (first) => first.toUpperCase())}.`,
+      fenced('text', help.commandUsage(command)),
+      table(['Argument or flag', 'Meaning'], rows),
+      shared && `Common flags: ${shared}.`,
+      commandNotes[nameOf(command)],
+      epilogue && fenced('text', epilogue),
+    ]
+  })
+  return paragraphs(['## Common flags', table(['Flag', 'Meaning'], [...common]), ...sections])
 }
 
 /** Commander reveals the text of `addHelpText` only by printing it. */

@@ -57,7 +57,13 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 }
 
 /** They look like variables, but are codes of process warnings. */
-const warningCodes = ['ALTHING_LOST_ENTRIES', 'ALTHING_UNKNOWN_OPTION', 'ALTHING_UNROUTABLE_ADDRESS']
+const warningCodes = [
+  'ALTHING_AMBIGUOUS_CACHE_KEY',
+  'ALTHING_WINDOW_SLICES',
+  'ALTHING_LOST_ENTRIES',
+  'ALTHING_UNKNOWN_OPTION',
+  'ALTHING_UNROUTABLE_ADDRESS',
+]
 const variable = /\b(?:ALTHING|OTEL)_[A-Z][A-Z\d_]*|(?<=process\.env(?:\.|\['))\w+/g
 
 /** Throws if `code` has a variable that is not described here, or lacks one that is. */

@@ -1,25 +1,34 @@
-// The parts of docs/reference that follow from the code.
-import type ts from 'typescript-5'
+// The pages of docs/reference that end in a generated part. `npm run fix` writes them.
 import { createProgram } from '../../src/cli/program.ts'
+import { typeExamples } from '../example-types.ts'
 import type { Repository } from '../repository.ts'
-import { apiReference } from './api.ts'
 import { commandReference, portReference } from './commands.ts'
 import { environmentReference } from './environment.ts'
 import { errorReference, errorsFile } from './errors.ts'
 import { allMetrics, metricReference } from './metrics.ts'
+import { optionReference } from './options.ts'
 
-// Both load modules, which the runner of scripts/site.mjs allows only until the site's code is imported.
-const command = await createProgram()
-const metrics = await allMetrics()
+const marker = '<!-- npm run fix generates the rest of this page from the sources -->'
 
-/** Markdown, by the page that it is appended to. */
-export function referencesOf(repository: Repository, types: ts.Program): Map<string, string> {
-  return new Map([
-    ...apiReference(repository.root, types),
-    ['docs/reference/commands.md', commandReference(command)],
-    ['docs/reference/ports.md', portReference(command)],
-    ['docs/reference/environment.md', environmentReference(repository.productCode())],
-    ['docs/reference/errors.md', errorReference(repository.read(errorsFile))],
-    ['docs/reference/metrics.md', metricReference(metrics)],
-  ])
+const generators = {
+  'docs/reference/commands.md': async () => commandReference(await createProgram()),
+  'docs/reference/ports.md': async () => portReference(await createProgram()),
+  'docs/reference/environment.md': (repository) => environmentReference(repository.productCode()),
+  'docs/reference/errors.md': (repository) => errorReference(repository.read(errorsFile)),
+  'docs/reference/metrics.md': async () => metricReference(await allMetrics()),
+  'docs/reference/options.md': (repository) =>
+    optionReference(repository.root, typeExamples(repository, new Set()).program),
+} satisfies Record<string, (repository: Repository) => string | Promise<string>>
+
+type ReferencePage = keyof typeof generators
+
+export const referencePages = Object.keys(generators) as ReferencePage[]
+
+export function writtenPartOf(page: string): string {
+  return (page.split(marker)[0] as string).trimEnd()
+}
+
+export async function regenerated(repository: Repository, file: ReferencePage): Promise<string> {
+  const generated = (await generators[file](repository)).replaceAll(/ +$/gm, '').trimEnd()
+  return `${writtenPartOf(repository.read(file))}\n\n${marker}\n\n${generated}\n`
 }

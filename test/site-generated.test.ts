@@ -1,0 +1,20 @@
+import { writeFileSync } from 'node:fs'
+import path from 'node:path'
+import { expect, test } from 'vitest'
+import { referencePages, regenerated } from '../site/reference/references.ts'
+import { Repository } from '../site/repository.ts'
+import { root } from './architecture/source-tree.ts'
+
+const repository = new Repository(root)
+const options = 'docs/reference/options.md'
+
+async function check(file: (typeof referencePages)[number]): Promise<void> {
+  const page = await regenerated(repository, file)
+  if (process.env['ALTHING_WRITE_PAGES'] === '1') writeFileSync(path.join(root, file), page)
+  expect(repository.read(file), `${file} is out of date. Run: node scripts/pages.mjs`).toBe(page)
+}
+
+test.each(referencePages.filter((file) => file !== options))('%s matches the sources', (file) => check(file))
+
+// This page needs the types of the whole package.
+test(`${options} matches the sources`, { tags: 'long' }, () => check(options))
