@@ -7,6 +7,8 @@ const pages = [
   'README.md',
   'README.zh-CN.md',
   'CHANGELOG.md',
+  'CONTRIBUTING.md',
+  'bench/README.md',
   ...(readdirSync(path.join(root, 'docs'), { recursive: true }) as string[])
     .filter((file) => file.endsWith('.md'))
     .map((file) => `docs/${file.replaceAll('\\', '/')}`),
