@@ -29,6 +29,7 @@ const script = (name, file, ...args) => ({
 
 const longParts = [
   { name: 'second-node', run: onSecondNode },
+  script('releases', 'releases'),
   script('fuzz', 'fuzz'),
   script('seeds', 'seeds', '--minutes', '30'),
   script('mutants-in-ci', 'mutations', '--sample'),

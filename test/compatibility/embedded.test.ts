@@ -20,18 +20,21 @@ describe.each(releases)('a folder of %s', (release) => {
   if (existsSync(storedFile(`${release}/embedded-disk.json.gz`))) cases.push(['disk', 4_096])
 
   // Of the older releases, CI takes the case that converts the most.
-  test.each(release === releases.at(-1) ? cases : effort(cases.slice(-1), cases))('opens with all that was in it, and goes on: %s, cache %s', async (part, cacheBytes) => {
-    const name = `${release}/embedded-${part}`
-    const folder = scratchFolder('embedded')
-    unpackFolder(readStored(`${name}.json.gz`), folder)
-    const options = { configKeys: [testMasterKey], cacheBytes }
-    await using first = await open(`file:${folder}`, options)
-    await expectContents(first, name)
-    await expectGoesOn(first)
-    if (releasesWithWork.includes(release)) await expectWorkResumes(first, name)
-    await first.close()
-    expect(existsSync(join(folder, 'store/groups/1/keys-1-values'))).toBe(cacheBytes !== undefined)
-    await using second = await open(`file:${folder}`, options)
-    expect(await second.counters.get('orders')).toBe(2n ** 62n)
-  })
+  test.each(release === releases.at(-1) ? cases : effort(cases.slice(-1), cases))(
+    'opens with all that was in it, and goes on: %s, cache %s',
+    async (part, cacheBytes) => {
+      const name = `${release}/embedded-${part}`
+      const folder = scratchFolder('embedded')
+      unpackFolder(readStored(`${name}.json.gz`), folder)
+      const options = { configKeys: [testMasterKey], cacheBytes }
+      await using first = await open(`file:${folder}`, options)
+      await expectContents(first, name)
+      await expectGoesOn(first)
+      if (releasesWithWork.includes(release)) await expectWorkResumes(first, name)
+      await first.close()
+      expect(existsSync(join(folder, 'store/groups/1/keys-1-values'))).toBe(cacheBytes !== undefined)
+      await using second = await open(`file:${folder}`, options)
+      expect(await second.counters.get('orders')).toBe(2n ** 62n)
+    },
+  )
 })

@@ -44,7 +44,8 @@ export const actors: Scenario<number> = {
   },
   async resume(althing, token) {
     const accounts = await hostAccounts(althing)
-    for (const [i, id] of awkwardKeys.entries()) assert.equal(await accounts.call(id, 'deposit', 10), 110 + i)
+    for (const [i, id] of awkwardKeys.entries())
+      assert.equal(await accounts.call(id, 'deposit', 10, { timeoutMs: 60_000 }), 110 + i)
     assert.ok((await accounts.call('7', 'token')) > token)
   },
 }

@@ -1,0 +1,188 @@
+import type { Outcome } from './reporter.ts'
+
+/** A released test that may fail against the current build, for exactly one of these reasons. */
+export type Exception = {
+  readonly releases: readonly string[]
+  /** The end of the file's path. */
+  readonly file: string
+  /** A part of each test's name. */
+  readonly tests: readonly string[]
+  /** The test would wait for minutes before it fails, so it is skipped. */
+  readonly hangs?: true
+} & (
+  | { /** The wrong result that the test expects. */ readonly corrects: string }
+  | { /** The input that was refused, and works now. */ readonly accepts: string }
+  | { /** The text for people that the test compares. */ readonly wording: string }
+  | { /** The private detail that the test depends on. */ readonly internal: string }
+)
+
+export const exceptions: readonly Exception[] = [
+  {
+    releases: ['9de544b'],
+    file: 'streams/streams.test.ts',
+    tests: ['tumbling windows include their start'],
+    corrects: 'An event was dropped as late while its window was still open, so the count was too low.',
+  },
+  {
+    releases: ['d5745e6', '9de544b'],
+    file: 'migration/migration.test.ts',
+    tests: ['leaves keys on leases'],
+    corrects: "A migration lost the user's keys that had a TTL.",
+  },
+  {
+    releases: ['d5745e6', '9de544b'],
+    file: 'simulated-network.test.ts',
+    tests: ['a killed process is heard of soon'],
+    corrects:
+      'The simulator reset the idle connections of a killed process. Linux closes them without an error.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'streams/streams.test.ts',
+    tests: ['every is "2m"'],
+    accepts: 'Sliding windows of any step.',
+  },
+  {
+    releases: ['d5745e6', '9de544b'],
+    file: 'discovery/discovery.test.ts',
+    tests: ['refuses an address that the gateway'],
+    accepts: 'An address that is not HOST:PORT.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'cache/cache.test.ts',
+    tests: ['refuses bad input by its name'],
+    accepts: 'A Date as a value.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'store/codecs.test.ts',
+    tests: [
+      'a Date is refused',
+      'a Buffer is refused',
+      'a form of its own is refused',
+      'a hole in a list is refused',
+      'a function is refused',
+      'texts and bytes take nothing else',
+    ],
+    accepts: 'Values that JSON converts, and numbers as text.',
+  },
+  {
+    releases: ['d5745e6', '9de544b'],
+    file: 'typed-store.test.ts',
+    tests: ['values that cannot be encoded'],
+    accepts: 'Listing keys that are not UTF-8.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'bullmq/bullmq.test.ts',
+    tests: ['is refused by its name where it is lacking'],
+    accepts: 'BullMQ options that were missing, such as `prefix`.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'sagas/saga.test.ts',
+    tests: ['has not used yet', 'at most 200 steps'],
+    accepts: 'Repeated step names, and more than 200 steps.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'transactions/limits.test.ts',
+    tests: ['steps of a saga: 200', 'results of 32 kB'],
+    accepts: 'Longer saga histories.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'transactions/peer-reports.test.ts',
+    tests: ['a loop that forgets to await'],
+    accepts: 'More than 200 steps.',
+  },
+  {
+    releases: ['d5745e6', '9de544b'],
+    file: 'command-line.test.ts',
+    tests: ['quota shows how full'],
+    accepts: 'Up to 8 GiB by default, instead of 2 GiB.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'bullmq/bullmq.test.ts',
+    tests: ['a parent whose child is at work'],
+    wording: 'The error for removing a locked job.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'files/files.test.ts',
+    tests: ['check finds lost blobs'],
+    wording: 'The descriptions of problems.',
+  },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'actor-calls.test.ts',
+    tests: ['a call joins the trace', 'each call of a shared transaction'],
+    internal: 'Starts a trace through a private function.',
+  },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'typed-input.test.ts',
+    tests: ['a user without a name'],
+    internal: 'Mocks `node:os`, which does not reach a build.',
+  },
+  {
+    releases: ['d5745e6', '9de544b'],
+    file: 'migration/migration.test.ts',
+    tests: ['writes exactly once'],
+    internal: 'Wraps only the two store methods that a migration called.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'bullmq/bullmq.test.ts',
+    tests: ['lets the parent of a job that it has just ended', 'jobs leave no logs'],
+    internal: 'The store keys of a queue.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'bus/exchange.test.ts',
+    tests: [
+      'puts each message into the queues',
+      'chooses by headers',
+      'goes by the bindings',
+      'to all queues or to none',
+    ],
+    internal: 'The store keys of a queue.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'transactions/transactions.test.ts',
+    tests: ['a queue as a participant'],
+    internal: 'The store keys of a queue.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 'rabbit-bridge.test.ts',
+    tests: ['goes through an exchange, and waits', 'is closed although RabbitMQ hangs'],
+    internal: 'The store keys of a queue.',
+    hangs: true,
+  },
+  {
+    releases: ['d5745e6', '9de544b'],
+    file: 'local-store.test.ts',
+    tests: ['a full store refuses what grows it'],
+    accepts: 'One more write into a nearly full store.',
+  },
+]
+
+export function exceptionFor(commit: string, outcome: Outcome): Exception | undefined {
+  return exceptions.find(
+    ({ releases, file, tests }) =>
+      releases.includes(commit) &&
+      outcome.file.endsWith(file) &&
+      tests.some((test) => outcome.name.includes(test)),
+  )
+}
+
+/** The failures that no exception covers. */
+export function breaksAmong(commit: string, outcomes: readonly Outcome[]): Outcome[] {
+  return outcomes.filter(
+    (outcome) => outcome.state === 'failed' && exceptionFor(commit, outcome) === undefined,
+  )
+}
