@@ -30,7 +30,7 @@ const alone = {
     handler: (code) => code.replaceAll('createRequire(import.meta.url)', 'require'),
   },
   renderChunk(code) {
-    const [left] = /unreachable:[^"]*/.exec(code) ?? []
+    const [left] = /(?<=")unreachable:[^"]*/.exec(code) ?? []
     if (left !== undefined) throw new Error(`the key commands now import ${left}: add it to \`followed\``)
     const lazy = code
       .replaceAll(rarelyUsed, 'onFirstUse($1)')
