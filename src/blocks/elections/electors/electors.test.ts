@@ -108,6 +108,25 @@ test.each([undefined, 'another secret, long enough'])(
   },
 )
 
+test.each([
+  ['ends the candidacy', false],
+  ['leaves a later campaign alone', true],
+])('resigning a lost term %s', async (_, campaignsAgain) => {
+  const { simulation, electors } = new Bed('bully', { stands: [] })
+  await simulation.runUntil(() => electors.size === 3, { limitMs: 30_000 })
+  const [one, two] = [electors.get(1), electors.get(2)] as [Elector, Elector]
+  let wasLost = false
+  void (async () => {
+    const [first, second] = [await one.campaign(), await two.campaign()]
+    wasLost = first.lost.aborted
+    if (campaignsAgain) void one.campaign()
+    await first.resign()
+    await second.resign()
+  })()
+  await simulation.runUntil(simulation.nowMs + 20_000)
+  expect([wasLost, two.leader?.node]).toEqual([true, campaignsAgain ? '1' : undefined])
+})
+
 describe.each(['bully', 'ring', 'raft', 'lock'] as const)('an election by %s', (algorithm) => {
   test('has one leader, whom all see; when it dies another leads, in another term', async () => {
     const bed = new Bed(algorithm)

@@ -51,6 +51,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
   #timer: Timer | undefined
   #waiting: Deferred<ElectedTerm> | undefined
   #held: MachineTerm | undefined
+  #campaigns = 0
   #end: AlthingError | undefined
 
   constructor(parts: MachineElectorParts<Message>) {
@@ -102,6 +103,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
       throw refusal('conflict', 'this node is already a candidate or the leader')
     const waiting = createDeferred<ElectedTerm>()
     this.#waiting = waiting
+    this.#campaigns++
     this.step({ type: 'setEligible', eligible: true })
     this.#takeTerm(this.#parts.machine.state)
     try {
@@ -196,11 +198,15 @@ export class MachineElector<Message extends Addressed> implements Elector {
     if (machine.state.role !== 'leader' || machine.state.term !== term) return
     const { world, heartbeatMs, silenceMsMax } = this.#parts
     this.#waiting = undefined
+    const campaign = this.#campaigns
     this.#held = new MachineTerm({
       node: this.node,
       term,
       isCurrent: () => world.clock.monotonicMs() < machine.nextDeadlineMs - heartbeatMs + silenceMsMax,
-      resign: () => this.#withdraw(),
+      // A node that has lost its term is still a candidate. A later campaign is not this term's to end.
+      resign: () => {
+ if (campaign === this.#campaigns) this.#withdraw()
+},
     })
     waiting.resolve(this.#held)
   }

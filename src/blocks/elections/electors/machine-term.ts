@@ -47,7 +47,6 @@ export class MachineTerm implements ElectedTerm {
   }
 
   async resign(): Promise<void> {
-    if (this.#isOver) return
     this.#isOver = true
     this.#parts.resign()
   }
