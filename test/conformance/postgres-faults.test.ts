@@ -1,10 +1,13 @@
+import pg from 'pg'
 import { describe, expect, test } from 'vitest'
 import { openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
+import { ListeningConnection } from '../../src/engines/postgres/listening-connection.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { expectToEnd } from '../engines/fault-traffic.ts'
 import { testServerInTrouble, wait } from '../engines/server-in-trouble.ts'
 import { PostgresServer, postgresUnavailable, urlAt } from '../engines/servers/postgres-server.ts'
+import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import { slack } from '../engines/slack.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
@@ -24,6 +27,24 @@ describe.skipIf(postgresUnavailable() !== undefined)('a real PostgreSQL, in trou
       await writer.progress(10)
     }
     await scene.expectTruth()
+  })
+
+  test('a subscription gives up a silent handshake in a pool without timeouts', async ({
+    onTestFinished,
+  }) => {
+    const proxy = await TcpProxy.start(scene.server.address)
+    const pool = new pg.Pool({ connectionString: urlAt(proxy.address) })
+    onTestFinished(() => proxy.close().then(() => pool.end()))
+    proxy.swallowsNext = true
+    const cause = await new Promise((broken) => {
+      new ListeningConnection(world, pool).subscribe({
+        channel: 'any',
+        broken,
+        listening() {},
+        notified() {},
+      })
+    })
+    expect(String(cause)).toContain("set the pool's connectionTimeoutMillis")
   })
 
   test('sessions that the server ends cost nothing but time', async () => {

@@ -112,7 +112,11 @@ export function outliveBrokenConnections(pool: PostgresPool, onBroken: (error: E
 /** Says why a wait for a connection has timed out. */
 export function noConnection({ waitingCount = 0, options }: PostgresPool, waitedMs: number): string {
   const cause = waitingCount > 0 ? `: all connections of the pool are in use (max: ${options?.max})` : ''
-  return `no connection within ${Math.round(waitedMs)} ms${cause}`
+  // By default, pg keeps a slot for each unanswered attempt until the kernel gives up.
+  const hint = options?.connectionTimeoutMillis
+    ? ''
+    : "; set the pool's connectionTimeoutMillis to free connection attempts that hang"
+  return `no connection within ${Math.round(waitedMs)} ms${cause}${hint}`
 }
 
 function ignore(): void {}

@@ -8,7 +8,7 @@ export interface PostgresPool {
   on(event: 'connect', listener: (client: PostgresClient) => void): unknown
   removeListener(event: 'error', listener: (error: Error) => void): unknown
   removeListener(event: 'connect', listener: (client: PostgresClient) => void): unknown
-  readonly options?: { readonly max?: number }
+  readonly options?: { readonly max?: number; readonly connectionTimeoutMillis?: number | undefined }
   /** The number of callers waiting for a connection. */
   readonly waitingCount?: number
 }

@@ -1,8 +1,11 @@
-import type { World } from '../../core/contracts/world.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
 import type { ListenerEvents } from '../polling/server.ts'
+import { noConnection } from './kept-connections.ts'
 import type { PostgresClient, PostgresPool } from './library.ts'
 
 const answerMsMax = 2_500
+/** For an application's pool without a timeout of its own. */
+const connectMsMax = 10_000
 
 interface Subscriber extends Omit<ListenerEvents, 'heard'> {
   readonly channel: string
@@ -15,6 +18,7 @@ export class ListeningConnection {
   readonly #world: World
   readonly #subscribers = new Set<Subscriber>()
   #client: PostgresClient | undefined
+  #connecting: Timer | undefined
   #last: Promise<void>
 
   constructor(world: World, pool: PostgresPool) {
@@ -36,7 +40,12 @@ export class ListeningConnection {
   }
 
   async #connect(pool: PostgresPool): Promise<void> {
+    const limitMs = Math.max(connectMsMax, pool.options?.connectionTimeoutMillis ?? 0)
+    this.#connecting = this.#world.timers.after(limitMs, () =>
+      this.#end(new Error(noConnection(pool, limitMs))),
+    )
     const client = await pool.connect()
+    this.#connecting.cancel()
     if (this.isOver) return client.release()
     this.#client = client
     client.on('error', this.#end)
@@ -61,6 +70,7 @@ export class ListeningConnection {
   readonly #end = (cause?: unknown): void => {
     if (this.isOver) return
     this.isOver = true
+    this.#connecting?.cancel()
     // Closed, not given back: it listens.
     this.#client?.release(true)
     for (const each of [...this.#subscribers]) each.broken(cause)

@@ -32,7 +32,7 @@ export const endpointProbes = {
       registered.add(round)
       const resolver = new Resolver({ timeout: 1_000, tries: 1 })
       resolver.setServers([`${(await lookup('node1')).address}:8600`])
-      if ((await resolver.resolveSrv(`${peer}-r${round}.service.althing`)).length > 0) passed(round)
+      if ((await resolver.resolveSrv(`_${peer}-r${round}._tcp.service.althing`)).length > 0) passed(round)
     }
   },
 
