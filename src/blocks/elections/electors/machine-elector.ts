@@ -205,8 +205,8 @@ export class MachineElector<Message extends Addressed> implements Elector {
       isCurrent: () => world.clock.monotonicMs() < machine.nextDeadlineMs - heartbeatMs + silenceMsMax,
       // A node that has lost its term is still a candidate. A later campaign is not this term's to end.
       resign: () => {
- if (campaign === this.#campaigns) this.#withdraw()
-},
+        if (campaign === this.#campaigns) this.#withdraw()
+      },
     })
     waiting.resolve(this.#held)
   }
