@@ -15,7 +15,7 @@ const [peer = '', ...names] = process.argv.slice(2)
 const { ALTHING_URL: url = '', ALTHING_LOG_URL: log, ALTHING_BLOBS_URL: blobs } = process.env
 // A server may listen before it serves. NATS cannot prove that it syncs.
 const althing = await eventually('the store opens', () =>
-  open(url, { log, blobs, accept: ['durable', 'fencing'] }),
+  open(url, { log, blobs, accept: ['durable', 'fencing', 'lease-survives-failover'] }),
 )
 
 let round = 0
