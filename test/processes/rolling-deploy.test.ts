@@ -7,7 +7,7 @@ import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { waitFor } from '../levels/wait-for.ts'
 import { built, Child, fixture, killAllChildren } from './support/child.ts'
-import { eventually, Hopeless } from './support/eventually.ts'
+import { eventually, Hopeless, pause } from './support/eventually.ts'
 import { NodeCluster } from './support/node-cluster.ts'
 import { cachedRelease } from './support/previous-release.ts'
 import { removeScratchFolders } from './support/scratch-folder.ts'
@@ -29,6 +29,8 @@ const [jobKeys, actors, workflows] = [lanes('job', 8), lanes('actor', 4), lanes(
 const upTo = (length = 0): number[] => Array.from({ length }, (_, n) => n)
 /** Jobs of one key that may be in the queue. */
 const backlog = 5
+/** The requests that a lane must complete with each mix of versions. */
+const quotaOf = (key: string): number => (workflows.includes(key) ? 3 : 3 * backlog)
 const outages = new Set(['unavailable', 'timeout', 'overloaded', 'closed'])
 
 interface Instance {
@@ -89,6 +91,7 @@ class Deployment {
         this.counts.set(key, n)
         await send(key, n)
         this.counts.set(key, n + 1)
+        while (!this.#isOver && this.#isFarAhead(key)) await pause(50)
       }
     }
     this.#lanes.push(...keys.map((key) => run(key).catch((error: unknown) => void (this.#failure ??= error))))
@@ -99,8 +102,14 @@ class Deployment {
     for (const [key, before] of new Map(this.counts))
       await eventually(`${key} makes progress`, () => {
         if (this.#failure !== undefined) throw new Hopeless('a request failed', { cause: this.#failure })
-        return (this.counts.get(key) ?? 0) >= before + (workflows.includes(key) ? 3 : 3 * backlog)
+        return (this.counts.get(key) ?? 0) >= before + quotaOf(key)
       })
+  }
+
+  /** Cheap requests must not take the processor from the others. */
+  #isFarAhead(key: string): boolean {
+    const progressOf = (lane: string): number => (this.counts.get(lane) ?? 0) / quotaOf(lane)
+    return progressOf(key) > 2 + Math.min(...[...this.counts.keys()].map(progressOf))
   }
 
   async stopLoad(): Promise<void> {
