@@ -110,7 +110,7 @@ export const exceptions: readonly Exception[] = [
     wording: 'The error for removing a locked job.',
   },
   {
-    releases: ['9de544b'],
+    releases: ['9de544b', 'e6541b5'],
     file: 'files/files.test.ts',
     tests: ['check finds lost blobs'],
     wording: 'The descriptions of problems.',
@@ -168,6 +168,36 @@ export const exceptions: readonly Exception[] = [
     file: 'local-store.test.ts',
     tests: ['a full store refuses what grows it'],
     accepts: 'One more write into a nearly full store.',
+  },
+  {
+    releases: ['d5745e6'],
+    file: 'locks/lock.test.ts',
+    tests: ['refuses what makes no sense'],
+    accepts: "Durations such as '5 minutes'.",
+  },
+  {
+    releases: ['d5745e6'],
+    file: 'discovery/discovery.test.ts',
+    tests: ['refuses what makes no sense'],
+    accepts: "Durations such as '1 day'.",
+  },
+  {
+    releases: ['d5745e6'],
+    file: 'tree/tree.test.ts',
+    tests: ['are refused as in ZooKeeper'],
+    accepts: 'Deeper paths.',
+  },
+  {
+    releases: ['d5745e6', '9de544b', 'e6541b5'],
+    file: 'lease-keeper.test.ts',
+    tests: ['a thread that cannot be started'],
+    accepts: 'Leases without a renewal thread: the event loop renews them.',
+  },
+  {
+    releases: ['d5745e6'],
+    file: 'linearizability.test.ts',
+    tests: ['model mutex', 'model transactions'],
+    internal: 'Needs a reference object for every built-in model, including newer ones.',
   },
 ]
 

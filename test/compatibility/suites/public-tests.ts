@@ -30,7 +30,9 @@ const ignored = [
   'src/testing/{conformance,consensus,lab}/**',
   'src/{models,core/model,replication}/**',
   'src/protocols/{chain,in-sync,primary-backup}/**',
+  // Some of the proxy's tests name outside hosts, which a broken proxy would contact.
   '**/http-proxy/**',
+  '**/http-proxy.test.ts',
 ]
 
 const isTestCode = (file: string): boolean => /^(test|src\/testing)\/|test-support|\/sim\//.test(file)
