@@ -48,19 +48,28 @@ export declare abstract class LocalBlobs {
 
 export interface LocalTopicsOptions
   extends Pick<GroupShellOptions, 'snapshotEntries' | 'snapshotBytes' | 'snapshotAgeMs'> {
+  /** The clock, network and disk to run on. */
   readonly world: World
+  /** The node's write-ahead log and snapshots. */
   readonly node: NodeStorage
+  /** Whether topics are kept in memory or on disk. */
   readonly durability: 'memory' | 'disk'
+  /** Storage settings for topic partitions. */
   readonly log?: PartitionOptions | undefined
+  /** Called when the topic storage fails permanently. */
   failed(error: AlthingError): void
 }
 
 export interface RedisTopicsOptions {
+  /** The clock, network and disk to run on. */
   readonly world: World
+  /** Creates additional Redis clients. */
   readonly factory: ClientFactory
   /** The connection to Redis, which is closed with the log. */
   readonly connection: RedisConnection
+  /** The timeout for calls that do not set their own, in milliseconds. */
   readonly timeoutMs: number
+  /** The durability that the log declares. */
   readonly durability: LogCapabilities['durability']
 }
 

@@ -63,22 +63,32 @@ export interface GroupView {
 
 export type MachineEvent =
   | RaftEvent
-  /** Something that only this protocol understands. Answered, once, by `answer` with the same id; the machine bounds how many wait and for how long. */
+  /**
+   * A protocol-specific request, which yields one `answer` with the same id. The protocol limits how many can
+   * wait, and for how long.
+   */
   | { readonly type: 'request'; readonly id: number; readonly request: unknown }
   | { readonly type: 'view'; readonly view: GroupView }
-  /** Where members may lie, the shell takes no snapshot by itself. It says that one is due, again and again until it gets `takeSnapshot`. */
+  /**
+   * Tells a Byzantine protocol that a snapshot is due. It is repeated until the protocol emits
+   * `takeSnapshot`.
+   */
   | { readonly type: 'snapshotWanted' }
 
 export type MachineEffect =
   | RaftEffect
-  /** Nothing of the proposal entered the log: fewer copies keep up than the group's minimum. */
+  /** The proposal was rejected because too few replicas are in sync. */
   | { readonly type: 'proposalsDropped'; readonly id: number; readonly reason: 'out-of-sync' }
   | { readonly type: 'answer'; readonly id: number; readonly answer: unknown }
-  /** Asks group 1 to take `sync`, if the view is still that of `revision`. There is no answer but the next `view`: the question may be lost, or take effect at any later time. */
+  /**
+   * Asks the default store to record `sync` if the view is still at `revision`. The request may be lost or
+   * delayed, and only a later `view` confirms it.
+   */
   | { readonly type: 'changeView'; readonly revision: number; readonly sync: SyncSet }
   /**
-   * Where members may lie: keep the state as the `apply` before has left it. All members do so at the same index, so that they can vouch for each other's snapshots.
-   * Answered in order by `compacted` with a digest, unless the disk is full or far behind.
+   * In Byzantine protocols, snapshot the state as of the preceding `apply`. All members use the same index,
+   * so they can verify each other's snapshots. Reply in order with `compacted` and a digest, unless the disk
+   * is full or far behind.
    */
   | { readonly type: 'takeSnapshot' }
 
@@ -97,10 +107,15 @@ export interface Standing {
 export interface GroupMachine {
   readonly nextDeadlineMs: number
   readonly configuration: Configuration
+  /** Handles an event, and returns the effects to perform. */
   step(event: MachineEvent, nowMs: number): readonly MachineEffect[]
+  /** Returns the replica's role, term and log positions. */
   status(): RaftStatus
+  /** Returns the replica's role, and whether it can reach a quorum. */
   standing(nowMs: number): Standing
+  /** Returns the membership in effect at a log index. */
   configurationAt(index: number): Configuration
+  /** Returns the term of the entry at `index`, or `undefined` if it is not in the log. */
   term(index: number): number | undefined
   /** The log after `index`, committed or not. Absent in a machine that applies its own log at once. */
   entriesAfter?(index: number): readonly Entry[]

@@ -22,6 +22,7 @@ export class NodeLogger implements Logger {
     this.#level = level
   }
 
+  /** Writes one JSON line, unless `level` is below the logger's level. */
   log(level: LogLevel, message: string, fields: Readonly<Record<string, unknown>> = {}): void {
     if (ranks[level] < ranks[this.#level]) return
     try {

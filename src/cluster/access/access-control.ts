@@ -66,6 +66,7 @@ export class AccessControl {
     this.replaced()
   }
 
+  /** Whether access control is enabled. */
   get isEnabled(): boolean {
     return this.#state.isEnabled
   }

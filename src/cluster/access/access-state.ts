@@ -35,6 +35,7 @@ export class AccessState {
   /** By user; emptied with each change. */
   readonly #principals = new Map<string, Principal>()
 
+  /** Whether access control is enabled. */
   get isEnabled(): boolean {
     return this.#settings?.isEnabled === true
   }

@@ -7,10 +7,10 @@ import { type Grant, RightSet, rootGrant } from './grants.ts'
  */
 export type PrincipalRef =
   | readonly ['anonymous']
-  /** A node of the cluster, for the cluster's own purposes. */
+  /** A cluster node acting on its own behalf. */
   | readonly ['node']
   | readonly ['token', id: string]
-  /** Signed in with the password that the user had in this epoch. */
+  /** A user who signed in with a password. `epoch` changes when the password does. */
   | readonly ['user', name: string, epoch: string]
   | readonly ['certificate', name: string]
 

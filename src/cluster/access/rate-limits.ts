@@ -18,7 +18,7 @@ interface Buckets {
 /** Callers remembered; past it the one that was heard longest ago is forgotten, and begins with a full bucket. */
 const callersMax = 10_000
 
-/** Token buckets for each caller (by its name, or its address where it has none). */
+/** One token bucket per caller, keyed by name, or by address for anonymous callers. */
 export class RateLimits {
   readonly #clock: Clock
   readonly #requestsPerSecond: number

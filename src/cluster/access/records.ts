@@ -7,6 +7,7 @@ import { accessPrefix } from '../../core/model/system-keys.ts'
 
 export interface AccessSettings {
   readonly version: 1
+  /** Whether access control is enabled. */
   readonly isEnabled: boolean
   /**
    * The key with which nodes authenticate to each other if TLS does not identify them: 256 bits, in
@@ -22,12 +23,12 @@ export interface UserRecord {
   readonly epoch: string
   /** The password hash. Absent if the user has no password. */
   readonly password?: PasswordHash
-  /** A certificate with this common name signs in as this user. */
+  /** Whether a certificate with this user's name as its common name can sign in. */
   readonly allowsCertificate?: boolean
   readonly createdAtMs: number
 }
 
-/** scrypt (RFC 7914) with its parameters, so that they can grow without making old hashes useless. */
+/** An scrypt hash (RFC 7914). It records its parameters, so it stays valid if the defaults change. */
 export interface PasswordHash {
   readonly algorithm: 'scrypt'
   readonly cost: number

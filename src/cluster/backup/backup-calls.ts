@@ -21,13 +21,21 @@ export interface HostedGroup {
 }
 
 export interface BackupCallsOptions {
+  /** The clock, network and disk to run on. */
   readonly world: World
+  /** This node's member id. */
   readonly nodeId: number
+  /** The id of the node's cluster. */
   readonly clusterId: string
+  /** The Althing version that the node runs. */
   readonly version: string
+  /** Returns the key-value groups that have a replica on this node. */
   groups(): readonly HostedGroup[]
+  /** Returns this node's replica of a group, if it has one. */
   copyOf(group: number): GroupCopy | undefined
+  /** Returns the node's access control state, if available. */
   access(): NodeAccess | undefined
+  /** The sources of the data that blocks keep outside the key-value store. */
   readonly sources: readonly BackupSource[]
   /** Resolves when the node has stopped. */
   readonly closed: Promise<unknown>

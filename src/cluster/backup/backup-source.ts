@@ -13,7 +13,7 @@ export interface BackupListing {
    * missing.
    */
   readonly models?: readonly string[]
-  /** Data that `state` refers to, and the cluster does not hold. `own` is the state of group 1. */
+  /** Lists external data that `state` refers to. `own` is the state of the default store. */
   elsewhere?(state: StoreState, own: StoreState): string[]
 }
 
@@ -29,7 +29,7 @@ export interface BackupSource extends BackupListing {
 /** Data that stays readable from `hold` to `release`. */
 export interface HeldData {
   hold(): Promise<void>
-  /** Chooses the data that `own` lists. Returns fields for the answer to `backup.begin`. */
+  /** Selects the data that the store state `own` refers to. Returns fields for the `backup.begin` reply. */
   freeze(own: StoreState, mayLack: boolean): Record<string, Plain>
   chunks(): AsyncIterator<Chunk>
   renew(): void

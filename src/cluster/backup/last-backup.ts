@@ -18,7 +18,7 @@ export interface LastBackup {
   readonly bytes: number
   /** The parts that were left out on purpose, or are stored on other servers. */
   readonly lacks?: string
-  /** Data of this cluster was left out on purpose. */
+  /** Whether some of the cluster's data was deliberately left out. */
   readonly isPartial?: boolean
   /** With `isPartial`: when the last full backup was taken, if ever. */
   readonly fullAtMs?: number

@@ -16,7 +16,10 @@ import { busyMs } from './rpc-connection.ts'
 const maxWindow = 4_000
 const minWindow = 4
 
-/** Bounds a client's calls in flight, retries included. A busy node narrows the window, and answers widen it. */
+/**
+ * Limits a client's calls in flight, including retries. The limit shrinks when a node is busy, and grows with
+ * each reply.
+ */
 export class CallWindow {
   readonly #world: World
   readonly #queue: AdmissionQueue

@@ -14,7 +14,7 @@ export interface ClientParts {
   readonly world: World
   readonly timeoutMs: number
   readonly reserveShare: ReserveShare
-  /** New connections, which close with the store. Throws `closed`. */
+  /** Opens a connection pool that closes with the store. Throws `closed` if the store is closed. */
   openPool(): EndpointPool
   /** A new client of the default store. The caller closes it. */
   openDefaultStore(): ClusterStore

@@ -90,9 +90,12 @@ export interface ClusterStoreOptions {
  * out. Retried writes are deduplicated, so each is applied at most once.
  */
 export class ClusterStore<Link = unknown> extends CommandStore implements Store {
+  /** The guarantees that the store provides. */
   readonly capabilities: StoreCapabilities = clusterCapabilities
   readonly hasRole: boolean
+  /** The hosts of the store's servers, if known. */
   readonly serverHosts: readonly string[] | undefined
+  /** Lets a worker thread renew this store's leases. */
   readonly renewal?: RenewalSource
   readonly #world: World
   readonly #pool: EndpointPool
@@ -145,6 +148,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     )
   }
 
+  /** Reads a key or a range of keys. See {@link Store.range}. */
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
     validateRange(request)
     const body = [encodeRangeRequest(request), nodeConsistency(options)]
@@ -164,6 +168,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     }
   }
 
+  /** Runs an atomic transaction: `then` if all its conditions hold, and `else` otherwise. */
   override txn(request: TxnRequest, options: TxnOptions = {}): Promise<TxnReply> {
     return options.minRevision === undefined ? super.txn(request, options) : this.#readSince(request, options)
   }
@@ -197,6 +202,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return unwrapReply(reply, 'txn').reply
   }
 
+  /** Renews a lease for its full TTL. */
   keepLeaseAlive(lease: LeaseId, options: CallOptions = {}): Promise<LeaseGrant> {
     return this.#read(methods.keepLeaseAlive, options, leaseGrantFrom, () => {
       validateLease(lease)
@@ -204,6 +210,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     })
   }
 
+  /** Renews several leases. Returns a grant or an error for each, in the same order. */
   async keepLeasesAlive(
     leases: readonly LeaseId[],
     options: CallOptions = {},
@@ -214,6 +221,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     })
   }
 
+  /** Lists the active leases. */
   async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
     const consistency = nodeConsistency(options)
     return allLeases(({ after = 0, limit = 0 }) =>
@@ -233,6 +241,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return leases.find((status) => status.lease === lease)
   }
 
+  /** Watches a key or a range of keys for changes. */
   watch(request: WatchRequest): Watch {
     const watch = new ClusterWatch(this.#world, this.#pool, request, () => this.#watches.delete(watch))
     const problem = this.#isClosed ? closedError() : problemOfWatch(request)
@@ -250,6 +259,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return this.#adapters.clusterLog?.(this.#parts()) ?? noAdapter('topics')
   }
 
+  /** Opens the job store that queues use. */
   openJobs(): Promise<JobStore> {
     return this.#adapters.clusterJobs?.(this.#parts(), this, this.#pool) ?? noAdapter('queues')
   }
@@ -259,14 +269,17 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return this.#adapters.clusterBlobs?.(this.#parts()) ?? noAdapter('blobs')
   }
 
+  /** Opens the admin client for the cluster's sharded stores. */
   openShards(): Promise<ShardAdmin> {
     return this.#adapters.clusterShards?.(this.#parts()) ?? noAdapter('shards')
   }
 
+  /** Opens the link through which a sharded store reaches its shards. */
   openShardLink(): Promise<Link> {
     return this.#adapters.shardLink?.(this.#parts()) ?? noAdapter('shards')
   }
 
+  /** Closes the store, and ends its watches. */
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -90,7 +90,7 @@ export class EndpointPool {
     return this.#known.inOrder(this.#nowMs)
   }
 
-  /** The cluster has one member. */
+  /** Whether the cluster has only one member. */
   get isAlone(): boolean {
     return this.#known.isAlone
   }
@@ -150,7 +150,7 @@ export class EndpointPool {
     return this.#open.get(address)?.connection
   }
 
-  /** Opens a connection to that node. Rejects as {@link connect}. */
+  /** Connects to the node at `address`. Rejects like {@link connect}. */
   async connectTo(address: string): Promise<RpcConnection> {
     try {
       return await this.#dialOrNote(address)
@@ -191,7 +191,7 @@ export class EndpointPool {
     return best
   }
 
-  /** As {@link nearest}, among these addresses only; only they are dialled. */
+  /** Like {@link nearest}, but considers and connects to only these addresses. */
   nearestOf(addresses: readonly string[]): string | undefined {
     const nowMs = this.#nowMs
     let best: string | undefined

@@ -16,7 +16,7 @@ import {
   type Welcome,
 } from './protocol.ts'
 
-/** Gets the replies of one request. `done` is called once, last. */
+/** Receives the replies to one request, ending with a single call of `done`. */
 export interface ReplyHandler {
   more?(body: unknown): void
   /** Called once, with the error or with the body of the final reply. */
@@ -24,6 +24,7 @@ export interface ReplyHandler {
 }
 
 export interface RpcConnectionOptions {
+  /** The clock, network and disk to run on. */
   readonly world: World
   readonly address: string
   readonly hello: Hello
@@ -51,7 +52,7 @@ const unansweredPingsMax = 3
 export class RpcConnection {
   readonly address: string
   readonly welcome: Welcome
-  /** The node runs on this machine. */
+  /** Whether the node runs on this machine. */
   readonly isLocal: boolean
   readonly #connection: Connection
   readonly #options: RpcConnectionOptions
@@ -140,7 +141,7 @@ export class RpcConnection {
     return this.#handlers.size
   }
 
-  /** Sends a request. Returns its id, for {@link forget} and for `cancel`; 0 when it was refused (`handler.done` has been called). */
+  /** Sends a request, and returns its id. If it cannot be sent, calls `handler.done` and returns 0. */
   request(method: Method, timeoutMs: number, flags: number, body: unknown, handler: ReplyHandler): number {
     if (this.#isClosed) {
       handler.done(refusal('unavailable', `not connected to ${this.address}`), undefined)

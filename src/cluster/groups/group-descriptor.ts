@@ -6,13 +6,13 @@ import type { GroupId } from '../replication/group-id.ts'
 import { quorumOf } from '../node/cluster-protocol.ts'
 
 /**
- * What a group is and where its copies belong. Kept as JSON under `\0groups/ID` of group 1; all that happens to groups follows from these keys:
+ * A group's settings and replica placement, stored as JSON under `\0groups/ID` in the default store.
  *
- *     GroupRegistry   on the leader of group 1: alone writes descriptors, as operators ask, members come and go, and copies report
- *     KnownGroups     on every node: reads them
- *     GroupHost       on every node: makes the copies that belong there, and removes the others
- *     LedGroups       on the leader of each group: makes its members voters, hands it to the one that should lead, and reports
- *     GroupRoutes     on every node: the way from a client's connection to a group
+ * - `GroupRegistry`, on the cluster's leader, is the only writer of descriptors.
+ * - `KnownGroups` reads them on every node.
+ * - `GroupHost` creates and removes each node's replicas to match.
+ * - `LedGroups`, on each group's leader, updates the voters, transfers leadership and reports progress.
+ * - `GroupRoutes` routes client requests to a group.
  */
 export interface GroupDescriptor {
   readonly id: GroupId

@@ -22,7 +22,7 @@ export interface GroupRoute {
   copy(): GroupCopy
   /** Returns the members that host the group. */
   members(): readonly Member[]
-  /** Grows with each change of the members. */
+  /** Returns a version number that increases with each membership change. */
   membersVersion(): number
   /** Returns the known leader, the preferred leader if this node has no replica, or 0 if neither is known. */
   leader(): NodeId

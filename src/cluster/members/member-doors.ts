@@ -8,10 +8,15 @@ import { itself, type OperatorCall, type OperatorCalls, type Plain } from '../op
 import type { SystemStore } from '../node/system-store.ts'
 
 export interface MemberDoorsOptions {
+  /** The node's clock. */
   readonly clock: Clock
+  /** This node's member id. */
   readonly self: NodeId
+  /** The cluster's metadata store. */
   readonly system: SystemStore
+  /** The admin operations that this node serves. */
   readonly operators: OperatorCalls
+  /** Whether this node knows the cluster's leader. */
   hasLeader(): boolean
   /** Returns this node's etcd and ZooKeeper endpoints, or `undefined` while they are starting. */
   own(): readonly DoorAddress[] | undefined

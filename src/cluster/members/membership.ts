@@ -17,19 +17,29 @@ import { nextConfiguration } from './next-configuration.ts'
 import { canDecide } from './quorum-safety.ts'
 
 export interface MembershipOptions {
+  /** The clock, network and disk to run on. */
   readonly world: World
+  /** This node's member id. */
   readonly self: NodeId
+  /** The id of the node's cluster. */
   readonly clusterId: string
   /** The id of this node's data folder. */
   readonly storageId: string
   /** This node's region and zone. */
   readonly location: NodeLocation
+  /** The consensus protocol of the default store. */
   readonly protocol: ClusterProtocol
+  /** This node's replica of the default store. */
   readonly host: StoreHost
+  /** The cluster's metadata store. */
   readonly system: SystemStore
+  /** The members' addresses. */
   readonly book: AddressBook
+  /** Decides whether a connecting node may act as a member. */
   readonly admission: Admission
+  /** This node's connections to the other members. */
   readonly transport: PeerTransport
+  /** The election timeout, in milliseconds. */
   readonly electionTimeoutMs: number
   /** Whether the member holds replicas of groups other than the default store. */
   holdsGroups(id: NodeId): boolean
@@ -78,7 +88,7 @@ export class Membership {
     return this.#options.host.group.configuration
   }
 
-  /** Members that have answered lately, by the leader's view. */
+  /** The members that have recently responded to the leader. */
   get answering(): ReadonlySet<NodeId> {
     const { host, world, electionTimeoutMs } = this.#options
     return answering(host.group.status(), world.clock.monotonicMs(), electionTimeoutMs)

@@ -47,6 +47,7 @@ export interface ClusterDutiesOptions
   /** The free disk space that the write-ahead log needs, in bytes. */
   readonly spaceLowBytes: number
   readonly address: string
+  /** The node's write-ahead log and snapshots. */
   readonly storage: NodeStorage
   /**
    * How long a group's preferred leader must be healthy before it gets the leadership, in milliseconds.
@@ -57,6 +58,7 @@ export interface ClusterDutiesOptions
   readonly host: StoreHost
   readonly groupHost: GroupHost
   readonly known: KnownMembers
+  /** The admin operations that this node serves. */
   readonly operators: OperatorCalls
   readonly links: OperatorLinks
   readonly access?: NodeAccessOptions

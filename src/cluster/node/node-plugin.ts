@@ -32,7 +32,7 @@ export interface PluginNode {
 }
 
 export interface NodePlugin {
-  /** The kinds of groups that it hosts, by the model's name in their descriptors. */
+  /** The data models that the plug-in hosts, by name. */
   readonly models?: Readonly<Record<string, OpenCopy>>
   /** Called once, after the stored groups are open and before the node serves. */
   start(cluster: ClusterParts): NodeDuty
@@ -49,7 +49,7 @@ export interface ClusterParts extends ClusterDutiesOptions {
   readonly membership: Membership
   placeOf(member: NodeId): NodeLocation
   isConnected(peer: NodeId): boolean
-  /** Connections to all nodes, in this node's name. */
+  /** Opens a pool of connections to all nodes, authenticated as this node. */
   openPool(): EndpointPool
 }
 
@@ -57,7 +57,7 @@ export interface ClusterParts extends ClusterDutiesOptions {
 export interface NodeDuty {
   /** The method of the client protocol that it serves. Old clients send the number, so it never changes. */
   readonly method: Method
-  /** Its requests wait in the node's admission queue. Without it, the block needs flow control of its own. */
+  /** Whether requests go through the node's admission queue. If not, the block needs its own flow control. */
   readonly isQueued?: boolean
   /** Handles a request, by replying through the session or by throwing. */
   serve(request: OwnedRequest, session: ServedSession): void
@@ -65,9 +65,9 @@ export interface NodeDuty {
   readonly leaderCalls: Readonly<Record<string, OperatorCall>>
   /** Operator calls that each node answers itself. */
   readonly ownCalls?: Readonly<Record<string, OperatorCall>>
-  /** The leader calls that may be forwarded again when their answer was lost. */
+  /** The leader operations that are safe to retry after a lost reply. */
   readonly repeatable?: readonly string[]
-  /** Why an operator may not do this to one of its groups, and what to do instead. */
+  /** Returns why an admin operation is not allowed on this group and what to do instead, if it is not. */
   objection?(group: string, order: GroupOrder): string | undefined
   readonly gauges?: BlobGauges
   /** Called twice in each election timeout. */
@@ -75,7 +75,7 @@ export interface NodeDuty {
   /** Whether the member holds data that must move before it is removed. */
   needs?: MembershipOptions['isNeeded']
   status?(): Partial<OperationsStatus> | undefined
-  /** Required, so that no data on a node is left out of backups. */
+  /** Returns the block's backup source. It is required, so that backups miss no data. */
   forBackup(): BackupSource
   /** Ends background work when the node begins to close. */
   stop?(): void

@@ -47,7 +47,10 @@ export class SystemStore {
     return allUnder(this.#host, prefix).map((kv) => entryOf<T>(kv))
   }
 
-  /** Calls `changed` now, after each change of a key with that prefix, and when the whole copy was replaced. Call `get` or `list` then. */
+  /**
+   * Calls `changed` immediately, after each change under `prefix`, and after a snapshot is installed. Read
+   * the new values with `get` or `list`.
+   */
   follow(prefix: string, changed: () => void): void {
     this.#host.onSystemChange((events) => {
       if (events?.some((event) => eventKey(event).startsWith(prefix)) ?? true) changed()

@@ -66,13 +66,14 @@ export interface OperationsStatus {
   /** The number of requests rejected by rate limits since the node started. */
   readonly rateLimitedTotal: number
   readonly access: {
+    /** Whether access control is enabled. */
     readonly isEnabled: boolean
     /** Why the audit log cannot be written. */
     readonly auditProblem?: string
   }
   /** The last backup of the default store. Absent if none was taken. */
   readonly lastBackup?: LastBackup
-  /** A newer backup that lacks a part which it was meant to hold. */
+  /** A more recent backup that is missing some of the data it should contain. */
   readonly incompleteBackup?: IncompleteBackup
   /** The results of this node's replica consistency checks. */
   readonly replicaChecks: readonly ReplicaCheckStatus[]

@@ -11,8 +11,8 @@ export interface GroupModel {
   /** Applies a committed command, synchronously. `hint` is what `propose` was given for this entry, on the node that proposed it. */
   apply(entry: CommittedCommand, hint: unknown): unknown
   /**
-   * Starts to read what these commands need from disk, and resolves when they can be applied without waiting for it. They may be applied sooner.
-   * `hints` has a place for each entry; the model may fill the empty ones.
+   * Preloads the data that these commands need from disk. They may be applied before it resolves. `hints` has
+   * one slot per entry, and the model may fill the empty ones.
    */
   readonly prefetch?:
     | ((entries: readonly CommittedCommand[], hints: unknown[]) => Promise<unknown> | undefined)

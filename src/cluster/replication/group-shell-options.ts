@@ -55,6 +55,7 @@ export interface GroupObserver {
 }
 
 export interface GroupShellOptions {
+  /** The clock, network and disk to run on. */
   readonly world: World
   readonly raft: MachineOptions
   /** Creates the protocol's state machine. Default: raft. */
@@ -97,6 +98,9 @@ export interface GroupShellOptions {
   readonly unwrittenBytesMax?: number
   /** The maximum number of waiting reads. Default: 100,000. */
   readonly readersMax?: number
-  /** Replays the restored log in slices, so the node answers peers and probes meanwhile, and waits for the model's `prefetch`. Not for a machine that expects its entries applied at once. */
+  /**
+   * Replays the log in slices at startup, awaiting the model's `prefetch`, so that the node stays responsive.
+   * Do not use it with a protocol that needs entries applied synchronously.
+   */
   readonly slicesReplay?: boolean
 }

@@ -111,6 +111,7 @@ export class GroupShell {
     })
   }
 
+  /** Starts the replication protocol. */
   start(): void {
     this.#storage.onPinned(() => this.#snapshots.freeLog())
     this.#transport?.start({
@@ -131,6 +132,7 @@ export class GroupShell {
     return this.#applier.index
   }
 
+  /** Returns the replica's role, term and log positions. */
   status(): RaftStatus {
     return this.#machine.status()
   }
@@ -145,6 +147,7 @@ export class GroupShell {
     return this.#machine.entriesAfter?.(this.appliedIndex) ?? []
   }
 
+  /** Returns the replica's role, and whether it can reach a quorum. */
   standing(): Standing {
     const standing = this.#machine.standing(this.#world.clock.monotonicMs())
     return this.#isServing ? standing : { ...standing, hasQuorum: false }
@@ -170,8 +173,9 @@ export class GroupShell {
   }
 
   /**
-   * Puts a command into the log. `done` is called once: with the model's reply when it has been applied here, or with an error whose `outcome`
-   * tells whether it may yet be applied. A node that does not lead refuses (`unavailable`, outcome none).
+   * Proposes a command. Calls `done` once: with the model's reply after it is applied locally, or with an
+   * error whose `outcome` says whether it may still be applied. On a follower, it fails with `unavailable`
+   * and outcome `none`.
    */
   propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void {
     this.#calls.propose(data, hint, done)

@@ -32,23 +32,36 @@ export interface ReplicatedGroup {
   readonly isLeaderReady: boolean
   readonly appliedIndex: number
   readonly configuration: Configuration
+  /** Returns the replica's role, term and log positions. */
   status(): ReplicationStatus
+  /** Returns the replica's role, and whether it can reach a quorum. */
   standing(): Standing
   readonly term?: GroupShell['term']
   readonly unapplied?: GroupShell['unapplied']
   readonly takeSnapshot?: GroupShell['takeSnapshot']
   /** Takes a snapshot if one is due. Call it when the model's `isSnapshotDue` changes without a command. */
   takeSnapshotIfDue?(): void
+  /** Starts the replication protocol. */
   start(): void
+  /** Proposes a command. Calls `done` with the model's reply once it is applied, or with an error. */
   propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void
+  /** Calls `done` once a read of the local state would be linearizable. */
   readBarrier(done: ReadCallback): void
+  /** Sends a protocol-specific request to the state machine. */
   ask(request: unknown, done: AnswerCallback): void
+  /** Updates the group's view from the cluster's metadata. */
   setView(view: GroupView): void
+  /** Changes the membership to `target`. Only the leader can do this. */
   changeConfiguration(target: Configuration, done: ChangeCallback): void
+  /** Starts transferring leadership to the voter `to`. */
   transferLeadership(to: NodeId): void
+  /** Sets whether this node can become leader. */
   setEligible(isEligible: boolean): void
+  /** Closes the replica permanently, and returns its last log position. */
   giveUp(): LogPosition
+  /** Stops the replica permanently after a fatal error. */
   fail(cause: unknown): void
+  /** Stops the replica. */
   close(): void
 }
 
@@ -66,7 +79,7 @@ export interface ReplicationEvents {
 
 /** The stored state and resources that a replica starts from. */
 export interface CopyStart {
-  /** The newest snapshot on the disk; absent: the model begins empty. */
+  /** The latest snapshot on disk, or `undefined` if the model starts empty. */
   readonly snapshot: AsyncIterable<Uint8Array> | undefined
   /** The index of the last log entry that is replayed at startup. */
   readonly replayedIndex: number

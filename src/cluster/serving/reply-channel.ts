@@ -76,7 +76,7 @@ export class ReplyChannel {
     }
   }
 
-  /** Ends the watches that the client may no longer follow. */
+  /** Ends the watches that the client no longer has permission for. */
   recheck(): void {
     for (const [id, { check }] of [...this.#followed]) {
       try {

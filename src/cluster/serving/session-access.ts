@@ -145,7 +145,9 @@ export class SessionAccess {
     })
   }
 
-  /** The part of the range that clients may see at all. Throws `permission-denied`. */
+  /**
+   * Restricts a range to the keys that clients may access. Throws `permission-denied` if it is off limits.
+   */
   clientRange<Range extends KeyRange>(range: Range, ref: PrincipalRef): Range {
     return ref[0] === 'node' ? range : clientRange(range)
   }
@@ -161,7 +163,7 @@ export class SessionAccess {
     })
   }
 
-  /** `need` throws unless the caller has the permission. `what` names a refusal in the audit log. */
+  /** Runs the permission check `need`. If it throws, the denial is audited under the name `what`. */
   authorize(ref: PrincipalRef, what: string, need: (principal: Principal) => void): void {
     if (ref[0] === 'node') return
     this.#audited(ref, what, (principal) => {

@@ -20,8 +20,8 @@ export interface SnapshotReader {
   /** The size of the snapshot file, in bytes. */
   readonly size: number
   /**
-   * Bytes of the file, for a transfer to a peer; fewer than asked for only at the end. Each block touched is checked first: rejects with `corrupt`, naming
-   * file and offset.
+   * Reads part of the file for a transfer to a peer. The result is short only at the end of the file. Rejects
+   * with `corrupt` if a checksum fails.
    */
   read(offset: number, length: number): Promise<Uint8Array>
   /**

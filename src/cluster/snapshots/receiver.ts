@@ -9,7 +9,7 @@ import { SnapshotFileReader } from './reader.ts'
 
 type Vouch = (digest: Uint8Array) => boolean
 
-/** A snapshot on its way in from a peer. Calls may overlap; they take effect in call order. */
+/** Receives a snapshot from a peer. Concurrent calls take effect in call order. */
 export interface SnapshotReceiver {
   /**
    * Stores part of the snapshot, and resolves with the offset that the sender should continue from. Duplicate

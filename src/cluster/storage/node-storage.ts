@@ -27,7 +27,7 @@ export function filesOf({ files }: Pick<OpenedGroup, 'files'>): GroupFiles {
   return files
 }
 
-/** How much room the disk has. */
+/** The free space on a node's disk. */
 export interface DiskSpace {
   /** The free disk space, in bytes. Absent if the operating system does not report it. */
   readonly freeBytes?: number
@@ -43,7 +43,7 @@ export interface NodeStorage {
   readonly identity: StorageIdentity
   /** Whether the folder was empty, and has just been initialized. */
   readonly created: boolean
-  /** Groups found on the disk or created since, ready to run; without those that were retired or removed. */
+  /** The groups stored on this node, excluding retired and removed ones. */
   readonly groups: ReadonlyMap<GroupId, OpenedGroup>
   /** A snapshot of the groups that have had a replica retired on this node, and are not yet removed. */
   readonly retired: ReadonlySet<GroupId>

@@ -7,8 +7,8 @@ import type { WalOptions } from '../wal/write-ahead-log.ts'
 export type { SnapshotReader, SnapshotReceiver, StorageIdentity }
 
 /**
- * Where a group keeps its log and snapshots. Once a write or sync has failed every call rejects with `disk-failed` and the first failure as cause: the
- * node must stop. `closed` after `close`.
+ * Stores a group's log and snapshots. After a failed write or sync, every call rejects with `disk-failed`,
+ * and the node must stop. After `close`, calls reject with `closed`.
  */
 export interface RaftStorage {
   /**
@@ -20,13 +20,13 @@ export interface RaftStorage {
   /** Entries up to `index` are no longer needed (a snapshot at or after it is durable). Removes whole segments in the background; resolves when they are gone. */
   compact(index: number): Promise<void>
   /**
-   * Writes a snapshot durably (temporary file, sync, rename, sync of the folder), chunk by chunk without stopping the loop; then older ones are removed. A
-   * failure of `chunks` itself is passed on and harms nothing.
+   * Writes a snapshot atomically and durably without blocking the event loop, then deletes older ones. An
+   * error from `chunks` is rethrown, and leaves the storage usable.
    */
   saveSnapshot(meta: SnapshotMeta, chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void>
   /**
-   * After a snapshot received from the leader is durable: the log restarts after it, in order with the appends, durable when resolved. When the snapshot's last
-   * entry is in the log the entries after it are kept; otherwise all are dropped (paper figure 13, step 6).
+   * Durably restarts the log after a stored snapshot from the leader, in order with appends. Later entries
+   * are kept only if the log contains the snapshot's last entry (Raft paper, figure 13, step 6).
    */
   resetTo(meta: SnapshotMeta, hardState: HardState): Promise<void>
   /** Reader over the newest snapshot; `undefined` when there is none. Rejects with `corrupt`, naming file and offset. */

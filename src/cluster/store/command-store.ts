@@ -24,6 +24,7 @@ export abstract class CommandStore {
   /** A transaction that only reads, from the node's own copy. */
   protected abstract readSerializable(txn: TxnMutation, options: CallOptions): Promise<TxnReply>
 
+  /** Runs an atomic transaction: `then` if all its conditions hold, and `else` otherwise. */
   async txn(request: TxnRequest, options: ReadOptions & WriteOptions = {}): Promise<TxnReply> {
     if (options.fence !== undefined) return await writeTxn(this, request, options)
     const { compare = [], then = [], else: otherwise = [] } = request
@@ -41,16 +42,19 @@ export abstract class CommandStore {
     return unwrapReply(await this.mutate(txn, options), 'txn').reply
   }
 
+  /** Creates a lease that expires unless it is renewed within `ttlMs` milliseconds. */
   async grantLease({ ttlMs }: GrantLeaseRequest, options: CallOptions = {}): Promise<LeaseGrant> {
     const reply = unwrapReply(await this.mutate({ type: 'grantLease', ttlMs }, options), 'grantLease')
     return { lease: reply.lease, ttlMs: reply.ttlMs }
   }
 
+  /** Revokes a lease, and deletes the keys attached to it. */
   async revokeLease(lease: LeaseId, options: CallOptions = {}): Promise<{ readonly revision: number }> {
     const reply = unwrapReply(await this.mutate({ type: 'revokeLease', lease }, options), 'revokeLease')
     return { revision: reply.revision }
   }
 
+  /** Discards the history before `revision`. */
   async compact(revision: number, options: CallOptions = {}): Promise<{ readonly compactRevision: number }> {
     const reply = unwrapReply(await this.mutate({ type: 'compact', revision }, options), 'compact')
     return { compactRevision: reply.compactRevision }

@@ -1,7 +1,7 @@
 import type { LeaseId, LeaseStatus } from '../../core/contracts/store.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
 
-/** Which leases a page is to hold: those after `after`, at most `limit`. */
+/** Requests a page of up to `limit` leases with ids greater than `after`. */
 export interface LeasePageRequest {
   /** Lists only leases with a greater id. Default: 0. */
   readonly after?: LeaseId

@@ -46,6 +46,7 @@ export type Consistency = 'linearizable' | 'serializable'
  */
 export type MutationCallback = (error: AlthingError | undefined, reply: StoreReply | undefined) => void
 export interface StoreHostOptions extends Partial<HistoryBounds>, Partial<WatchHubBounds> {
+  /** The clock, network and disk to run on. */
   readonly world: World
   /** The limits that this member enforces while it is the leader. */
   readonly bounds?: Partial<StoreBounds>
@@ -63,7 +64,7 @@ export interface IndexedHash extends StateHash {
 
 /** Counts of the client requests that this member has served since it started. */
 export interface StoreActivity {
-  /** Ranges, lists of leases and transactions that only read, answered by this member. */
+  /** The number of range reads, lease listings and read-only transactions that this member served. */
   readonly reads: number
   /** The number of transactions that this member committed as leader. */
   readonly writes: number
@@ -223,7 +224,7 @@ export class StoreHost implements GroupCopy {
     return this.isOnDisk ? 'pooled' : 'copies'
   }
 
-  /** How full the store is, by the bounds of this member. */
+  /** The store's size, relative to the quota on this member. */
   get space(): StoreSpace {
     return this.#admission.space
   }
@@ -292,6 +293,7 @@ export class StoreHost implements GroupCopy {
     if (command.type === 'txn' && this.isOnDisk) this.#readAhead.proposed(command)
   }
 
+  /** Reads a range of keys with the given consistency. */
   range(request: RangeRequest, consistency: Consistency, done: Callback<RangeReply>): void {
     this.#read(consistency, () => this.model.range(request), done, [request])
   }
@@ -304,6 +306,7 @@ export class StoreHost implements GroupCopy {
     this.#read(consistency, () => this.model.readTxn(txn), done, txn.then)
   }
 
+  /** Lists a page of leases. */
   leases(request: LeasePageRequest, consistency: Consistency, done: Callback<LeasePage>): void {
     const read = (): LeasePage => {
       const page = pageOfLeases(this.model, request)
@@ -313,6 +316,7 @@ export class StoreHost implements GroupCopy {
     this.#read(consistency, read, done)
   }
 
+  /** Renews a lease. Only the leader can do this. */
   keepLeaseAlive(lease: LeaseId, done: Callback<LeaseGrant>): void {
     this.keepLeasesAlive([lease], (error, results) => {
       const result = error ?? results?.[0]
@@ -366,6 +370,7 @@ export class StoreHost implements GroupCopy {
     else start(this.group.failure)
   }
 
+  /** Stops the replica. */
   close(): void {
     this.watches.close()
     this.group.close()

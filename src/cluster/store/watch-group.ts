@@ -3,7 +3,7 @@ import type { KeyRange, WatchBatch, WatchEvent } from '../../core/contracts/stor
 import { eventRevision } from '../../core/model/key-space.ts'
 import type { StoreReader } from '../../core/model/types.ts'
 
-/** Where the batches of one watcher go. */
+/** Receives a watcher's event batches. */
 export interface WatchSink {
   /**
    * Receives a batch. Return false to pause until `Watcher.resume`. Watchers of the same range share the
@@ -16,7 +16,7 @@ export interface WatchSink {
   readonly parts?: {
     /** Receives part of a batch. Return false to pause the watcher. */
     push(part: WatchBatch): boolean
-    /** The batch cannot be finished, and the watch has ended. */
+    /** Called if the watch ends before the batch is complete. */
     fail(error: AlthingError): void
   }
   /** Only these disjoint ranges are read from disk, so a batch may be empty. Default: the watched range. */

@@ -10,7 +10,10 @@ export interface GroupTransportHandler {
   reachable(peer: NodeId): void
 }
 
-/** Carries the messages of one group: at most once each, in any order, and not to members that are not known or not connected. */
+/**
+ * Delivers a group's messages at most once, in any order. Messages to unknown or disconnected members are
+ * dropped.
+ */
 export interface GroupTransport {
   /** Starts delivering the group's incoming messages to `handler`. */
   start(handler: GroupTransportHandler): void

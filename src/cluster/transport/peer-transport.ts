@@ -28,9 +28,9 @@ export interface PeerTransportOptions extends PeerLinkOptions {
 }
 
 /**
- * Carries the raft messages of all groups of a node: at most once each, in any order, over one connection a direction. Each node dials every other and
- * sends on the connection it dialled; it receives on those it accepted. A message that cannot leave is dropped: raft is built for that, and a queue of
- * old messages would only delay the new ones.
+ * Delivers the consensus messages of all groups on a node, at most once and in any order. A node sends on its
+ * outgoing connections, and receives on its incoming ones. Messages that cannot be sent are dropped: the
+ * protocols tolerate loss, and a backlog would delay newer messages.
  */
 export class PeerTransport {
   readonly #options: PeerTransportOptions

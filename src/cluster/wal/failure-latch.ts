@@ -2,8 +2,8 @@ import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 
 /**
- * Remembers the first failure of a node's disk. A failed write or sync leaves the disk's content unknown, and a second sync may report success
- * for pages that were lost, so nothing is tried again: every later call fails with the same cause.
+ * Records a node's first disk failure, and fails every later call with the same cause. Retrying is unsafe,
+ * since a second fsync may report success for data that was lost.
  */
 export class FailureLatch {
   readonly #directory: string

@@ -74,7 +74,9 @@ export async function openEtcdStore(world: World, options: EtcdStoreOptions): Pr
 /** A {@link Store} on etcd. `docs/engines/etcd.md` lists how it differs from the built-in engines. */
 export class EtcdStore extends CommandStore implements Store {
   readonly hasRole: boolean
+  /** The hosts of the store's servers, if known. */
   readonly serverHosts: readonly string[] | undefined
+  /** Lets a worker thread renew this store's leases. */
   readonly renewal: RenewalSource
   #capabilities = etcdCapabilities
   readonly #world: World
@@ -127,18 +129,21 @@ export class EtcdStore extends CommandStore implements Store {
     return { version, members: await store.#memberCount({}) }
   }
 
+  /** Reads a key or a range of keys. See {@link Store.range}. */
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
     validateRange(request)
     this.#assertOpen()
     return await this.#reader.range(request, options)
   }
 
+  /** Renews a lease for its full TTL. */
   async keepLeaseAlive(lease: LeaseId, options: CallOptions = {}): Promise<LeaseGrant> {
     validateRenewals([lease])
     this.#assertOpen()
     return await this.#leases.keepAlive(lease, options)
   }
 
+  /** Renews several leases. Returns a grant or an error for each, in the same order. */
   async keepLeasesAlive(
     leases: readonly LeaseId[],
     options: CallOptions = {},
@@ -148,11 +153,13 @@ export class EtcdStore extends CommandStore implements Store {
     return await this.#leases.keepManyAlive(leases, options)
   }
 
+  /** Lists the active leases. */
   async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
     this.#assertOpen()
     return await this.#leases.list(options)
   }
 
+  /** Watches a key or a range of keys for changes. */
   watch(request: WatchRequest): Watch {
     const parts = { endpoints: this.#endpoints, calls: this.#calls, reader: this.#reader }
     const watch: EtcdWatch = new EtcdWatch(this.#world, parts, request, () => this.#watches.delete(watch))
@@ -166,6 +173,7 @@ export class EtcdStore extends CommandStore implements Store {
     return watch.stream
   }
 
+  /** Closes the store, and ends its watches. */
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true

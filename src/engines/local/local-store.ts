@@ -152,10 +152,13 @@ export async function startLocalStore(
 
 /** A {@link Store} that is embedded in this process, as opened by `memory:` and `file:` URLs. */
 export class LocalStore extends CommandStore implements Store {
+  /** The guarantees that the store provides. */
   readonly capabilities: StoreCapabilities
+  /** The channel for broadcasts to the store's clients. */
   readonly broadcast: LocalBroadcast
   /** The in-process replica that holds the store's data. */
   readonly host: StoreHost
+  /** Opens the job store that queues use. */
   readonly openJobs?: () => Promise<JobStore>
   readonly #world: World
   readonly #release: () => Promise<void>
@@ -195,6 +198,7 @@ export class LocalStore extends CommandStore implements Store {
     this.broadcast = new LocalBroadcast(world, this.capabilities)
   }
 
+  /** Reads a key or a range of keys. See {@link Store.range}. */
   range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
     return this.#read<RangeReply>(
       options,
@@ -205,10 +209,12 @@ export class LocalStore extends CommandStore implements Store {
     ).then((reply) => ({ ...reply, kvs: reply.kvs.map(ownKeyValue) }))
   }
 
+  /** Runs an atomic transaction: `then` if all its conditions hold, and `else` otherwise. */
   override async txn(request: TxnRequest, options: ReadOptions = {}): Promise<TxnReply> {
     return ownTxnReply(await super.txn(request, options))
   }
 
+  /** Renews a lease for its full TTL. */
   keepLeaseAlive(lease: LeaseId, options: CallOptions = {}): Promise<LeaseGrant> {
     return this.#read(
       options,
@@ -217,6 +223,7 @@ export class LocalStore extends CommandStore implements Store {
     )
   }
 
+  /** Renews several leases. Returns a grant or an error for each, in the same order. */
   keepLeasesAlive(
     leases: readonly LeaseId[],
     options: CallOptions = {},
@@ -228,6 +235,7 @@ export class LocalStore extends CommandStore implements Store {
     )
   }
 
+  /** Lists the active leases. */
   leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
     return allLeases((request) =>
       this.#read(
@@ -238,6 +246,7 @@ export class LocalStore extends CommandStore implements Store {
     )
   }
 
+  /** Watches a key or a range of keys for changes. */
   watch(request: WatchRequest): Watch {
     let watcher: Watcher | undefined
     const stream = new WatchStream(
@@ -268,6 +277,7 @@ export class LocalStore extends CommandStore implements Store {
     return stream
   }
 
+  /** Opens the log that stores topics. */
   async openLog(): Promise<Log> {
     if (this.#closing !== undefined) throw closedError()
     if (this.#loadTopics === undefined)
@@ -281,6 +291,7 @@ export class LocalStore extends CommandStore implements Store {
     return topics.openLog()
   }
 
+  /** Opens the blob store. */
   async openBlobs(): Promise<Blobs> {
     if (this.#closing !== undefined) throw closedError()
     if (this.#loadBlobs === undefined)
@@ -297,6 +308,7 @@ export class LocalStore extends CommandStore implements Store {
     for (const stream of this.#streams) stream.fail(error)
   }
 
+  /** Closes the store, and ends its watches. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing

@@ -56,9 +56,13 @@ export interface JetStreamClient {
 }
 
 export interface PublishOptions {
+  /** How long to wait for the acknowledgement, in milliseconds. */
   readonly timeout: number
+  /** The NATS client's retry limit for this publish. */
   readonly retries: number
+  /** The id by which JetStream deduplicates the message. */
   readonly msgID?: string
+  /** Publishes only if the subject's last message has this sequence number. */
   readonly expect?: { readonly lastSubjectSequence: number }
 }
 

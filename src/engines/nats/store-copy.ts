@@ -21,6 +21,7 @@ export interface StoreCopyOptions
   extends Partial<HistoryBounds>,
     Partial<WatchHubBounds>,
     Partial<SnapshotBounds> {
+  /** The clock, network and disk to run on. */
   readonly world: World
   readonly log: SharedLog
   /** Limits that this process enforces on its writes. */
@@ -31,12 +32,8 @@ export interface StoreCopyOptions
 const defaultQuotaBytes = 512 * 1024 * 1024
 
 /**
- * The copy of the store in this process, with what keeps it up to date and what this process does for all:
- *
- *     LogReader       applies the messages of the log to the copy        SessionCommands  numbers changes, so that none is applied twice
- *     LogWriter       sends what this process has to say                 LeaseTimer       has leases ended whose time is over
- *     WatchHub        tells watches of changes                           SnapshotKeeper   saves the copy, and cuts the log
- *     StoreAdmission  refuses changes where there is no room             HistoryKeeper    has old revisions compacted
+ * This process's replica of a NATS store. It reads and appends to the shared log, deduplicates commands,
+ * serves watches, enforces the quota, expires leases, compacts history and takes snapshots.
  */
 export class StoreCopy {
   readonly watches: WatchHub
@@ -196,7 +193,7 @@ export class StoreCopy {
     )
   }
 
-  /** Makes a snapshot, and removes all that is in it from the log. Resolves with whether messages were removed. */
+  /** Takes a snapshot, and purges the messages that it covers. Resolves with whether any were purged. */
   makeRoom(): Promise<boolean> {
     return this.#snapshots.makeRoom()
   }

@@ -15,22 +15,16 @@ import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt } from './calls.ts'
 
 /**
- * The polling engine keeps a store in a server that decides every transaction by itself, and can wake its clients. An engine for such a server fills the two interfaces of this file; all else is
- * here already:
- *
- *     PollingStore -- txn, get ---------> BatchQueue --+
- *          |--------- range, leases -------------------+--> Calls --> ServerConnection.run --> server
- *          |--------- watch --> WatchFeed -------------+                                         |
- *          |                        ^-- ServerListener <-- ServerConnection.listen <-------------+
- *          +--------- Upkeep: ends leases, shortens the history
- *
- * `Call` is what is sent to the server (a script, a statement), `Answer` what comes back.
+ * A connection to a server that runs transactions itself and can notify its clients, such as PostgreSQL or
+ * Redis. `PollingStore` adds batching, watches, lease expiry and compaction. `Call` is the request type (a
+ * script or statement), and `Answer` is the response type.
  */
 export interface ServerConnection<Call, Answer> {
   /** The store's name, for log messages. */
   readonly name: string
   /**
-   * Sends one call. Takes it from `attempt.send(compose)` as soon as the connection is ready for it. Rejects with any error; sets `attempt.wasSent` back to false where the server surely did nothing.
+   * Sends one call, built with `attempt.send(compose)` once the connection is ready. On failure, it resets
+   * `attempt.wasSent` to false if the call certainly had no effect.
    */
   run(compose: () => Call, attempt: Attempt): Promise<Answer>
   /** Converts an error from the client library or the server to an `AlthingError`. */

@@ -16,7 +16,7 @@ export interface Statement {
   readonly values?: readonly unknown[]
   /** The name under which the statement is prepared, once per connection. */
   readonly name?: string
-  /** It calls a procedure that commits, so it may have taken effect even if the server reports an error. */
+  /** Whether the statement commits partway, and so may take effect even if it fails. */
   readonly commitsMidway?: boolean
 }
 

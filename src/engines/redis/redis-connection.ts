@@ -29,7 +29,7 @@ export type LinkCall = (link: Link) => Promise<unknown>
 export interface Founding {
   /** The number of partitions for plain Redis keys, or 0 if the store uses none. */
   readonly partitions: number
-  /** The server may evict parts of the store. */
+  /** Whether the store needs guarding because the server may evict its keys. */
   readonly isGuarded: boolean
 }
 

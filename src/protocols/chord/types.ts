@@ -32,7 +32,10 @@ export interface ChordVersion {
 /** A message between Chord nodes. A reply carries the `request` number of its request. */
 export type ChordMessage = { readonly from: ChordPeer; readonly to: ChordPeer; readonly request: number } & (
   | { readonly type: 'findSuccessor'; readonly id: ChordId }
-  /** `owners`: the node at or after the identifier and those that follow it, if the list of the answerer reaches so far; `closer`: nodes before it, the nearest first. */
+  /**
+   * A lookup reply. `owners` lists the owner and its successors, if known. `closer` lists nodes before the
+   * identifier, nearest first.
+   */
   | {
       readonly type: 'successorFound'
       readonly owners: readonly ChordPeer[]
@@ -44,22 +47,25 @@ export type ChordMessage = { readonly from: ChordPeer; readonly to: ChordPeer; r
       readonly predecessor: ChordPeer | undefined
       readonly successors: readonly ChordPeer[]
     }
-  /** The sender takes itself for the receiver's predecessor. */
+  /** The sender believes that it is the receiver's predecessor. */
   | { readonly type: 'notify' }
   | { readonly type: 'ping' }
   | { readonly type: 'pong' }
-  /** The counter of the version that the receiver has, 0 for none. */
+  /** Reports the version counter of a stored item, or 0 if there is none. */
   | { readonly type: 'getCounter'; readonly key: string }
   | { readonly type: 'counter'; readonly counter: number }
   | { readonly type: 'put'; readonly item: ChordItem }
-  /** `isStored` false: the receiver is not responsible (any more), has a later version, of `counter`, or did not reach all that are to hold a copy. */
+  /**
+   * `isStored` is false if the node is not the owner, has a later version (`counter`), or could not reach all
+   * replicas.
+   */
   | { readonly type: 'putReply'; readonly isStored: boolean; readonly counter: number }
   | { readonly type: 'get'; readonly key: string }
   | { readonly type: 'getReply'; readonly value: Uint8Array | undefined }
-  /** Copies for one that holds them, or (`isRange`) all keys that the receiver owns from now on. */
+  /** Sends items to a replica or, with `isRange`, to their new owner. */
   | { readonly type: 'handOver'; readonly items: readonly ChordItem[]; readonly isRange: boolean }
   | { readonly type: 'handedOver' }
-  /** The sender goes: to its predecessor with what follows, to its successor with what comes before. */
+  /** Tells the sender's neighbours that it is leaving, and who their new neighbours are. */
   | {
       readonly type: 'leave'
       readonly predecessor: ChordPeer | undefined
@@ -74,9 +80,9 @@ export type ChordEvent =
   | { readonly type: 'receive'; readonly message: ChordMessage }
   /** Join the ring that `contact` is in. Answered by `joined` or `joinFailed`. */
   | { readonly type: 'join'; readonly contact: ChordPeer }
-  /** Hand the keys over and go. Answered by `left`, after which the machine does nothing. */
+  /** Hands over this node's keys and leaves the ring. The node stops after the `left` effect. */
   | { readonly type: 'leave' }
-  /** Answered by `lookedUp` or `lookupFailed` of the same request. */
+  /** Finds an owner. Yields `lookedUp` or `lookupFailed` with the same request number. */
   | { readonly type: 'lookup'; readonly request: number; readonly id: ChordId }
   | { readonly type: 'put'; readonly request: number; readonly key: string; readonly value: Uint8Array }
   | { readonly type: 'get'; readonly request: number; readonly key: string }
@@ -90,7 +96,10 @@ export type ChordEffect =
   | { readonly type: 'joined' }
   | { readonly type: 'joinFailed' }
   | { readonly type: 'left' }
-  /** `owners`: the node responsible for the identifier, and those after it. `hops`: nodes asked that answered; `timeouts`: that did not. */
+  /**
+   * A lookup result: the owner and its successors. `hops` counts the nodes that replied, and `timeouts` those
+   * that did not.
+   */
   | {
       readonly type: 'lookedUp'
       readonly request: number
@@ -99,16 +108,18 @@ export type ChordEffect =
       readonly timeouts: number
     }
   | { readonly type: 'lookupFailed'; readonly request: number }
-  /** `isDone` false: nobody took it; it may have been stored all the same where an answer was lost. */
+  /** The result of a put. If `isDone` is false, it was not acknowledged, but may still have been stored. */
   | { readonly type: 'putDone'; readonly request: number; readonly isDone: boolean }
-  /** `value` undefined: no node that should have it does; `isDone` false: none of them answered. */
+  /**
+   * The result of a get. `value` is undefined if no replica has the key. `isDone` is false if none replied.
+   */
   | {
       readonly type: 'getDone'
       readonly request: number
       readonly value: Uint8Array | undefined
       readonly isDone: boolean
     }
-  /** All of the successor list has failed: more at once than the machine is made for. It must join anew. */
+  /** All of this node's successors have failed. It must rejoin the ring. */
   | { readonly type: 'isolated' }
 
 /** Options for constructing a Chord node. */

@@ -20,6 +20,7 @@ export class Departures {
   readonly #list: Departure[] = []
   readonly #finalCounts = new Map<string, number>()
 
+  /** Creates a list, optionally from earlier departures in their original order. */
   constructor(departures: Iterable<Departure> = []) {
     for (const departure of departures) this.add(departure)
   }

@@ -1,8 +1,8 @@
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 
 /**
- * A hybrid timestamp in one integer: 48 bits of milliseconds since 1970, then 16 bits that count what happened within one millisecond. Greater is later;
- * good until the year 10889.
+ * A hybrid logical timestamp: 48 bits of Unix milliseconds, followed by a 16-bit counter. Larger values are
+ * later. The range lasts until the year 10889.
  */
 export type HybridTimestamp = bigint
 
@@ -39,9 +39,9 @@ const counterMax = 0xffffn
 const wallMsMax = 2 ** 48 - 1
 
 /**
- * A hybrid logical clock (Kulkarni, Demirbas, Madappa, Avva and Leone, *Logical Physical Clocks*, OPODIS 2014, figure 5): timestamps that order causes before effects like
- * Lamport's, and stay close to the wall clock, so that they also mean a time. Wall time comes in as an argument and may step back or forth: timestamps of one clock
- * only grow.
+ * A hybrid logical clock (Kulkarni et al., "Logical Physical Clocks", 2014, figure 5). Its timestamps respect
+ * causality, and stay close to wall-clock time. They always increase, even if the wall-clock time that you
+ * pass in moves backwards.
  */
 export class HybridClock {
   readonly #skewMsMax: number
@@ -51,6 +51,7 @@ export class HybridClock {
   #refusedAheadMsMax = 0
   #refusedCount = 0
 
+  /** Creates a clock. After a restart, pass `last` to avoid repeating timestamps. */
   constructor(options: HybridClockOptions = {}) {
     const { last = 0n, skewMsMax = hybridClockDefaults.skewMsMax } = options
     if (!Number.isFinite(skewMsMax) || skewMsMax < 0 || skewMsMax > 2 ** 47)

@@ -20,6 +20,7 @@ export class GrowOnlyCounter {
   readonly #counts = new Map<string, bigint>()
   #delta = new Map<string, bigint>()
 
+  /** Creates a counter at zero. Each replica needs a unique name. */
   constructor(replica: string) {
     this.replica = checkNodeName('replica', replica)
   }

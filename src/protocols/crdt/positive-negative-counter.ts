@@ -14,6 +14,7 @@ export class PositiveNegativeCounter {
   readonly #added: GrowOnlyCounter
   readonly #taken: GrowOnlyCounter
 
+  /** Creates a counter at zero. Each replica needs a unique name. */
   constructor(replica: string) {
     this.#added = new GrowOnlyCounter(replica)
     this.#taken = new GrowOnlyCounter(replica)

@@ -19,7 +19,7 @@ import {
 export interface BullyMessage {
   readonly type:
     | 'areYouUp'
-    /** Answer to `areYouUp`: a greater node is there, and will elect. */
+    /** The reply to `areYouUp`: a node with a higher ID is alive, and takes over the election. */
     | 'up'
     /** Enter the election, and stop leading. */
     | 'halt'

@@ -17,7 +17,7 @@ import {
 export interface RingToken {
   readonly type: /** `about` is a candidate: the greatest that the token has met so far. */
     | 'candidate'
-    /** `about` leads. */
+    /** Announces that the node `about` is the leader. */
     | 'elected'
     /** The leader's heartbeat. */
     | 'alive'
@@ -34,9 +34,9 @@ export interface RingToken {
 /** A message of the ring election. */
 export type RingMessage = { readonly from: NodeId; readonly to: NodeId; readonly sequence: number } & (
   | { readonly type: 'pass'; readonly token: RingToken }
-  /** The token of that sequence has arrived. */
+  /** Acknowledges the token with this sequence number. */
   | { readonly type: 'passed' }
-  /** To one that was passed over: is it up again? Answered by `passed`. */
+  /** Checks whether a skipped node has recovered. It replies with `passed`. */
   | { readonly type: 'probe' }
 )
 

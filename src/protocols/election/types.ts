@@ -19,22 +19,22 @@ export type ElectionEvent<Message> =
   /** Runs due timers. Send it at `nextDeadlineMs` or a little after; more often does no harm. */
   | { readonly type: 'tick' }
   | { readonly type: 'receive'; readonly message: Message }
-  /** A failure detector of the shell's says that the leader is gone: no need to wait for its silence. */
+  /** Reports that your failure detector suspects the leader, without waiting for missed heartbeats. */
   | { readonly type: 'suspect' }
   /** The `persist` effect of this sequence is durable. */
   | { readonly type: 'persisted'; readonly sequence: number }
-  /** Whether this node may lead. A leader that is told false resigns, and the others elect at once. */
+  /** Sets whether this node may lead. An ineligible leader resigns, which triggers an election. */
   | { readonly type: 'setEligible'; readonly eligible: boolean }
 
 /** An action for the caller to perform, in order. The network may lose, duplicate or reorder messages. */
 export type ElectionEffect<Message> =
   /**
-   * To be durable before any later effect is performed; then the shell steps `persisted`. Replaces what was there before, and is given to the machine
-   * after a restart.
+   * Save this state durably before performing later effects, then send a `persisted` event. It replaces the
+   * previous state. Pass it to the state machine after a restart.
    */
   | { readonly type: 'persist'; readonly sequence: number; readonly state: Uint8Array }
   | { readonly type: 'send'; readonly message: Message }
-  /** Role, term or leader changed. `leader` 0: unknown. */
+  /** The role, term or leader has changed. `leader` is 0 if it is unknown. */
   | {
       readonly type: 'stateChanged'
       readonly role: ElectionRole

@@ -19,8 +19,14 @@ export interface FailureDetector {
 
 /** Selects a fixed-timeout or phi accrual failure detector, with its options. */
 export type FailureDetectorOptions =
-  | ({ readonly kind: 'fixed' } & Partial<FixedTimeoutOptions>)
-  | ({ readonly kind: 'phi-accrual' } & Partial<PhiAccrualOptions>)
+  | ({
+      /** The algorithm: `'fixed'` uses a fixed timeout, and `'phi-accrual'` adapts to the heartbeats. */
+      readonly kind: 'fixed'
+    } & Partial<FixedTimeoutOptions>)
+  | ({
+      /** The algorithm: `'fixed'` uses a fixed timeout, and `'phi-accrual'` adapts to the heartbeats. */
+      readonly kind: 'phi-accrual'
+    } & Partial<PhiAccrualOptions>)
 
 /** Creates a fixed-timeout or phi accrual failure detector. Throws `invalid-argument` for invalid options. */
 export function createFailureDetector(options: FailureDetectorOptions): FailureDetector {

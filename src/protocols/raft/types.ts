@@ -84,11 +84,17 @@ export type Message = MessageHead &
         readonly preVote: boolean
         readonly lastLogIndex: number
         readonly lastLogTerm: number
-        /** Set after `timeoutNow`: voters may not refuse because they hear from a leader (thesis section 3.10). */
+        /**
+         * Whether this election is a leadership transfer, so that voters ignore their current leader (thesis
+         * section 3.10).
+         */
         readonly transfer: boolean
       }
     | {
-        /** Reply to a granted pre-vote carries the asked term, to a refused one the voter's own. */
+        /**
+         * Replies to a vote request. A granted pre-vote carries the requested term, and a denied one the
+         * voter's.
+         */
         readonly type: 'requestVoteReply'
         readonly preVote: boolean
         readonly granted: boolean
@@ -122,7 +128,7 @@ export type Message = MessageHead &
         /** Carries one chunk of a snapshot (paper section 7). */
         readonly type: 'installSnapshot'
         readonly snapshot: SnapshotMeta
-        /** Names one transfer: the chunks of two transfers are never mixed. */
+        /** Identifies the transfer, so that chunks of different transfers are never mixed. */
         readonly transferId: number
         readonly offset: number
         readonly data: Uint8Array
@@ -130,7 +136,10 @@ export type Message = MessageHead &
         readonly round: number
       }
     | {
-        /** `offset`: the bytes received without a gap; the sender goes on from there. `installed` once the state is restored and durable. */
+        /**
+         * Acknowledges a snapshot chunk. The sender resumes at `offset`. `installed` is true once the state
+         * is restored and durable.
+         */
         readonly type: 'installSnapshotReply'
         readonly transferId: number
         readonly offset: number
@@ -142,26 +151,29 @@ export type Message = MessageHead &
     | { readonly type: 'timeoutNow' }
     /** A follower asks the leader for a read index on behalf of its own reader. */
     | { readonly type: 'readIndex'; readonly id: number }
-    /** `index` 0: refused (not the leader, or it stepped down). */
+    /** The reply to a read index request. `index` is 0 if the node is not the leader. */
     | { readonly type: 'readIndexReply'; readonly id: number; readonly index: number }
-    /** Of another protocol than raft, whose machine encodes the bytes and must distrust them. Its `term` may be 0. */
+    /** An opaque message of a protocol other than Raft, which must validate the bytes. `term` may be 0. */
     | { readonly type: 'protocol'; readonly data: Uint8Array }
   )
 
 /** An input to the state machine. It has no clock, so each step also takes the monotonic time `nowMs`. */
 export type RaftEvent =
-  /** Time may have come for something. Call it at `RaftStatus.nextDeadlineMs` or a little after; more often does no harm. */
+  /** Runs due timers. Send it at or soon after `RaftStatus.nextDeadlineMs`. Extra ticks are harmless. */
   | { readonly type: 'tick' }
   | { readonly type: 'receive'; readonly message: Message }
-  /** New entries for the log, in order. Only a leader takes them; otherwise the effect `proposalsDropped` comes back. */
+  /** Proposes log entries, in order. A node that is not the leader responds with `proposalsDropped`. */
   | { readonly type: 'propose'; readonly id: number; readonly data: readonly Uint8Array[] }
-  /** All `persist` effects up to and with this `sequence` are durable. */
+  /** All `persist` effects up to and including `sequence` are durable. */
   | { readonly type: 'persisted'; readonly sequence: number }
   /** The model has applied the log up to `index`. */
   | { readonly type: 'applied'; readonly index: number }
   /** Ask for a read index (thesis section 6.4). Answered by `readReady` or `readDropped` with the same id. */
   | { readonly type: 'read'; readonly id: number }
-  /** A snapshot of the state at `snapshot.index`, under {@link Raft.configurationAt} it, is durable here: the log may be cut, keeping `keepEntries` before it for slow followers. */
+  /**
+   * A snapshot is durable, with the configuration from {@link Raft.configurationAt}. The log can be truncated
+   * to `keepEntries` entries before it.
+   */
   | {
       readonly type: 'compacted'
       readonly snapshot: SnapshotMeta
@@ -170,8 +182,8 @@ export type RaftEvent =
       readonly digest?: Uint8Array
     }
   /**
-   * The snapshot received by `acceptSnapshot` effects is complete, checked and durable, and the model has been restored from it, unless it had
-   * already applied as much (entries of `apply` effects up to `snapshot.index` that are still queued are then skipped).
+   * The received snapshot is complete, verified and durable. The model was restored from it, unless it had
+   * already applied as much. Queued entries up to `snapshot.index` are skipped.
    */
   | {
       readonly type: 'snapshotInstalled'
@@ -181,7 +193,10 @@ export type RaftEvent =
     }
   /** A snapshot transfer to a follower ended: it has installed `index`, or the transfer failed. */
   | { readonly type: 'snapshotSent'; readonly to: NodeId; readonly index: number; readonly ok: boolean }
-  /** The connection to a peer broke or was made anew: what was in flight may be lost, so probe again (thesis section 10.2.2). */
+  /**
+   * The connection to a peer was lost or replaced. Messages may be lost, so the leader probes it again
+   * (thesis section 10.2.2).
+   */
   | {
       readonly type: 'peerUnreachable'
       readonly peer: NodeId
@@ -191,33 +206,33 @@ export type RaftEvent =
        */
       readonly isGone?: boolean
     }
-  /** Messages reach the peer, and its answers this node, from now on. Where nobody leads it is time to ask: see `Core.peerReachable`. */
+  /** A peer is now reachable in both directions. Without a leader, this can trigger an election. */
   | { readonly type: 'peerReachable'; readonly peer: NodeId }
   /** Hand leadership to `to` (thesis section 3.10), a voter. */
   | { readonly type: 'transferLeadership'; readonly to: NodeId }
   /**
-   * Change the members to `target`, which is not joint. Answered by `configurationAppended` or `configurationRefused` with the same id. Only one change is
-   * under way at a time, and only once the leader has committed an entry of its own term (the erratum of 2015 to thesis section 4.1). Where the sets of
-   * voters differ by more than one member the machine goes through a joint configuration.
+   * Changes the membership to `target`, which must not be joint. Yields `configurationAppended` or
+   * `configurationRefused`. Changes run one at a time, after the leader has committed an entry in its term
+   * (2015 erratum to thesis section 4.1). Changing more than one voter uses joint consensus.
    */
   | { readonly type: 'changeConfiguration'; readonly id: number; readonly target: Configuration }
   /**
-   * Whether this node may lead: false while its disk is slow or full. A leader then hands over to the voter that is furthest along, and the node does not
-   * campaign until it is told true again; where nobody takes over within an election timeout it steps down all the same. It still votes and stores. The only
-   * voter of a group leads in any case: nobody else could.
+   * Sets whether this node may lead, such as false while its disk is slow or full. An ineligible node votes
+   * and stores entries, but does not campaign. As leader, it transfers leadership to the most up-to-date
+   * voter, or steps down after an election timeout. A group's only voter always leads.
    */
   | { readonly type: 'setEligible'; readonly eligible: boolean }
 
 /**
- * What the shell must do. Effects of one step come as a list, and the lists of successive steps are one sequence; the shell performs it in order, with
- * these rules:
+ * An action for the caller to perform. Perform effects in order, also across steps:
  *
- * 1. `persist` may be done in the background, and several may be done as one write, but they reach the disk in their order; the shell then
- *    steps `persisted`.
- * 2. A `send` with `after > 0` leaves only when the `persist` of that sequence is durable. One with `after: 0` may leave at once: a leader sends
- *    entries to followers while its own disk works (thesis section 10.2.1) and counts itself only after `persisted`.
- * 3. `apply` may be done at once (entries that are committed are durable on a quorum, even where this node's own write is still under way), in index order.
- * 4. A failed `persist` is fatal for the node: it is never retried (fsync after a failed fsync proves nothing).
+ * - `persist` effects may be batched and written in the background, but must reach the disk in order. Then
+ *   send a `persisted` event.
+ * - A `send` with `after > 0` must wait until the `persist` with that sequence number is durable. With
+ *   `after: 0` it need not wait: a leader replicates while it writes (thesis section 10.2.1), and counts
+ *   itself only after `persisted`.
+ * - `apply` may run immediately, in index order, since committed entries are durable on a quorum.
+ * - A failed `persist` is fatal. Never retry it, since a second fsync may falsely report success.
  */
 export type RaftEffect =
   | {
@@ -235,7 +250,7 @@ export type RaftEffect =
   | { readonly type: 'send'; readonly message: Message; readonly after: number }
   /** Entries now known to be committed, in order, each given once. */
   | { readonly type: 'apply'; readonly entries: readonly Entry[] }
-  /** The machine took the proposals of `id`; they are the entries from `firstIndex` on, in `term`. */
+  /** The proposals of request `id` were appended to the log in `term`, starting at `firstIndex`. */
   | {
       readonly type: 'proposalsAppended'
       readonly id: number
@@ -243,48 +258,63 @@ export type RaftEffect =
       readonly term: number
       readonly count: number
     }
-  /** Nothing of the proposal entered the log. `not-leader` or `overloaded` (uncommitted bytes over the limit) or `transferring`. */
+  /**
+   * The proposals were rejected: the node is not the leader, has too much uncommitted data, or is
+   * transferring leadership.
+   */
   | {
       readonly type: 'proposalsDropped'
       readonly id: number
       readonly reason: 'not-leader' | 'overloaded' | 'transferring'
     }
-  /** The change asked for with `id` stands in the log at `index`; it is done when the last, not joint, configuration of it is committed. */
+  /**
+   * Membership change `id` was appended at `index`. It is complete once its final, non-joint configuration is
+   * committed.
+   */
   | {
       readonly type: 'configurationAppended'
       readonly id: number
       readonly index: number
       readonly term: number
     }
-  /** Nothing was changed. `not-ready`: this leader has not yet committed an entry of its term. */
+  /**
+   * The membership change was rejected. `not-ready` means that the leader has not yet committed an entry in
+   * its term.
+   */
   | {
       readonly type: 'configurationRefused'
       readonly id: number
       readonly reason: 'not-leader' | 'in-progress' | 'not-ready' | 'transferring'
     }
-  /** This node now uses `configuration`, of the entry at `index` (0: the first of all). The shell connects to who is in it. */
+  /** The configuration at `index` (0 for the initial one) is now in effect. Connect to its members. */
   | {
       readonly type: 'configurationChanged'
       readonly configuration: Configuration
       readonly index: number
     }
   /**
-   * Leader only, once a reign for each peer: `peer` refuses entries up to `matchIndex`, which it had acknowledged as durable. Its disk has lost them, so it can never
-   * be brought up to date under its number: remove it, and add it again under another.
+   * Tells the leader, once per term and peer, that `peer` has lost entries that it had acknowledged up to
+   * `matchIndex`. Remove the peer, and add it again with a new id.
    */
   | { readonly type: 'peerLostData'; readonly peer: NodeId; readonly matchIndex: number }
   /** A local reader may be served once `index` is applied. */
   | { readonly type: 'readReady'; readonly id: number; readonly index: number }
   | { readonly type: 'readDropped'; readonly id: number }
-  /** Role, term or leader changed. `leader` 0: unknown. */
+  /** The role, term or leader has changed. `leader` is 0 if it is unknown. */
   | { readonly type: 'stateChanged'; readonly role: Role; readonly term: number; readonly leader: NodeId }
-  /** A leader's log no longer reaches back to what `to` needs: stream the newest snapshot to it with `installSnapshot` messages (via {@link Raft.snapshotMessage}). */
+  /**
+   * The entries that `to` needs are compacted. Send it the latest snapshot, using
+   * {@link Raft.snapshotMessage}.
+   */
   | { readonly type: 'sendSnapshot'; readonly to: NodeId }
-  /** Stop streaming to `to`: it needs it no more, or this node leads no more. */
+  /** Stop sending the snapshot: `to` no longer needs it, or this node is no longer the leader. */
   | { readonly type: 'cancelSnapshot'; readonly to: NodeId }
-  /** A chunk for the shell to store; the shell answers with {@link Raft.snapshotReply}, and at the end steps `snapshotInstalled`. */
+  /**
+   * Store this snapshot chunk, and reply with {@link Raft.snapshotReply}. After the last, send a
+   * `snapshotInstalled` event.
+   */
   | { readonly type: 'acceptSnapshot'; readonly message: Extract<Message, { type: 'installSnapshot' }> }
-  /** A reply about a snapshot transfer that this leader runs, for the shell's stream. */
+  /** A follower's reply to a snapshot chunk from this leader. */
   | {
       readonly type: 'snapshotProgress'
       readonly message: Extract<Message, { type: 'installSnapshotReply' }>
@@ -340,14 +370,14 @@ export const raftDefaults: Omit<RaftOptions, 'id'> = {
   announceDelayMs: 0,
 }
 
-/** What a node finds on its disk when it starts. */
+/** The state that a node recovers from disk at startup. */
 export interface RestoredState {
   readonly hardState: HardState
   /** The latest snapshot. If there is none, `initialConfiguration` applies. */
   readonly snapshot?: SnapshotMeta
   /** In Byzantine protocols, the SHA-256 of the snapshot's contents. */
   readonly snapshotDigest?: Uint8Array
-  /** The entries after the snapshot, or, where more were kept, from any earlier index on. */
+  /** The log entries after the snapshot, preceded by any earlier ones that were retained. */
   readonly entries: readonly Entry[]
   readonly initialConfiguration: Configuration
   /**

@@ -59,6 +59,7 @@ export class HashRing {
   readonly #points = new Map<string, Uint32Array>()
   #ring: Ring | undefined
 
+  /** Creates an instance with no members. Get `hash` from `createKeyHash`. */
   constructor(hash: KeyHash, options: HashRingOptions = {}) {
     const virtualNodes = options.virtualNodes ?? hashRingDefaults.virtualNodes
     wholeNumber('virtualNodes', virtualNodes, 1, 10_000)

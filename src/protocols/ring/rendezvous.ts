@@ -20,6 +20,7 @@ export class Rendezvous {
   #members: readonly Member[] = []
   #isWeighted = false
 
+  /** Creates an instance with no members. Get `hash` from `createKeyHash`. */
   constructor(hash: KeyHash) {
     this.#hash = hash
   }

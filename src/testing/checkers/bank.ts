@@ -2,6 +2,7 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Operation } from '../history/operation.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
+/** Options for {@link checkBank}. */
 export interface BankOptions {
   /** The expected sum of all balances. Default: the sum in the first read. */
   readonly total?: number
@@ -9,6 +10,7 @@ export interface BankOptions {
   readonly canBeNegative?: boolean
 }
 
+/** The result of {@link checkBank}. */
 export interface BankResult extends FindingsResult {
   readonly reads: number
   readonly total: number | undefined

@@ -3,7 +3,7 @@ import { type ByteString, equalBytes } from '../../core/base/bytes.ts'
 import { firstWhere } from '../../core/base/first-where.ts'
 import type { KeyRange, KeyValue, WatchEvent } from '../../core/contracts/store.ts'
 
-/** All events of one revision: what the store's own log says. */
+/** The events that the store recorded for one revision. */
 export interface RevisionEvents {
   readonly revision: number
   readonly events: readonly WatchEvent[]

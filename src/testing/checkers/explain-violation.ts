@@ -6,14 +6,17 @@ import { shrinkViolation } from './shrink.ts'
 import { describeOperation, drawTimeline } from './timeline.ts'
 import { drawTimelineSvg } from './timeline-svg.ts'
 
+/** Options for {@link explainViolation}. */
 export interface ExplainOptions {
+  /** The clock that measures the time limit. */
   readonly clock: Pick<Clock, 'monotonicMs'>
   /** The time limit for shrinking, in milliseconds. The best result so far is then used. Default: 5,000. */
   readonly timeLimitMs?: number
 }
 
+/** A shrunk linearizability violation, with its timeline. */
 export interface ViolationExplanation {
-  /** The shortest failing part found. */
+  /** The smallest failing subset of the history that was found. */
   readonly operations: readonly Operation[]
   /** The longest valid ordering of operations that the search found. */
   readonly longest: readonly Operation[]
@@ -25,7 +28,7 @@ export interface ViolationExplanation {
   readonly svg: string
 }
 
-/** Shrinks a violation that {@link checkLinearizability} found, prints it and draws it. */
+/** Shrinks a violation from {@link checkLinearizability}, and renders it as text and SVG. */
 export function explainViolation<State, Op>(
   model: SequentialModel<State, Op>,
   violation: LinearizabilityViolation,

@@ -3,7 +3,7 @@ import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
 /** An event in a lease's life. All times are milliseconds on one reference clock. */
 export type LeaseRecord =
-  /** Granted or kept alive: asked for at `sentAt`, acknowledged at `acknowledgedAt`. Only acknowledged ones are recorded. */
+  /** An acknowledged grant or renewal, requested at `sentAt`. */
   | {
       readonly type: 'granted' | 'renewed'
       readonly lease: number
@@ -11,20 +11,20 @@ export type LeaseRecord =
       readonly sentAt: number
       readonly acknowledgedAt: number
     }
-  /** Its time ran out by the store. */
+  /** The store expired the lease. */
   | { readonly type: 'expired'; readonly lease: number; readonly at: number }
-  /** Somebody asked for its end, from this moment on. */
+  /** A client asked to revoke the lease at this time. */
   | { readonly type: 'revoked'; readonly lease: number; readonly at: number }
 
+/** Options for {@link checkLeaseLives}. */
 export interface LeaseLifeOptions {
   /** How fast the server's clock may run, as a fraction: 0.01 is 1 % fast. Default: 0. */
   readonly driftRatioMax?: number
 }
 
 /**
- * Checks that no lease ends early (`not-early`): not before its ttl has passed since the sending of the last
- * renewal that was acknowledged; and that it ends once (`ends-once`) and is not renewed after its end
- * (`no-return`).
+ * Checks that each lease lasts for its TTL from when its last acknowledged renewal was sent (`not-early`),
+ * ends only once (`ends-once`), and is not renewed afterwards (`no-return`).
  */
 export function checkLeaseLives(
   records: readonly LeaseRecord[],

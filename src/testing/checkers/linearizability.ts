@@ -5,6 +5,7 @@ import { LinearizationSearch, type SearchVerdict } from './linearization-search.
 import type { DecodedOperation, SequentialModel } from './sequential-model.ts'
 import type { Verdict } from './verdict.ts'
 
+/** Options for {@link checkLinearizability}. */
 export interface LinearizabilityOptions {
   /** The clock that measures the time limit. */
   readonly clock: Pick<Clock, 'monotonicMs'>
@@ -19,12 +20,17 @@ export interface LinearizabilityOptions {
   readonly onProgress?: (progress: CheckProgress) => void
 }
 
+/** The progress of a linearizability check. */
 export interface CheckProgress {
+  /** The number of partitions checked so far. */
   readonly partsDone: number
+  /** The number of independently checked partitions of the history. */
   readonly parts: number
+  /** The number of search steps taken. */
   readonly steps: number
 }
 
+/** The result of {@link checkLinearizability}. */
 export interface LinearizabilityResult {
   /**
    * The result of a check. `unknown` means that it reached a limit before deciding; do not treat that as a
@@ -33,15 +39,21 @@ export interface LinearizabilityResult {
   readonly verdict: Verdict
   /** The limit that was reached, if the verdict is `unknown`. */
   readonly reason?: string
+  /** The model's name. */
   readonly model: string
   /** The number of operations checked, excluding failed ones, which had no effect. */
   readonly operations: number
+  /** The number of independently checked partitions of the history. */
   readonly parts: number
+  /** The number of search steps taken. */
   readonly steps: number
+  /** How long the check took, in milliseconds. */
   readonly elapsedMs: number
+  /** The details of the violation, if one was found. */
   readonly violation?: LinearizabilityViolation
 }
 
+/** Evidence that a history is not linearizable. */
 export interface LinearizabilityViolation {
   /** The partition of the history that is not linearizable. For most models, this is a key. */
   readonly part: string
@@ -53,6 +65,7 @@ export interface LinearizabilityViolation {
   readonly stateAfterLongest: string
   /** The operation that had to come next, but whose result the model does not allow. */
   readonly blocked: Operation | undefined
+  /** A readable description of the violation. */
   readonly message: string
 }
 

@@ -6,9 +6,11 @@ import type { Operation } from '../history/operation.ts'
  * their arguments. Do expensive work in `decode`, which runs once per operation; `step` runs many times.
  */
 export interface SequentialModel<State, Op> {
+  /** The model's name. */
   readonly name: string
   /** The operation names that the model supports, listed in error messages. */
   readonly operations: readonly string[]
+  /** The state before any operation. */
   readonly initial: State
   /**
    * Converts a history operation to the model's own form.
@@ -22,6 +24,7 @@ export interface SequentialModel<State, Op> {
   step(state: State, op: Op): State | undefined
   /** Returns a 32-bit hash that is equal for equal states. */
   hash(state: State): number
+  /** Whether two states are equal. */
   equal(a: State, b: State): boolean
   /**
    * Whether `op`, given its result, never changes the state. Such operations are ignored if their outcome is
@@ -52,6 +55,7 @@ export interface DecodedOperation<Op> {
 }
 
 export interface WholeHistoryFault {
+  /** A readable description of the violation. */
   readonly message: string
   readonly operations: readonly Operation[]
 }

@@ -3,18 +3,20 @@ import type { Operation } from '../history/operation.ts'
 import { type CanonicalValue, canonicalValue } from './canonical-value.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
+/** Options for {@link checkSetFull}. */
 export interface SetFullOptions {
   /** Whether it is a violation for a read to miss a known element that later reads show. Default: true. */
   readonly isStaleRefused?: boolean
 }
 
+/** The result of {@link checkSetFull}. */
 export interface SetFullResult extends FindingsResult {
   readonly added: number
-  /** Elements whose addition succeeded, or that a read showed, and that every later read misses. */
+  /** The number of elements that were added or seen, but are missing from all later reads. */
   readonly lost: number
-  /** Elements that a read missed after they were known, and a later read showed. */
+  /** The number of known elements that a read missed, but a later read returned. */
   readonly stale: number
-  /** From when a stale element was known to the last read that missed it, in the history's unit of time. */
+  /** The longest time for which reads missed a stale element, in the history's unit of time. */
   readonly staleTimeMax: number
   /** The number of elements that were added too late for any read to check. */
   readonly neverRead: number
@@ -30,9 +32,8 @@ interface Element {
 }
 
 /**
- * Checks a growing set (operations `add` with an element and `read` of the whole): nothing added is lost,
- * nothing is read that was not added, no element is read twice in one read. Each element is added once.
- * O(adds × reads), so up to millions of pairs.
+ * Checks a grow-only set with `add` and `read` operations, for lost, unexpected and duplicate elements. Each
+ * element must be added only once. It takes O(adds × reads) time.
  */
 export function checkSetFull(operations: readonly Operation[], options: SetFullOptions = {}): SetFullResult {
   const { isStaleRefused = true } = options

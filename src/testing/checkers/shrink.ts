@@ -3,7 +3,9 @@ import type { Operation } from '../history/operation.ts'
 import { checkLinearizability } from './linearizability.ts'
 import type { SequentialModel } from './sequential-model.ts'
 
+/** Options for {@link shrinkViolation}. */
 export interface ShrinkOptions {
+  /** The clock that measures the time limit. */
   readonly clock: Pick<Clock, 'monotonicMs'>
   /** The time limit for shrinking, in milliseconds. The best result so far is then used. Default: 5,000. */
   readonly timeLimitMs?: number

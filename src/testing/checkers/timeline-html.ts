@@ -3,12 +3,13 @@ import type { SequentialModel } from './sequential-model.ts'
 import { describeOperation, layOutTimeline, type TimelineRow, type TimelineSubject } from './timeline.ts'
 import { escapeXml as escaped } from './timeline-svg.ts'
 
+/** Options for {@link drawTimelineHtml}. */
 export interface TimelineHtmlOptions {
   /** The page title, such as the history's file name. */
   readonly title: string
   /** A description of the violation. */
   readonly message: string
-  /** The line of an operation in its file. */
+  /** Returns the line number of an operation in the history file. */
   readonly lineOf?: (operation: Operation) => number | undefined
 }
 
@@ -36,7 +37,7 @@ td:first-child{color:var(--tone);font-weight:700;white-space:nowrap}
 .open{border-style:dashed;border-right:0;border-radius:4px 0 0 4px;background:none}
 summary{cursor:pointer}`
 
-/** The failing part as one web page. It has no script and loads nothing. Every text of the history is escaped. */
+/** Renders a violation as a self-contained HTML page, without scripts. Text from the history is escaped. */
 export function drawTimelineHtml<State, Op>(
   model: SequentialModel<State, Op>,
   subject: TimelineSubject,

@@ -6,7 +6,7 @@ const plotWidth = 520
 const labelWidth = 420
 const margin = 12
 
-/** The drawing of `drawTimeline` as a picture: a whole SVG document, with text escaped and nothing loaded from outside. */
+/** Renders a timeline as a self-contained SVG document. Text from the history is escaped. */
 export function drawTimelineSvg(subject: TimelineSubject): string {
   const { rows, columns, hidden } = layOutTimeline(subject)
   const width = margin * 2 + nameWidth + plotWidth + labelWidth

@@ -2,9 +2,11 @@ import type { Operation } from '../history/operation.ts'
 
 /** The operations and search results to draw on a timeline. */
 export interface TimelineSubject {
+  /** The operations to draw. */
   readonly operations: readonly Operation[]
   /** The longest valid ordering of operations that the search found. */
   readonly longest?: readonly Operation[]
+  /** The operation that could not be ordered, which is highlighted. */
   readonly blocked?: Operation | undefined
 }
 

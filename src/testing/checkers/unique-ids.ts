@@ -2,6 +2,7 @@ import type { Operation } from '../history/operation.ts'
 import { type CanonicalValue, canonicalValue } from './canonical-value.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
+/** The result of {@link checkUniqueIds}. */
 export interface UniqueIdsResult extends FindingsResult {
   readonly generated: number
 }

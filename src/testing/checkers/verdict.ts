@@ -8,6 +8,7 @@ export type Verdict = 'ok' | 'violation' | 'unknown'
 export interface Finding {
   /** Name of the guarantee that is broken. */
   readonly guarantee: string
+  /** A readable description of the violation. */
   readonly message: string
   readonly details?: Readonly<Record<string, unknown>>
 }
@@ -15,8 +16,9 @@ export interface Finding {
 /** The maximum number of findings that a check returns. Further ones are only counted. */
 export const findingsMax = 100
 
-/** The answer of a checker that looks for broken guarantees one by one. */
+/** The result of a checker that reports individual violations. */
 export interface FindingsResult {
+  /** Whether the check found any violation. */
   readonly verdict: 'ok' | 'violation'
   /** The violations found, up to {@link findingsMax}. */
   readonly findings: readonly Finding[]

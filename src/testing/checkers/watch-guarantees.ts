@@ -5,7 +5,7 @@ import { FindingsCollector, type FindingsResult } from './verdict.ts'
 /** Of a store in which nothing has happened yet. */
 const firstRevision = 1
 
-/** What one watcher asked for and was given. */
+/** A watcher's request, and the events that it received. */
 export interface WatchObservation {
   /** The watcher's name, used in violation messages. */
   readonly name: string

@@ -32,7 +32,7 @@ export type ConformanceBed = BedOf<Store>
 
 /** An optional feature of a test fixture or its engine, which enables further conformance cases. */
 export type ConformanceAbility =
-  /** Several clients at a time. Those that are open survive `restart`, `failover` and `cut`. */
+  /** Several clients can be open at once, and they survive `restart`, `failover` and `cut`. */
   | 'clients'
   | 'restart'
   | 'failover'
@@ -42,6 +42,7 @@ export type ConformanceAbility =
   /** The engine has `broadcast`. */
   | 'broadcast'
 
+/** Options for `storeConformance`. */
 export interface ConformanceOptions {
   /**
    * The capabilities that the engine declares. They select the cases, one of which compares them with a live

@@ -13,18 +13,22 @@ import { Stage } from './stage.ts'
 
 /** An optional feature of a test fixture or its engine, which enables further conformance cases. */
 export type BlobAbility =
-  /** Clients are closed before, and opened anew afterwards. */
+  /** The server can be restarted. Clients are closed first, and reopened afterwards. */
   | 'restart'
   /** The engine has `raiseFence`. */
   | 'fences'
   /** The engine has `locate`. */
   | 'locate'
-  /** Keys are no paths to the server: it keeps `..`, `a//b`, `a` beside `a/b` and 1,024 bytes, and lists them all in order. */
+  /**
+   * The server treats keys as opaque: it stores and lists `..`, `a//b`, both `a` and `a/b`, and 1,024-byte
+   * keys.
+   */
   | 'any-key'
 
 /** A declared engine capability that a conformance case verifies. */
 export type BlobClaim = 'durable' | 'conditional-writes'
 
+/** Options for `blobConformance`. */
 export interface BlobConformanceOptions {
   /**
    * The capabilities that the engine declares. They select the cases, one of which compares them with a live

@@ -17,11 +17,13 @@ import type { Operation } from '../history/operation.ts'
 import { RecordedCalls } from '../history/recorded-calls.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 
+/** Options for {@link concurrentRun}. */
 export interface ConcurrentRunOptions {
   /** Connections to one server, used in rotation. Nothing else may write to it during the run. */
   readonly stores: readonly Store[]
+  /** The clock, timers and randomness that the run uses. */
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
-  /** Decides what each client asks for, though not how the calls overlap. */
+  /** The seed that determines each client's requests, but not their timing. */
   readonly seed: number | string
   /** The number of concurrent clients, each making one call at a time. Default: 8. */
   readonly clients?: number
@@ -38,6 +40,7 @@ export interface ConcurrentRunOptions {
   readonly during?: () => Promise<void>
 }
 
+/** The result of {@link concurrentRun}. */
 export interface ConcurrentRunResult {
   /** `ok` when both histories are linearizable; `unknown` is not `ok`. */
   readonly verdict: LinearizabilityResult['verdict']
@@ -54,7 +57,7 @@ export interface ConcurrentRunResult {
 export interface JudgedHistory {
   readonly result: LinearizabilityResult
   readonly events: readonly HistoryEvent[]
-  /** For a violation: a short part of the history that is wrong by itself. */
+  /** A small subset of the history that reproduces the violation, if there is one. */
   readonly shortest?: readonly Operation[]
 }
 

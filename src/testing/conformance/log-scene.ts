@@ -17,7 +17,7 @@ import { Stage } from './stage.ts'
 
 /** An optional feature of a test fixture or its engine, which enables further conformance cases. */
 export type LogAbility =
-  /** Logs are closed before, and opened anew afterwards. */
+  /** The server can be restarted. Logs are closed first, and reopened afterwards. */
   | 'restart'
   | 'failover'
   | 'cut'
@@ -35,6 +35,7 @@ export type LogClaim =
   | 'retention-by-size'
   | 'restores-offsets'
 
+/** Options for `logConformance`. */
 export interface LogConformanceOptions {
   /**
    * The capabilities that the engine declares. They select the cases, one of which compares them with a live

@@ -6,6 +6,7 @@ import type { BlobClaim } from './blob-scene.ts'
 import type { CaseOf, ConformanceClaim } from './conformance-case.ts'
 import type { LogClaim } from './log-scene.ts'
 
+/** The result of one conformance case. */
 export interface ResultOf<Client, Claim> {
   readonly case: CaseOf<Client, Claim>
   /** The result of the case. `absent` means skipped, for the reason in `case.absence`. */
@@ -13,16 +14,22 @@ export interface ResultOf<Client, Claim> {
   readonly error?: unknown
 }
 
+/** The results of a conformance run, grouped by status. */
 export interface ReportOf<Client, Claim> {
+  /** The cases that passed. */
   readonly passed: readonly ResultOf<Client, Claim>[]
+  /** The cases that failed. */
   readonly failed: readonly ResultOf<Client, Claim>[]
+  /** The cases that were skipped. */
   readonly absent: readonly ResultOf<Client, Claim>[]
 }
 
+/** The result of one conformance case. */
 export type ConformanceResult = ResultOf<Store, ConformanceClaim>
+/** The results of a conformance run, grouped by status. */
 export type ConformanceReport = ReportOf<Store, ConformanceClaim>
 
-/** Runs the cases one after the other, for programs that have no test runner. Never rejects because of a case. */
+/** Runs conformance cases in sequence, without a test runner. Failures are reported, not thrown. */
 export const runConformance = runCases<Store, ConformanceClaim>
 
 /** Runs log conformance cases in sequence, without a test runner. Failures are reported, not thrown. */
@@ -31,6 +38,7 @@ export const runLogConformance = runCases<Log, LogClaim>
 /** Runs blob conformance cases in sequence, without a test runner. Failures are reported, not thrown. */
 export const runBlobConformance = runCases<Blobs, BlobClaim>
 
+/** Runs conformance cases in sequence, without a test runner. Failures are reported, not thrown. */
 async function runCases<Client, Claim>(
   cases: readonly CaseOf<Client, Claim>[],
   bed: BedOf<Client>,

@@ -1,16 +1,19 @@
 import type { JsonValue } from '../../core/base/json-value.ts'
 
 /**
- * How a call ended, as its caller knows it: `'ok'`, it took effect and `value` is its result; `'fail'`, it surely took no
- * effect and never will; `'unknown'`, it may have taken effect, or may yet.
+ * The outcome of a call, as its caller saw it. `'ok'`: it took effect. `'fail'`: it had no effect, and never
+ * will. `'unknown'`: it may have taken effect, or still may.
  */
 export type EventOutcome = 'ok' | 'fail' | 'unknown'
 
-/** The moment at which a process asked for an operation. */
+/** Records the start of an operation. */
 export interface CallEvent {
+  /** The id of the calling process, which makes one call at a time. */
   readonly process: string
   readonly type: 'call'
+  /** The name of the operation, such as `get` or `put`. */
   readonly op: string
+  /** The key that the operation acts on, if any. */
   readonly key?: string
   /** The argument of the operation. */
   readonly value?: JsonValue
@@ -20,16 +23,21 @@ export interface CallEvent {
   readonly id?: string
 }
 
-/** The moment at which the process learned how its open call ended. */
+/** Records the completion of a process's pending operation. */
 export interface ReturnEvent {
+  /** The id of the calling process, which makes one call at a time. */
   readonly process: string
   readonly type: 'return'
+  /** The name of the operation, such as `get` or `put`. */
   readonly op: string
+  /** The key that the operation acts on, if any. */
   readonly key?: string
   /** The result, when the outcome is `'ok'`. */
   readonly value?: JsonValue
+  /** When the call returned, in the history's unit of time. */
   readonly time: number
   readonly id?: string
+  /** Whether the call succeeded, failed without effect, or has an unknown outcome. */
   readonly outcome: EventOutcome
   /** A description of why the call failed. */
   readonly error?: string
@@ -43,7 +51,7 @@ export function formatEvent(event: HistoryEvent): string {
   return JSON.stringify(event)
 }
 
-/** The whole history as text, one event a line. */
+/** Formats a history as JSON lines, one per event. */
 export function formatHistory(events: Iterable<HistoryEvent>): string {
   let text = ''
   for (const event of events) text += `${formatEvent(event)}\n`

@@ -6,19 +6,21 @@ import type { JsonValue } from '../../core/base/json-value.ts'
 import { type CallEvent, type EventOutcome, formatEvent, type HistoryEvent } from './event.ts'
 import { type Operation, pairOperations } from './operation.ts'
 
+/** Options for constructing a {@link HistoryRecorder}. */
 export interface HistoryRecorderOptions {
   /**
-   * Calls accepted before {@link HistoryRecorder.call} refuses with `overloaded` (default 1,000,000): a
-   * history with gaps would be checked wrongly, so nothing is dropped. Returns of accepted calls are always
-   * kept.
+   * The maximum number of calls to record. Beyond it, {@link HistoryRecorder.call} throws `overloaded`, since
+   * a history with gaps cannot be checked. Default: 1,000,000.
    */
   readonly callsMax?: number
-  /** Gets each event as it happens, as a line without its end. The recorder then keeps no events. */
+  /** Receives each event as a JSON line without a newline. If set, the recorder keeps no events in memory. */
   readonly sink?: (line: string) => void
 }
 
 export interface CallArguments {
+  /** The key that the operation acts on, if any. */
   readonly key?: string
+  /** The argument of the operation. */
   readonly value?: JsonValue
 }
 
@@ -41,6 +43,7 @@ export class HistoryRecorder {
   readonly #open = new Set<string>()
   #calls = 0
 
+  /** Creates a recorder that timestamps events with `clock`. */
   constructor(clock: Pick<Clock, 'monotonicMs'>, options: HistoryRecorderOptions = {}) {
     this.#clock = clock
     this.#callsMax = options.callsMax ?? 1_000_000
@@ -104,11 +107,13 @@ export class HistoryRecorder {
   }
 }
 
+/** Records the operations of one client, which makes one call at a time. */
 export class RecordedClient {
   readonly #recorder: HistoryRecorder
   readonly #name: string
   #lives = 1
 
+  /** Creates a client that records its calls under `name`. */
   constructor(recorder: HistoryRecorder, name: string) {
     this.#recorder = recorder
     this.#name = name

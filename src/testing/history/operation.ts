@@ -3,20 +3,25 @@ import type { JsonValue } from '../../core/base/json-value.ts'
 import type { CallEvent, EventOutcome, HistoryEvent, ReturnEvent } from './event.ts'
 import { show } from './event-fields.ts'
 
-/** A call together with its return: what the checkers examine. */
+/** A call paired with its result. Checkers take a list of these. */
 export interface Operation {
-  /** 0, 1, 2, … in the order of the calls; unique in a history. */
+  /** The operation's position in call order, starting at 0. */
   readonly index: number
+  /** The id of the calling process, which makes one call at a time. */
   readonly process: string
+  /** The name of the operation, such as `get` or `put`. */
   readonly op: string
+  /** The key that the operation acts on, if any. */
   readonly key: string | undefined
   /** The argument of the operation. */
   readonly input: JsonValue | undefined
   /** The result; `undefined` unless the outcome is `'ok'` and the operation has one. */
   readonly output: JsonValue | undefined
+  /** Whether the call succeeded, failed without effect, or has an unknown outcome. */
   readonly outcome: EventOutcome
+  /** When the call began, in the history's unit of time. */
   readonly calledAt: number
-  /** `Infinity` when the outcome is unknown: it may take effect at any later time. */
+  /** When the call returned, or `Infinity` if its outcome is unknown. */
   readonly returnedAt: number
 }
 
@@ -26,11 +31,10 @@ interface OpenCall {
 }
 
 /**
- * Pairs the calls and returns of `events` by process. The events of one process must be in order, those of
- * different processes may be mixed in any way; `time` decides between them. A call that has no return has an
- * unknown outcome. Throws `invalid-argument`, naming the event by its number (`locate` turns a position into
- * the name, by default `event N`), when a process has two calls open, returns without a call, goes back in
- * time, or acts after an unknown outcome.
+ * Pairs call and return events into operations. Each process's events must be in order, but processes may be
+ * interleaved. A call without a return has an unknown outcome. `locate` names an event in errors.
+ * @throws `invalid-argument` if a process overlaps calls, returns without a call, goes back in time, or
+ * continues after an unknown outcome.
  */
 export function pairOperations(
   events: readonly HistoryEvent[],

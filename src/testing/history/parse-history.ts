@@ -18,12 +18,15 @@ import { type Operation, pairOperations } from './operation.ts'
 
 /** Size limits for parsing a history. Exceeding one throws `too-large`. */
 export interface HistoryLimits {
+  /** The maximum number of characters in a line. */
   readonly lineCharactersMax: number
+  /** The maximum number of events. */
   readonly eventsMax: number
   /** The maximum nesting depth of an event's `value`. */
   readonly depthMax: number
 }
 
+/** The default size limits for parsing a history. */
 export const historyLimits: HistoryLimits = {
   lineCharactersMax: 4 * 1024 * 1024,
   eventsMax: 10_000_000,
@@ -31,9 +34,8 @@ export const historyLimits: HistoryLimits = {
 }
 
 /**
- * Reads a history: one JSON event a line (see `docs/internals/checkers.md`). Empty lines are skipped. Throws
- * `invalid-argument` or `too-large` with the number of the line and the name of the field; never anything
- * else, whatever the text.
+ * Parses a history with one JSON event per line, skipping empty lines. See `docs/internals/checkers.md`.
+ * @throws `invalid-argument` or `too-large`, with the line number and field.
  */
 export function parseHistory(text: string, limits: HistoryLimits = historyLimits): Operation[] {
   const { events, lines } = parseEvents(text, limits)

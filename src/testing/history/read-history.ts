@@ -7,20 +7,24 @@ import { isJepsenLog, jepsenLogRecords } from './jepsen-log.ts'
 import { type Operation, pairOperations } from './operation.ts'
 import { type HistoryLimits, historyLimits, type PlacedEvents, parseEvents } from './parse-history.ts'
 
+/** The file formats that {@link readHistory} recognizes. */
 export type HistoryFormat = 'althing' | 'jepsen-edn' | 'jepsen-json' | 'jepsen-log' | 'porcupine-kv'
 
+/** Options for {@link readHistory}. */
 export interface ReadHistoryOptions {
-  /** Each value is a pair `[key value]`, as `jepsen.independent` writes it. */
+  /** Whether each value is a `[key value]` pair, as written by `jepsen.independent`. Default: false. */
   readonly isIndependent?: boolean
+  /** Size limits for the history. Default: `historyLimits`. */
   readonly limits?: HistoryLimits
 }
 
+/** A parsed history file. */
 export interface HistoryFile {
   readonly format: HistoryFormat
   readonly operations: readonly Operation[]
   /** The value of a key before its first change, if the format defines one. */
   readonly initial?: JsonValue
-  /** The line of the operation's call. */
+  /** Returns the line number of an operation in the history file. */
   readonly lineOf: (operation: Operation) => number | undefined
 }
 

@@ -7,12 +7,15 @@ interface AnswerHead {
   readonly returnedAt: number
 }
 
-/** A transaction that puts `values`, each of which no other call ever puts. */
+/** The result of a transaction that writes `values`, which are unique within the run. */
 export interface WriteAnswer extends AnswerHead {
   readonly kind: 'write'
   /** The written values, by key. */
   readonly values: ReadonlyMap<string, string>
-  /** `acknowledged`: applied at `revision`; `refused`: a compare failed, at `revision`; `none`: surely not applied; `unknown`. */
+  /**
+   * Whether the write was applied (`acknowledged`), failed its condition (`refused`), certainly had no effect
+   * (`none`), or may have been applied (`unknown`).
+   */
   readonly outcome: 'acknowledged' | 'refused' | 'none' | 'unknown'
   readonly revision?: number
 }
@@ -26,7 +29,9 @@ export interface ReadAnswer extends AnswerHead {
   readonly kvs: readonly KeyValue[]
 }
 
-/** Any other acknowledged call that tells the store's revision: delete, revoke. */
+/**
+ * The result of another acknowledged call that reports a revision, such as a delete or a lease revocation.
+ */
 export interface RevisionAnswer extends AnswerHead {
   readonly kind: 'revision'
   readonly revision: number

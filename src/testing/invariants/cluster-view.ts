@@ -5,7 +5,9 @@ import { InvariantViolation } from './violation.ts'
 
 /** The parts of a Raft state machine that an invariant can inspect. */
 export interface RaftView {
+  /** Returns the replica's role, term and log positions. */
   status(): RaftStatus
+  /** Returns the term of the entry at `index`, or `undefined` if it is not in the log. */
   term(index: number): number | undefined
 }
 
@@ -29,6 +31,7 @@ export class Member {
 
 /** One event handled by a member's Raft state machine, with its effects. */
 export interface MemberStep {
+  /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
   readonly member: Member
   readonly event: MachineEvent
@@ -51,10 +54,10 @@ export interface Agreement {
   readonly voters: readonly NodeId[]
 }
 
-/** A rule that must hold after every step of every machine. */
+/** An invariant that must hold after every step of every member's state machine. */
 export interface RaftInvariant {
   readonly name: string
-  /** Returns what is wrong, if anything. Called with the step already entered into `cluster`. */
+  /** Returns a description of the violation, if any. `cluster` already includes the step. */
   check(step: MemberStep, cluster: ClusterView): string | undefined
   /** Checks the first step after a start, while `member.durable` still holds the state from before it. */
   checkRestart?(step: MemberStep): string | undefined
@@ -70,6 +73,7 @@ export class ClusterView {
   readonly #committed: CommittedEntry[] = []
   #steps = 0
 
+  /** Creates a view of these members that calls `violated` when an invariant fails. */
   constructor(
     ids: readonly NodeId[],
     invariants: readonly RaftInvariant[],
@@ -100,11 +104,15 @@ export class ClusterView {
     return this.#committed.length
   }
 
+  /** Returns the committed entry at `index`, if known. */
   committed(index: number): CommittedEntry | undefined {
     return this.#committed[index - 1]
   }
 
-  /** Which voters of `configuration` agree, and whether they can decide; one that never started does not agree. */
+  /**
+   * Returns the voters for which `agrees` is true, and whether they form a quorum. Members that never started
+   * do not count.
+   */
   agreement({ voters, outgoingVoters = [] }: Configuration, agrees: (member: Member) => boolean): Agreement {
     const hasAgreed = (id: NodeId): boolean => {
       const member = this.#members.get(id)
@@ -145,6 +153,7 @@ export class ClusterView {
     this.#member(id).hasGivenUp = true
   }
 
+  /** Records one step of a member's state machine, and checks the invariants. */
   stepped(
     timeMs: number,
     id: NodeId,

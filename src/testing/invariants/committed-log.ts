@@ -5,7 +5,7 @@ import type { StoreChange, StoreCommand, StoreReply } from '../../core/model/typ
 import type { Entry } from '../../protocols/raft/types.ts'
 import { EventLog } from '../checkers/event-log.ts'
 
-/** One command of the log, in the order of the log, with what it did. */
+/** A committed command and its result. */
 export interface CommittedCommand {
   readonly index: number
   /** The simulated time, in milliseconds, at which a member first learned of the commit. */
@@ -51,6 +51,7 @@ export class CommittedLog {
     }
   }
 
+  /** Returns the summary of the store at a log index, if known. */
   summaryAt(index: number): StateSummary | undefined {
     return this.#summaries[index]
   }

@@ -8,6 +8,7 @@ import { InvariantViolation } from './violation.ts'
 const name = 'linearizable'
 
 export interface HistoryLimits {
+  /** The clock that measures the time limit. */
   readonly clock: Pick<Clock, 'monotonicMs'>
   /** The time limit for checking one history, in milliseconds. Beyond it, the result is unknown. */
   readonly timeLimitMs: number

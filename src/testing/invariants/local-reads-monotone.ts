@@ -5,6 +5,7 @@ import { firstViolation, type InvariantViolation } from './violation.ts'
 export interface LocalLook {
   readonly node: NodeId
   readonly life: number
+  /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
   readonly revision: number
 }

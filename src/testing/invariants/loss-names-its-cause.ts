@@ -11,7 +11,7 @@ export interface Loss {
   readonly reason: unknown
 }
 
-/** A process was stopped, or its loop blocked. */
+/** A period in which a process was paused, or its event loop was blocked. */
 export interface Stall {
   readonly process: string
   readonly kind: 'pause' | 'block'

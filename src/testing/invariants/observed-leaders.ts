@@ -3,7 +3,7 @@ import { textFromBytes } from '../../core/base/bytes.ts'
 import type { EventLog } from '../checkers/event-log.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 
-/** What an observer of an election was told. */
+/** A leader notification that an election observer received. */
 export interface ObservedLeader {
   /** Identifies the observer, within one run of its process. */
   readonly observer: string

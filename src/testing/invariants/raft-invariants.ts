@@ -16,7 +16,7 @@ import { ReadIndexIsCurrent } from './read-index.ts'
 import { StateMachineSafety } from './state-machine-safety.ts'
 import { VotesAreDurable } from './votes-are-durable.ts'
 
-/** A fresh set of all invariants of raft, for one run. */
+/** Creates all Raft invariants. Use a new set for each run. */
 export function createRaftInvariants(): RaftInvariant[] {
   return [
     new MonotoneProgress(),

@@ -7,15 +7,16 @@ import { InvariantViolation } from './violation.ts'
 const hashEvery = 128
 
 /**
- * Replicas that have applied the same index are in the same state: each command was applied exactly once, whatever snapshots and restarts lay between.
- * Schneider, "Implementing Fault-Tolerant Services Using the State Machine Approach" (1990), section 2. After each entry sizes and revisions are
- * compared with a store that applied the log once, now and then the hash of the whole state.
+ * Checks that replicas at the same log index have the same state, despite snapshots and restarts (Schneider,
+ * 1990, section 2). It compares sizes and revisions with a reference store after each entry, and the full
+ * state hash periodically.
  */
 export class ReplicasEqual {
   readonly name = 'replicas-equal'
   readonly #log: CommittedLog
   readonly #hashedAt = new Map<NodeId, number>()
 
+  /** Creates a checker with `log` as its reference. */
   constructor(log: CommittedLog) {
     this.#log = log
   }

@@ -6,6 +6,7 @@ export class InvariantViolation extends Error {
   /** Further detail, such as the failing history or additional findings. */
   readonly explanation: string
 
+  /** Creates a violation of the named invariant. */
   constructor(invariant: string, message: string, explanation = '') {
     super(`${invariant}: ${message}`)
     this.invariant = invariant

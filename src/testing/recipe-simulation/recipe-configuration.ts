@@ -4,11 +4,17 @@ import { drawFaultPlan, type FaultPlan } from '../world/fault-plan.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
 import type { RecipeName } from './recipe-names.ts'
 
-/** `local`: all users in one process, with the store in it. `cluster`: three nodes, and each user on a machine of its own. */
+/**
+ * Where a workload runs. `local`: all clients share one process with an embedded store. `cluster`: three
+ * nodes, with each client on its own machine.
+ */
 export type RecipeEngine = 'local' | 'cluster'
 
+/** Options for `simulateRecipe`. */
 export interface RecipeSimulationOptions {
+  /** The workload to simulate. */
   readonly recipe: RecipeName
+  /** Whether the workload runs on an embedded store or a cluster. */
   readonly engine: RecipeEngine
   /** The seed that determines all randomness in the run. */
   readonly seed: number
@@ -20,9 +26,13 @@ export interface RecipeSimulationOptions {
 
 /** The parameters of a simulation run, derived from its seed. */
 export interface RecipeConfiguration {
+  /** The workload to simulate. */
   readonly recipe: RecipeName
+  /** Whether the workload runs on an embedded store or a cluster. */
   readonly engine: RecipeEngine
+  /** The seed of the run. */
   readonly seed: number
+  /** The length of the fault phase, in simulated seconds. */
   readonly seconds: number
   /** The number of store nodes. */
   readonly nodes: number
@@ -32,8 +42,9 @@ export interface RecipeConfiguration {
   readonly ttlMs: number
   /** The mean time for which a client holds a lock or lease, in milliseconds. */
   readonly holdMsMean: number
+  /** The mean pause between a client's operations, in milliseconds. */
   readonly thinkMsMean: number
-  /** How many things of one kind (locks, elections, services) the users contend for. */
+  /** The number of resources, such as locks or elections, that clients contend for. */
   readonly things: number
   /** Whether the clients in a process share one `LeaseKeeper`. */
   readonly sharesKeeper: boolean
@@ -43,7 +54,7 @@ export interface RecipeConfiguration {
   readonly driftMax: number
   /** The largest jump of a client's wall clock, in milliseconds. */
   readonly stepMsMax: number
-  /** Mean time between two faults of the users' own processes (engine `cluster`); 0 for none. */
+  /** The mean time between faults in a cluster's client processes, in milliseconds, or 0 for none. */
   readonly userFaultMsMean: number
   /** The faults to inject into the nodes or, with the `local` engine, into the single process. */
   readonly faultPlan: FaultPlan

@@ -10,6 +10,7 @@ const workloads = {
 /** The name of a simulated workload, as passed to `althing sim`. */
 export type RecipeName = keyof Declared<'workloads'> | 'leases'
 
+/** The names of all simulated workloads. */
 export const recipeNames = Object.keys(workloads) as readonly RecipeName[]
 
 export async function workloadOf(recipe: RecipeName): Promise<CreateWorkload> {

@@ -11,8 +11,9 @@ import { createNodeWorld } from '../../world/node-world.ts'
 const shownMax = 10
 
 /**
- * Runs the function of a saga through stored histories, as a worker would after a deploy. No step runs, and no store is needed. Rejects with `conflict` if it
- * would suspend any of them, and names the saga and the step.
+ * Replays stored histories against a saga function, to check that it is safe to deploy. It runs no steps, and
+ * needs no store.
+ * @throws `conflict`, naming the saga and step, if the function would suspend any of these sagas.
  */
 export async function replaySaga<Input>(
   body: (saga: Saga, input: Input) => Promise<unknown>,

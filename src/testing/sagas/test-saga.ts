@@ -11,6 +11,7 @@ import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { type Crash, inTest, SkippingJobs } from './skipping-jobs.ts'
 
+/** The context that {@link testSaga} passes to a test. */
 export interface SagaTest {
   /** An Althing instance on an empty in-memory store. Only its sagas use the fake clock. */
   readonly althing: Althing
@@ -19,10 +20,11 @@ export interface SagaTest {
    * saga's result also advances it.
    */
   sleep(this: void, duration: Duration): Promise<void>
-  /** The wall time that the sagas see. */
+  /** Returns the fake clock's time, in Unix milliseconds. */
   now(this: void): number
 }
 
+/** Options for {@link testSaga}. */
 export interface SagaTestOptions {
   /** Runs the test twice more for each commit of the worker: with a crash just before it, and just after it. Default false. */
   readonly crashes?: boolean

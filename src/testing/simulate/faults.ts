@@ -4,6 +4,7 @@ import type { SeededRandom } from '../world/seeded-random.ts'
 import type { SimulatedProcess } from '../world/simulated-process.ts'
 import type { Simulation } from '../world/simulation.ts'
 
+/** The kinds of fault that `simulate` can inject. */
 export const faultKinds = [
   'crash',
   'pause',
@@ -17,11 +18,12 @@ export const faultKinds = [
 
 export type FaultKind = (typeof faultKinds)[number]
 
-/** A fault that has happened. */
+/** A record of an injected fault. */
 export interface Fault {
   /** The name of the point at which the fault was injected. */
   readonly point: string
   readonly kind: FaultKind
+  /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
   readonly text: string
 }

@@ -6,7 +6,10 @@ import { checkOneOf } from '../../core/contracts/log-arguments.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { type FaultKind, faultKinds } from './faults.ts'
 
-/** `'durable'`: the server syncs each write and has no replica that lags. `'lossy'`: a failover loses the last second. */
+/**
+ * The durability of simulated servers. A `'durable'` server keeps every acknowledged write. A `'lossy'` one
+ * loses the last second of writes on failover.
+ */
 export interface ServerSetUps {
   /** Whether the simulated Redis loses recent writes on failover. Default: `'lossy'`. */
   readonly redis?: 'durable' | 'lossy'
@@ -31,7 +34,7 @@ export interface SimulateOptions {
   readonly limit?: Duration
   /** The durability of the simulated Redis, NATS and PostgreSQL servers. */
   readonly servers?: ServerSetUps
-  /** Threads for a scenario that is given as a module. Default: one for each core. */
+  /** The number of worker threads, if the scenario is given as a module URL. Default: one per core. */
   readonly threads?: number
   /** Stops the simulation after the current seed. */
   readonly signal?: AbortSignal

@@ -26,6 +26,7 @@ export class SimulationFailure extends Error {
   readonly replay: string
   readonly #outcome: Outcome
 
+  /** Creates the error from a failing run and its shrunk form. */
   constructor(finding: Finding) {
     super(reportOf(finding))
     this.#outcome = finding.short ?? finding.first

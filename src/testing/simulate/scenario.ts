@@ -1,16 +1,20 @@
 import type { Duration } from '../../core/base/duration.ts'
 
 /**
- * One test. It starts processes, uses them, and throws if something is wrong. It runs once for each seed, so
- * it must make its state again each time. It is itself the simulated process `test`, which never crashes or
- * pauses.
+ * A test that starts processes, exercises them, and throws on failure. It runs once per seed, and must create
+ * its state each time. It runs in the simulated process `test`, which never crashes or pauses.
  */
 export type Scenario = (sim: Sim) => unknown
 
+/** Handles an HTTP request in a simulated service. */
 export type Handler = (request: Request) => Response | Promise<Response>
 
+/** Options for a simulated service. */
 export interface ServiceOptions {
-  /** The host name in URLs. Processes with the same one share its requests. Default: the name of the process. */
+  /**
+   * The service's host name. Requests are spread over processes with the same host. Default: the process
+   * name.
+   */
   readonly host?: string
   /** Whether to inject crashes, pauses, partitions and clock errors into this process. Default: true. */
   readonly faults?: boolean
@@ -30,24 +34,29 @@ export interface ProcessHandle {
 export interface Sim {
   /** The seed of this run. */
   readonly seed: number
-  /** True milliseconds since the start of the run. `Date.now()` is a process's own clock, which may be wrong. */
+  /**
+   * The simulated milliseconds since the run began. Unlike `Date.now()`, it is unaffected by clock faults.
+   */
   readonly elapsedMs: number
   /**
    * Starts a service. `main` runs again after each crash. If it returns a handler, or an object with a `fetch` method
    * such as a Hono app, the process serves HTTP under its host name.
    */
   start(name: string, main: () => unknown, options?: ServiceOptions): ProcessHandle
-  /** Runs a job in a process of its own, again after each crash, until it returns. Then the process ends. */
+  /** Runs `main` in its own process, restarting it after each crash, and resolves with its result. */
   run<Result>(
     name: string,
     main: () => Result | Promise<Result>,
     options?: Pick<ServiceOptions, 'faults'>,
   ): Promise<Result>
-  /** Stands in for somebody else's service, such as a payment provider. It never crashes, but requests to it have faults. */
+  /**
+   * Simulates a third-party service, such as a payment provider. It never crashes, but requests to it are
+   * subject to network faults.
+   */
   serve(host: string, handler: Handler | { readonly fetch: Handler }): void
   /** Waits for this much simulated time. */
   sleep(duration: Duration): Promise<void>
-  /** Asks every 100 ms until the condition is true. Rejects after `within` (default '1m'). */
+  /** Polls `condition` every 100 ms until it is true. Rejects after `within` (default: `'1m'`). */
   until(condition: () => unknown, within?: Duration): Promise<void>
   /** Ends all faults, restarts crashed processes, and then waits for `settle` (default: 0). */
   heal(settle?: Duration): Promise<void>

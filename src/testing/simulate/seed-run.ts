@@ -14,12 +14,14 @@ import { SimulatedServers } from './simulated-servers.ts'
 import { timerPromise } from './virtual-timers.ts'
 
 export interface Note {
+  /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
   readonly name: string
   readonly text: string
 }
 
 export interface Failure {
+  /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
   /** The name of the process that failed. */
   readonly name: string
@@ -27,6 +29,7 @@ export interface Failure {
 }
 
 export interface Outcome {
+  /** The seed of the run. */
   readonly seed: number
   /** A hash of all events and notes, equal for identical runs. */
   readonly hash: string

@@ -16,8 +16,9 @@ import { type Summary, summaryOf, Tally } from './tally.ts'
 
 const importMs = 200
 
+/** The result of a simulation in which every seed passed. */
 export interface SimulateResult {
-  /** For each seed, a hash over all that happened. */
+  /** A hash of each seed's events. Identical runs have equal hashes. */
   readonly hashes: readonly string[]
   /** How often each kind of fault happened, over all seeds. */
   readonly faults: Readonly<Partial<Record<FaultKind, number>>>

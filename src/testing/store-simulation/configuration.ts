@@ -8,6 +8,7 @@ import type { PartitionOptions } from '../../cluster/storage/storage.ts'
 
 type ClusterSize = 3 | 4 | 5 | 7
 
+/** Options for `simulateStore`. */
 export interface StoreSimulationOptions {
   /** The seed that determines all randomness in the run. */
   readonly seed: number
@@ -35,51 +36,70 @@ export interface StoreSimulationOptions {
 
 /** The parameters of a simulation run, derived from its seed. */
 export interface StoreConfiguration {
+  /** The seed of the run. */
   readonly seed: number
+  /** The number of nodes. */
   readonly nodes: number
   /** The cluster's consensus protocol. Default: `'raft'`. */
   readonly clusterProtocol?: ConsensusProtocol
+  /** The length of the fault phase, in simulated seconds. */
   readonly seconds: number
+  /** The fault classes to inject, and their rates. */
   readonly faultPlan: FaultPlan
   /** Whether network partitions also separate clients from nodes. */
   readonly partsClients: boolean
-  /** Mean virtual time between two faults of the clients' own processes; 0 for none. */
+  /** The mean time between faults in a cluster's client processes, in milliseconds, or 0 for none. */
   readonly clientFaultMsMean: number
+  /** The election timeout, in milliseconds. */
   readonly electionTimeoutMs: number
+  /** The leader's heartbeat interval, in milliseconds. */
   readonly heartbeatMs: number
+  /** The maximum number of unacknowledged append messages per follower. */
   readonly inflightMessagesMax: number
+  /** The maximum bytes of entries per message. */
   readonly messageBytesMax: number
+  /** The number of log entries between snapshots. */
   readonly snapshotEntries: number
+  /** The age of the log at which a snapshot is taken, in milliseconds. */
   readonly snapshotAgeMs: number
+  /** The number of log entries kept before a snapshot. */
   readonly keepEntries: number
+  /** The size of a write-ahead log segment, in bytes. */
   readonly segmentBytes: number
+  /** The size of a block in a snapshot file, in bytes. */
   readonly snapshotBlockBytes: number
   /** The storage settings of topic partitions. */
   readonly log: PartitionOptions
+  /** The number of clients that read and write keys. */
   readonly keyClients: number
+  /** The number of clients that watch keys. */
   readonly watchClients: number
+  /** The number of clients that use leases. */
   readonly leaseClients: number
+  /** The number of clients that use locks. */
   readonly lockClients: number
   /** The mean time between leadership transfers, in milliseconds, or 0 for none. */
   readonly transferMsMean: number
   /** The number of keys that the key-value clients contend for. */
   readonly keys: number
+  /** The number of locks that clients contend for. */
   readonly locks: number
-  /** Mean time that a client thinks between two calls, in ms. */
+  /** The mean pause between a client's operations, in milliseconds. */
   readonly thinkMsMean: number
   /** How many calls a key-value client makes before it pauses. */
   readonly burstCalls: number
   readonly restMsMean: number
   /** How many calls each key-value client has in flight. */
   readonly concurrency: number
-  /** Bytes by which some values are made longer; 0 for none. */
+  /** The bytes of padding added to some values, or 0 for none. */
   readonly paddingBytes: number
+  /** The timeout of each client call, in milliseconds. */
   readonly callTimeoutMs: number
   /** Probability that a key client's next call compacts the store. */
   readonly compactRate: number
   /** The clock drift that Raft's leader lease allows for: either 0, or well above the simulated drift. */
   readonly leaseDriftMax: number
-  /** Revisions of history that the cluster keeps by itself. */
+  /** The number of revisions that automatic compaction keeps. */
   readonly keepRevisions: number
   /** The size above which a store keeps its keys on disk. If absent, all keys stay in memory. */
   readonly cacheBytes?: number
@@ -96,7 +116,7 @@ export interface StoreConfiguration {
   readonly backupMsMean: number
   /** Whether access control is on, with some clients attempting forbidden calls. */
   readonly hasAccess: boolean
-  /** The store has the smallest quota that there is, and a client fills it. */
+  /** Whether the store has the minimum quota, with a client that fills it. */
   readonly hasQuota: boolean
 }
 

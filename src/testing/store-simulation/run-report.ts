@@ -5,19 +5,22 @@ import type { Simulation } from '../world/simulation.ts'
 
 /** The result of simulating one seed. */
 export interface RunReport {
+  /** The seed of the run. */
   readonly seed: number
+  /** The result. `unknown` means that a check reached a limit before deciding. */
   readonly verdict: 'ok' | 'violation' | 'unknown'
-  /** The first thing that went wrong. */
+  /** The first invariant violation, if any. */
   readonly violation?: { readonly invariant: string; readonly message: string; readonly explanation: string }
-  /** Hash over all that happened in the run. */
+  /** A hash of all events in the run. The same seed and program give the same hash. */
   readonly logHash: string
   readonly configuration: { readonly nodes: number; readonly faults: readonly FaultClass[] }
+  /** The total simulated time, in milliseconds. */
   readonly virtualMs: number
   readonly events: number
   readonly steps: number
   readonly entries: number
   readonly calls: number
-  /** How often each class of faults really happened. */
+  /** The number of faults injected, by class. */
   readonly faults: Readonly<Record<string, number>>
   /** How often each noteworthy situation occurred, as a measure of coverage. */
   readonly reached: Readonly<Record<string, number>>

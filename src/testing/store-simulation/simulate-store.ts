@@ -26,7 +26,7 @@ import { mustComeIn } from './within.ts'
 export interface RunHooks {
   /** A real-time clock, for the time limit on checking histories. */
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** Sees every step of every machine. */
+  /** Called after every step of each member's state machine. */
   readonly stepped?: (step: MemberStep) => void
 }
 

@@ -2,15 +2,17 @@ import type { RunReport } from './run-report.ts'
 
 /** The combined results of many seeds. */
 export interface SweepSummary {
+  /** The number of seeds that were run. */
   readonly seeds: number
   readonly failed: readonly RunReport[]
   /** The seeds whose history check reached a limit before deciding. */
   readonly unknown: readonly number[]
+  /** The total simulated time, in milliseconds. */
   readonly virtualMs: number
   readonly steps: number
   readonly calls: number
   readonly entries: number
-  /** How often each class of faults really happened. */
+  /** The number of faults injected, by class. */
   readonly faults: Readonly<Record<string, number>>
   readonly reached: Readonly<Record<string, number>>
 }
@@ -25,18 +27,22 @@ export class Sweep {
   readonly #faults: Record<string, number> = {}
   readonly #reached: Record<string, number> = {}
 
+  /** The number of seeds that were run. */
   get seeds(): number {
     return this.#sums.seeds
   }
 
+  /** Whether any seed has failed. */
   get hasFailed(): boolean {
     return this.#failed.length > 0
   }
 
+  /** The total simulated time, in milliseconds. */
   get virtualMs(): number {
     return this.#sums.virtualMs
   }
 
+  /** Adds the report of one seed. */
   add(report: RunReport): void {
     const { virtualMs, steps, calls, entries } = report
     addCounts(this.#sums, { seeds: 1, virtualMs, steps, calls, entries })
@@ -46,6 +52,7 @@ export class Sweep {
     if (report.verdict === 'violation' && this.#failed.length < failedMax) this.#failed.push(report)
   }
 
+  /** Returns the combined results so far. */
   summary(): SweepSummary {
     const failed = this.#failed.sort((a, b) => a.seed - b.seed)
     const unknown = this.#unknown.sort((a, b) => a - b)

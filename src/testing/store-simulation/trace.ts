@@ -8,7 +8,7 @@ export interface TraceEvent {
   /** `start`, `send`, or the type of the event that was handled: `tick`, `receive`, `propose`, `persisted`, … A `send` leaves once its contents are on disk; its `receive` may come later, twice or never. */
   readonly event: string
   readonly node: number
-  /** Which start of the node this is: 1, 2, … */
+  /** How many times the node has started. */
   readonly life: number
   readonly role: string
   readonly term: number
@@ -39,6 +39,7 @@ export interface TracedStep extends Pick<MemberStep, 'timeMs' | 'event' | 'effec
 /** Converts a step and the messages that it sent to trace events, each with the state after the step. */
 export const traceOf: (step: MemberStep) => TraceEvent[] = linesOf
 
+/** Formats a step's trace events as JSON lines. */
 export const formatTrace: (step: MemberStep) => string = formatStep
 
 function linesOf(step: TracedStep): TraceEvent[] {

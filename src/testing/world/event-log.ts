@@ -1,5 +1,6 @@
 /** One line of the event log. */
 export interface LoggedEvent {
+  /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
   /** The kind of event, such as `timer`, `frame`, `disk`, `log`, `fault` or `process`. */
   readonly kind: string
@@ -9,8 +10,8 @@ export interface LoggedEvent {
 }
 
 /**
- * The log of all that happened: a hash over every event, and the last {@link EventLog.capacity} events themselves. Two runs
- * that took the same course have the same hash; the first event that differs makes it differ from there on.
+ * A simulation's event log. It keeps the last {@link EventLog.capacity} events, and a running hash of all
+ * events, which is equal for identical runs.
  */
 export class EventLog {
   readonly capacity: number
@@ -35,6 +36,7 @@ export class EventLog {
     return (this.#high >>> 0).toString(16).padStart(8, '0') + (this.#low >>> 0).toString(16).padStart(8, '0')
   }
 
+  /** Records an event at `timeUs` simulated microseconds. */
   add(timeUs: number, kind: string, subject: string, detail: string | number): void {
     this.#count++
     this.#mix(timeUs)

@@ -7,6 +7,7 @@ import type { SimulatedProcess } from './simulated-process.ts'
 import type { Simulation } from './simulation.ts'
 import type { SurvivabilityRule } from './survivability.ts'
 
+/** Options for constructing a {@link FaultInjector}. */
 export interface FaultInjectorOptions {
   /** The processes to inject faults into. More may be added during the run. */
   readonly processes: readonly SimulatedProcess[]
@@ -15,9 +16,11 @@ export interface FaultInjectorOptions {
    * `processes`.
    */
   readonly hosts?: readonly string[] | (() => readonly string[])
+  /** The fault classes to inject, and their rates. */
   readonly plan: FaultPlan
+  /** Limits which processes may be stopped or corrupted at the same time. */
   readonly rule: SurvivabilityRule
-  /** Files that may be damaged. Default all. */
+  /** Returns whether a file may be corrupted. Default: any file may be. */
   readonly mayFlip?: (path: string) => boolean
   /**
    * Called after a process has crashed and one of its files was corrupted. Your test must rebuild and start
@@ -26,8 +29,9 @@ export interface FaultInjectorOptions {
   readonly onDamage?: (process: SimulatedProcess, damage: Damage) => void
 }
 
-/** One fault that was injected. */
+/** A record of an injected fault. */
 export interface InjectedFault {
+  /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
   readonly fault: FaultClass
   readonly target: string
@@ -49,19 +53,21 @@ export class FaultInjector {
   readonly #damaged = new Set<SimulatedProcess>()
   #isActive = false
 
+  /** Creates an injector. Call `start` to begin injecting faults. */
   constructor(simulation: Simulation, options: FaultInjectorOptions) {
     this.simulation = simulation
     this.options = options
     this.random = simulation.random('faults')
   }
 
+  /** The hosts affected by network faults. */
   get hosts(): readonly string[] {
     const { hosts, processes } = this.options
     if (typeof hosts === 'function') return hosts()
     return hosts ?? processes.map((process) => process.host)
   }
 
-  /** How often each class has really happened. */
+  /** The number of faults injected, by class. */
   get counts(): ReadonlyMap<FaultClass, number> {
     return this.#counts
   }
@@ -154,17 +160,18 @@ export class FaultInjector {
     })
   }
 
+  /** Returns a random fault duration for this rate, in milliseconds. */
   drawDurationMs(rate: FaultRate): number {
     return Math.ceil(this.random.exponential(rate.durationMsMean)) + 1
   }
 
-  /** A running process that the rule allows to stop; `undefined` when there is none. */
+  /** Picks a running process that the survivability rule allows to stop, if any. */
   pickToStop(): SimulatedProcess | undefined {
     const down = new Set(this.options.processes.filter((process) => !process.isRunning))
     return this.#pick((process) => process.isRunning && this.options.rule.mayStop(process, down))
   }
 
-  /** A running process whose data may be damaged; `undefined` when there is none, or nobody to rebuild it. */
+  /** Picks a running process whose data may be corrupted, if any. Requires `onDamage`. */
   pickToDamage(): SimulatedProcess | undefined {
     if (this.options.onDamage === undefined) return undefined
     const down = new Set(this.options.processes.filter((process) => !process.isRunning))
@@ -178,10 +185,12 @@ export class FaultInjector {
     )
   }
 
+  /** Picks a random running process, if any. */
   pickRunning(): SimulatedProcess | undefined {
     return this.#pick((process) => process.isRunning)
   }
 
+  /** Marks a process's data as corrupted, until `rebuilt` is called. */
   markDamaged(process: SimulatedProcess, damage: Damage): void {
     this.#damaged.add(process)
     this.options.onDamage?.(process, damage)

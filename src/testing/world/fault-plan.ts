@@ -2,9 +2,9 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type FaultClass, faultClasses } from './fault-classes.ts'
 import type { SeededRandom } from './seeded-random.ts'
 
-/** How one class of faults occurs in a run. */
+/** The frequency, duration and severity of one fault class. */
 export interface FaultRate {
-  /** Mean virtual time between two faults of the class. */
+  /** The mean time between faults, in simulated milliseconds. */
   readonly intervalMsMean: number
   /** The mean duration of a fault, in simulated milliseconds. */
   readonly durationMsMean: number
@@ -12,6 +12,7 @@ export interface FaultRate {
   readonly severity: number
 }
 
+/** The fault classes to inject, and their rates. */
 export type FaultPlan = ReadonlyMap<FaultClass, FaultRate>
 
 /** Parses `all`, `none`, or a comma-separated list of fault classes. */

@@ -1,7 +1,7 @@
 import type { SeededRandom } from './seeded-random.ts'
 import { SparseBytes } from './sparse-bytes.ts'
 
-/** The unit in which a disk writes: a sector reaches the platter whole or not at all. */
+/** The size of a disk sector, in bytes. Each sector is written atomically. */
 export const sectorBytes = 512
 
 /** What happens to unsynced writes on power loss. */
@@ -32,6 +32,7 @@ export class FileContent {
     return this.#cache.size
   }
 
+  /** Whether any changes are not yet synced. */
   get hasUnsynced(): boolean {
     return this.#dirty.length > 0 || this.#syncing.size > 0 || this.#cache.size !== this.#platter.size
   }
@@ -86,7 +87,7 @@ export class FileContent {
     }
   }
 
-  /** Applies the rule to all that is not synced. Returns how many sectors were lost. */
+  /** Simulates a power loss by applying `rule` to unsynced writes. Returns the number of sectors lost. */
   losePower(rule: CrashRule, random: SeededRandom): number {
     const unsynced = [...this.#syncing].flatMap((ticket) => ticket.ranges).concat(this.#dirty)
     const sectors = sectorsOf(unsynced)
@@ -102,7 +103,7 @@ export class FileContent {
     return lostCount
   }
 
-  /** Damages one bit, on the platter and in what is read. */
+  /** Flips one bit, both on disk and in the page cache. */
   flipBit(byteOffset: number, bit: number): void {
     this.#cache.flipBit(byteOffset, bit)
     this.#platter.flipBit(byteOffset, bit)

@@ -18,6 +18,7 @@ export class FileNames {
   readonly #durable = new Map<string, Entry>()
   #pending: NameChange[] = []
 
+  /** Whether any changes are not yet synced. */
   get hasUnsynced(): boolean {
     return this.#pending.length > 0
   }
@@ -51,7 +52,7 @@ export class FileNames {
     this.#change({ kind: 'rename', path, to, entry })
   }
 
-  /** Makes durable the changes in `folder`, and the earlier ones of other folders that they rest on. */
+  /** Makes the changes in `folder` durable, along with earlier changes that they depend on. */
   syncFolder(folder: string): void {
     const kept: NameChange[] = []
     const synced: NameChange[] = []

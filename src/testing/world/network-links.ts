@@ -2,16 +2,15 @@ import type { SeededRandom } from './seeded-random.ts'
 
 /** The latency, loss and bandwidth of a network link, in one direction. */
 export interface LinkConditions {
+  /** Whether the link blocks all traffic. */
   readonly isBlocked: boolean
+  /** The minimum latency, in milliseconds. */
   readonly delayMsMin: number
-  /** Mean of the exponential part of the delay. */
+  /** The mean of the exponentially distributed latency added to `delayMsMin`, in milliseconds. */
   readonly delayMsMean: number
-  /**
-   * Probability that a frame is lost: a datagram permanently, a stream's frame until it is sent again (200 ms
-   * and more).
-   */
+  /** The probability that a frame is lost. Streams retransmit it after at least 200 ms; datagrams do not. */
   readonly lossRate: number
-  /** Datagrams only. */
+  /** The probability that a datagram is duplicated. */
   readonly duplicateRate: number
   /** Datagrams only: probability that a frame is held back, so that later ones overtake it. */
   readonly reorderRate: number
@@ -19,10 +18,13 @@ export interface LinkConditions {
   readonly bytesPerMs: number
 }
 
-/** A change of the conditions of some links. Rules that apply to the same link add up. */
+/** Changes the conditions of matching links. Rules for the same link are combined. */
 export interface NetworkRule {
+  /** Selects the sending hosts. */
   readonly from: (host: string) => boolean
+  /** Selects the receiving hosts. */
   readonly to: (host: string) => boolean
+  /** The conditions to apply to matching links. */
   readonly conditions: Partial<LinkConditions>
 }
 
@@ -45,6 +47,7 @@ export class NetworkLinks {
   readonly #rules = new Set<NetworkRule>()
   readonly #effective = new Map<string, Map<string, LinkConditions>>()
 
+  /** Activates a network rule. */
   add(rule: NetworkRule): void {
     this.#rules.add(rule)
     this.#effective.clear()
@@ -56,16 +59,19 @@ export class NetworkLinks {
     return this.#rules.delete(rule)
   }
 
+  /** Removes all network rules. */
   removeAll(): void {
     this.#rules.clear()
     this.#effective.clear()
   }
 
+  /** Sets the link conditions that apply before any rules. */
   setBase(base: Partial<LinkConditions>): void {
     this.base = { ...this.base, ...base }
     this.#effective.clear()
   }
 
+  /** Returns the current conditions of the link from one host to another. */
   get(from: string, to: string): LinkConditions {
     let row = this.#effective.get(from)
     if (row === undefined) {

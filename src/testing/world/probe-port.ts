@@ -105,7 +105,9 @@ export class ProbePort implements Probes {
   }
 }
 
-/** Answers the HTTP probes of simulated machines on `host:port`. A handler that throws, or never ends, lets the probe wait. */
+/**
+ * Serves simulated HTTP probes on `host:port`. If the handler throws or hangs, the probe gets no response.
+ */
 export function answerHttp(
   world: World,
   address: string,

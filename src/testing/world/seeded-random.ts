@@ -2,8 +2,8 @@ import { assert } from '../../core/base/assert.ts'
 import type { Random } from '../../core/contracts/world.ts'
 
 /**
- * A seeded stream of random numbers (the sfc32 generator of C. Doty-Humphrey's PractRand). {@link SeededRandom.fork} makes
- * a stream from the seed and a name alone, so what one part draws never shifts what another part gets.
+ * A seeded random number generator (sfc32, from PractRand). Give each component its own
+ * {@link SeededRandom.fork}, so that its use of randomness does not affect the others.
  */
 export class SeededRandom implements Random {
   readonly #key: string
@@ -12,6 +12,7 @@ export class SeededRandom implements Random {
   #c: number
   #counter = 1
 
+  /** Creates a generator. The same key always gives the same sequence. */
   constructor(key: string | number) {
     this.#key = String(key)
     this.#a = hashText(this.#key, 0x9e3779b9)
@@ -21,15 +22,17 @@ export class SeededRandom implements Random {
     for (let round = 0; round < 12; round++) this.#next()
   }
 
-  /** An independent stream. The same name gives the same stream from its start, whatever has been drawn here. */
+  /** Returns an independent generator that depends only on this generator's seed and `name`. */
   fork(name: string): SeededRandom {
     return new SeededRandom(`${this.#key}/${name}`)
   }
 
+  /** Returns a uniformly random number in [0, 1). */
   float(): number {
     return this.#next() / 0x1_0000_0000
   }
 
+  /** Returns a uniformly random integer from `min` to `max`, inclusive. */
   integer(min: number, max: number): number {
     assert(Number.isSafeInteger(min) && Number.isSafeInteger(max) && min <= max, 'no integer in range', {
       min,
@@ -39,27 +42,29 @@ export class SeededRandom implements Random {
     return min + Math.floor(fraction * (max - min + 1))
   }
 
+  /** Returns `length` random bytes. */
   bytes(length: number): Uint8Array {
     const bytes = new Uint8Array(length)
     for (let i = 0; i < length; i++) bytes[i] = this.#next() & 0xff
     return bytes
   }
 
-  /** True with the given probability. Draws nothing when the answer is certain. */
+  /** Returns true with the given probability. A probability of 0 or 1 consumes no randomness. */
   chance(probability: number): boolean {
     return probability > 0 && (probability >= 1 || this.float() < probability)
   }
 
-  /** Uniform in [min, max). */
+  /** Returns a uniformly random number in [min, max). */
   between(min: number, max: number): number {
     return min + this.float() * (max - min)
   }
 
-  /** Exponentially distributed, cut off at 20 times the mean. */
+  /** Returns an exponentially distributed number, capped at 20 times the mean. */
   exponential(mean: number): number {
     return mean <= 0 ? 0 : Math.min(-Math.log(1 - this.float()), 20) * mean
   }
 
+  /** Returns a random element of a non-empty array. */
   pick<T>(values: readonly T[]): T {
     assert(values.length > 0, 'nothing to pick from')
     return values[this.integer(0, values.length - 1)] as T

@@ -7,8 +7,8 @@ export const epochMs = 1_893_456_000_000
 const readingsMax = 1_000_000
 
 /**
- * The clock of one machine: its oscillator runs at `rate` times true time, and its calendar can be stepped. It goes on
- * while the process is paused or down.
+ * A simulated machine's clock, which can drift and jump. It keeps running while the process is paused or
+ * down.
  */
 export class SimulatedClock implements Clock {
   readonly #nowUs: () => number
@@ -38,7 +38,7 @@ export class SimulatedClock implements Clock {
     return this.#rate
   }
 
-  /** Drift: 1.01 is one percent fast. What the clock shows now does not jump. */
+  /** Sets the clock's speed without changing its current time. For example, 1.01 runs 1% fast. */
   setRate(rate: number): void {
     this.#anchorLocalUs = this.#localUs()
     this.#anchorTrueUs = this.#nowUs()
@@ -50,16 +50,18 @@ export class SimulatedClock implements Clock {
     this.#wallOffsetMs += byMs
   }
 
+  /** Returns the machine's monotonic time, in milliseconds. */
   monotonicMs(): number {
     this.#countReading()
     return this.#localUs() / 1000
   }
 
+  /** Returns the machine's wall-clock time, in Unix milliseconds. */
   wallMs(): number {
     return Math.floor(this.#wallOffsetMs + this.monotonicMs())
   }
 
-  /** True microseconds until this clock shows `monotonicMs`, at its present rate; 0 when it shows it already. */
+  /** Returns the simulated microseconds until this clock reaches `monotonicMs`, or 0 if it already has. */
   trueUsUntil(monotonicMs: number): number {
     return Math.max(0, Math.ceil((monotonicMs * 1000 - this.#localUs()) / this.#rate - 1e-3))
   }

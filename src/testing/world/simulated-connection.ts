@@ -10,8 +10,9 @@ import { drawDelayUs, drawRetransmissionUs, type LinkConditions } from './networ
 import type { SeededRandom } from './seeded-random.ts'
 import type { EndCause, SimulatedLoop } from './simulated-loop.ts'
 
-/** What a connection needs of the network it runs over. */
+/** The network interface that a simulated connection uses. */
 export interface Carrier {
+  /** Returns the current conditions of the link from one host to another. */
   link(from: string, to: string): LinkConditions
   readonly random: SeededRandom
   /** Called once both ends have closed. */
@@ -33,10 +34,15 @@ export const socketBufferBytes = 256 * 1024
 const drainedThresholdBytes = 64 * 1024
 
 export interface SideOptions {
+  /** The host name of this end. */
   readonly localHost: string
+  /** The host name of the other end. */
   readonly remoteHost: string
+  /** The `host:port` of the other end. */
   readonly remoteAddress: string
+  /** Whether frames arrive reliably and in order, or may be lost, duplicated and reordered. */
   readonly delivery: 'stream' | 'datagram'
+  /** The id of the key that the peer authenticated with, if any. */
   readonly peerKeyId?: string | undefined
 }
 

@@ -22,7 +22,7 @@ export interface DiskConditions {
   isFull: boolean
   /** The disk's capacity in bytes. Default: unlimited. */
   capacityBytes: number
-  /** All latencies are multiplied by it. Default 1. */
+  /** The factor by which all disk latencies are multiplied. Default: 1. */
   slowness: number
 }
 
@@ -32,12 +32,12 @@ export interface Damage {
   readonly byteOffset: number
 }
 
-/** One damaged bit. */
+/** The location of a flipped bit. */
 export interface BitFlip extends Damage {
   readonly bit: number
 }
 
-/** Sectors that were overwritten with what belongs elsewhere. */
+/** The sectors overwritten by a misdirected write. */
 export interface Misdirection extends Damage {
   readonly sectorCount: number
   readonly fromPath: string
@@ -79,10 +79,11 @@ const bytesPerUs = 500
 /** An operation that is under way when the disk is well again ends within this. */
 const healedUs = 1_000
 
-/** The disk of one machine. Outlives its processes; forgets on a loss of power what was not synced. */
+/** A simulated machine's disk. It survives process restarts, but can lose unsynced writes on power loss. */
 export class SimulatedDisk {
   readonly name: string
   readonly names = new FileNames()
+  /** The disk's fault settings, which you can change at any time. */
   readonly conditions: DiskConditions = {
     crashRule: 'lost',
     writeErrorRate: 0,
@@ -98,16 +99,19 @@ export class SimulatedDisk {
   readonly #failNext = new Map<DiskOperation, OrderedFailure>()
   #syncStarted: ((latencyUs: number) => void) | undefined
 
+  /** Creates an empty disk. */
   constructor(simulation: Simulation, name: string) {
     this.name = name
     this.#simulation = simulation
     this.#random = simulation.random(`disk/${name}`)
   }
 
+  /** Whether any changes are not yet synced. */
   get hasUnsynced(): boolean {
     return this.names.hasUnsynced || this.names.files().some(([, file]) => file.hasUnsynced)
   }
 
+  /** The used space, in bytes. */
   get usedBytes(): number {
     return this.names.files().reduce((sum, [, file]) => sum + file.size, 0)
   }
@@ -119,7 +123,9 @@ export class SimulatedDisk {
     return Number.isFinite(capacityBytes) ? Math.max(0, capacityBytes - this.usedBytes) : undefined
   }
 
-  /** Performs an operation for a loop after its latency; rejects with what `effect` throws, or with an injected failure. */
+  /**
+   * Runs a disk operation after its simulated latency. Rejects if `effect` throws, or a fault is injected.
+   */
   submit<T>(loop: SimulatedLoop, submission: Submission<T>): Promise<T> {
     if (loop.isEnded) return new Promise(() => {})
     const pending: PendingOperation = { loop, interrupt: submission.interrupt, end: undefined }
@@ -139,7 +145,7 @@ export class SimulatedDisk {
     })
   }
 
-  /** Ends the operations of a loop that has ended. */
+  /** Interrupts the pending operations of an event loop that has ended. */
   abandon(loop: SimulatedLoop): void {
     for (const operation of [...this.#pending]) {
       if (operation.loop !== loop) continue
@@ -165,7 +171,10 @@ export class SimulatedDisk {
     return isFailing
   }
 
-  /** The next `count` operations of that kind fail with EIO, once `spared` more have gone well; `onFailure` is called when one does. */
+  /**
+   * Lets `spared` operations of this kind succeed, then fails the next `count` with EIO, calling `onFailure`
+   * for each.
+   */
   failNext(
     operation: 'read' | 'write' | 'sync',
     count = 1,
@@ -199,7 +208,7 @@ export class SimulatedDisk {
     return this.#random
   }
 
-  /** Applies the crash rule to all that is not synced. Returns what was lost. */
+  /** Simulates a power loss. Returns the number of unsynced sectors and directory changes that were lost. */
   losePower(): { readonly sectors: number; readonly names: number } {
     const rule = this.conditions.crashRule
     // Names first: a file that was removed or replaced may come back, and its content is then judged too.
@@ -217,6 +226,7 @@ export class SimulatedDisk {
     return present
   }
 
+  /** Releases a folder's lock. */
   freeLock(folder: string): void {
     this.#locks.delete(folder)
   }
@@ -261,13 +271,13 @@ export class SimulatedDisk {
     return { path, byteOffset, sectorCount, fromPath, fromOffset }
   }
 
-  /** A new, empty disk in place of the old one. */
+  /** Erases all data, as if the disk were replaced. */
   wipe(): void {
     this.names.clear()
     this.#simulation.record('wipe', this.name, '')
   }
 
-  /** Ends all faults; what they have done to the content stays. */
+  /** Ends all disk faults. Existing corruption remains. */
   heal(): void {
     Object.assign(this.conditions, { writeErrorRate: 0, syncErrorRate: 0, isFull: false, slowness: 1 })
     this.conditions.capacityBytes = Number.POSITIVE_INFINITY
@@ -313,7 +323,7 @@ export class SimulatedDisk {
     }
   }
 
-  /** The error of an operation that the disk refused. */
+  /** Creates the error for a failed disk operation. */
   failure(code: 'EIO' | 'ENOSPC', operation: string, path: string): Error {
     return diskError(code, operation, `${this.name}:${path}`)
   }

@@ -2,6 +2,7 @@ import type { Logger, LogLevel } from '../../core/contracts/world.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
 export interface LogLine {
+  /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
   readonly level: LogLevel
   readonly message: string
@@ -15,6 +16,7 @@ export const logLinesMax = 1_000
 export class LogBook {
   #lines: LogLine[] = []
 
+  /** The retained log lines, oldest first. */
   get lines(): readonly LogLine[] {
     return this.#lines.slice(-logLinesMax)
   }

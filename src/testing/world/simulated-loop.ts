@@ -29,9 +29,9 @@ interface HeldInput {
 }
 
 /**
- * One event loop of a simulated process: its main thread, or one of its other threads. All that happens to the program comes
- * through {@link SimulatedLoop.dispatch}. A loop that is held handles nothing; what arrives meanwhile waits and, when the
- * loop goes on, is handled in a seeded order that keeps the order within each lane.
+ * The event loop of one thread in a simulated process. All events arrive through
+ * {@link SimulatedLoop.dispatch}. While it is paused, events are queued. They then run in a seeded order that
+ * preserves the order within each lane.
  */
 export class SimulatedLoop {
   readonly simulation: Simulation
@@ -61,16 +61,17 @@ export class SimulatedLoop {
     this.#uncaught = uncaught
   }
 
-  /** True once the process (or the thread) has ended: nothing that it still calls has any effect. */
+  /** Whether the process or thread has ended. Its further calls have no effect. */
   get isEnded(): boolean {
     return this.#isEnded
   }
 
+  /** Whether the loop is paused. */
   get isHeld(): boolean {
     return this.#holds > 0
   }
 
-  /** Handles an input now or, while the loop is held, later; never when the loop has ended. */
+  /** Handles an event now, queues it if the loop is paused, or drops it if the loop has ended. */
   dispatch(kind: string, lane: Lane, detail: string | number, action: () => void): void {
     if (this.#isEnded) return
     const isWaiting = this.isHeld || this.#isDraining
@@ -93,7 +94,7 @@ export class SimulatedLoop {
     return Math.floor(this.#busyUntilUs)
   }
 
-  /** Dispatches at a later point of virtual time. */
+  /** Dispatches an event after `delayUs` simulated microseconds. */
   dispatchAfter(delayUs: number, kind: string, lane: Lane, action: () => void): void {
     this.simulation.schedule(delayUs, () => this.dispatch(kind, lane, 0, action))
   }
@@ -103,6 +104,7 @@ export class SimulatedLoop {
     this.#holds++
   }
 
+  /** Undoes one call of `hold`. */
   release(): void {
     this.#holds--
     if (this.isHeld || this.#isEnded || this.#backlog.length === 0) return
@@ -110,6 +112,7 @@ export class SimulatedLoop {
     this.#scheduleDrain()
   }
 
+  /** Reports an uncaught error in this loop. */
   uncaught(error: unknown): void {
     if (!this.#isEnded) this.#uncaught(error)
   }
@@ -129,17 +132,18 @@ export class SimulatedLoop {
     return () => this.#endHooks.delete(hook)
   }
 
-  /** Something (a timer, a connection, an operation) keeps the loop alive until it is {@link SimulatedLoop.unref}ed. */
+  /** Keeps the loop alive until a matching {@link SimulatedLoop.unref}. */
   ref(): void {
     this.#liveHandles++
   }
 
+  /** Releases a reference taken by `ref`. */
   unref(): void {
     this.#liveHandles--
     this.#checkIdle()
   }
 
-  /** Calls `handler` once when nothing is left that could ever give the loop something to do. */
+  /** Calls `handler` once, when nothing keeps the loop alive any more. */
   onIdle(handler: () => void): void {
     this.#whenIdle = handler
     this.#checkIdle()

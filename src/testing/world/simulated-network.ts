@@ -16,7 +16,7 @@ export interface ListeningSocket {
    */
   readonly peerKeys?: ReadonlyMap<string, unknown> | undefined
   readonly loop: SimulatedLoop
-  /** Hands over an incoming connection; false when too many wait to be accepted. */
+  /** Delivers an incoming connection. Returns false if the backlog is full. */
   accept(connection: SimulatedConnection): boolean
 }
 
@@ -44,6 +44,7 @@ export class SimulatedNetwork implements Carrier {
   readonly #refusingHosts = new Map<string, number>()
   readonly #freePorts = new Map<string, number>()
 
+  /** Creates a network. Each simulation already has one, as `simulation.network`. */
   constructor(simulation: Simulation) {
     this.#simulation = simulation
     this.random = simulation.random('network')
@@ -54,6 +55,7 @@ export class SimulatedNetwork implements Carrier {
     return this.#connections.size / 2
   }
 
+  /** Returns the current conditions of the link from one host to another. */
   link(from: string, to: string): LinkConditions {
     return this.links.get(from, to)
   }
@@ -63,7 +65,7 @@ export class SimulatedNetwork implements Carrier {
     this.links.setBase(conditions)
   }
 
-  /** Puts a rule in force until undone. */
+  /** Applies a network rule. Returns a function that removes it. */
   impair(rule: NetworkRule): Undo {
     this.links.add(rule)
     this.#linksChanged()
@@ -72,7 +74,7 @@ export class SimulatedNetwork implements Carrier {
     }
   }
 
-  /** Nothing passes between the two groups, in either direction. */
+  /** Blocks all traffic between two groups of hosts. Returns a function that heals the partition. */
   partition(group: readonly string[], others: readonly string[]): Undo {
     const undoThere = this.blockOneWay(group, others)
     const undoBack = this.blockOneWay(others, group)
@@ -82,7 +84,7 @@ export class SimulatedNetwork implements Carrier {
     }
   }
 
-  /** Nothing passes from the one group to the other; the way back stays open. */
+  /** Blocks traffic in one direction only. Returns a function that unblocks it. */
   blockOneWay(from: readonly string[], to: readonly string[]): Undo {
     const conditions = { isBlocked: true }
     return this.impair({ from: (host) => from.includes(host), to: (host) => to.includes(host), conditions })
@@ -99,7 +101,7 @@ export class SimulatedNetwork implements Carrier {
     }
   }
 
-  /** The machine answers every attempt to connect with a refusal; what is connected stays. */
+  /** Makes a host refuse new connections, but keeps existing ones. Returns a function that undoes this. */
   refuseConnections(host: string): Undo {
     this.#refusingHosts.set(host, (this.#refusingHosts.get(host) ?? 0) + 1)
     let isUndone = false
@@ -110,9 +112,8 @@ export class SimulatedNetwork implements Carrier {
   }
 
   /**
-   * Breaks all connections between two machines (of one machine, when `b` is absent): the tail of what is in
-   * flight is lost, and each end learns of it at its own time, up to `learnMsMax` later. Returns how many
-   * broke.
+   * Breaks all connections between hosts `a` and `b`, or all of `a`'s if `b` is omitted, and returns their
+   * number. Frames in flight may be lost. Each end notices within `learnMsMax` milliseconds (default: 1,000).
    */
   breakConnections(a: string, b?: string, learnMsMax = 1_000): number {
     let endCount = 0
@@ -141,6 +142,7 @@ export class SimulatedNetwork implements Carrier {
     this.#checkGiveUp(server)
   }
 
+  /** Stops tracking a closed connection. */
   forget(side: SimulatedConnection): void {
     for (const end of [side, side.peer]) {
       if (end === undefined) continue
@@ -156,6 +158,7 @@ export class SimulatedNetwork implements Carrier {
     return true
   }
 
+  /** Releases a socket's address. */
   unlisten(address: string): void {
     this.#sockets.delete(address)
   }
@@ -172,15 +175,17 @@ export class SimulatedNetwork implements Carrier {
     return true
   }
 
+  /** Releases a socket's address. */
   unbind(socket: SimulatedDatagramSocket): void {
     this.#datagramSockets.delete(socket.address)
   }
 
+  /** Returns the datagram socket bound to an address, if any. */
   datagramSocketAt(address: string): SimulatedDatagramSocket | undefined {
     return this.#datagramSockets.get(address)
   }
 
-  /** A port of the machine that has not been given before. */
+  /** Allocates an unused port on a host. */
   freePort(host: string): number {
     let port = this.#freePorts.get(host) ?? 49_152
     while (this.#sockets.has(`${host}:${port}`) || this.#datagramSockets.has(`${host}:${port}`)) port++
@@ -188,10 +193,12 @@ export class SimulatedNetwork implements Carrier {
     return port
   }
 
+  /** Whether a host has lost power, and has not restarted. */
   isDark(host: string): boolean {
     return this.#darkHosts.has(host)
   }
 
+  /** Marks a host as having lost power. */
   hostWentDark(host: string): void {
     this.#darkHosts.add(host)
     for (const side of [...this.#connections]) this.#checkGiveUp(side)

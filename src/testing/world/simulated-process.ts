@@ -13,16 +13,17 @@ import { SimulatedThreads } from './simulated-threads.ts'
 import { SimulatedTimers } from './simulated-timers.ts'
 import type { Simulation } from './simulation.ts'
 
+/** Options for a simulated process. */
 export interface ProcessOptions {
-  /** The machine's name in addresses. Default the name of the process. */
+  /** The machine's host name. Default: the process name. */
   readonly host?: string
   /** Whether the process starts automatically. Default: true. */
   readonly autoStart?: boolean
-  /** Share another process's disk. Default a disk of its own. A loss of power of one then hits the disk of both. */
+  /** A disk to share with another process. A power loss in either affects it. Default: a new disk. */
   readonly disk?: SimulatedDisk
   /** The external commands that the process can run. Default: none. */
   readonly commands?: SimulatedCommands
-  /** Gives its main thread a finite speed. Default: work takes no time. */
+  /** The simulated CPU costs of the main thread. Default: work takes no time. */
   readonly processor?: ProcessorCosts
   /**
    * Called when the process dies of an unhandled error. Return true if that is expected. Default: the
@@ -32,15 +33,16 @@ export interface ProcessOptions {
 }
 
 export interface ProcessExit {
-  /** `'crashed'`: by {@link SimulatedProcess.crash}; `'failed'`: by its own error. */
+  /** Whether the process was stopped by {@link SimulatedProcess.crash}, or failed with its own error. */
   readonly reason: 'crashed' | 'failed'
   readonly error?: unknown
+  /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
 }
 
 /**
- * `'power'`: the machine goes dark: what was not synced is subject to the disk's crash rule, and peers hear nothing until
- * they give up or the machine is back. `'kill'`: the process alone ends (SIGKILL): the kernel closes its connections and keeps its pages.
+ * How a process crashes. With `'power'`, the machine loses power: unsynced writes follow the disk's crash
+ * rule, and peers are not notified. With `'kill'` (SIGKILL), connections close and unsynced writes survive.
  */
 export type CrashKind = 'power' | 'kill'
 
@@ -50,12 +52,17 @@ interface Incarnation {
   readonly exited: Deferred<ProcessExit>
 }
 
-/** One machine with one process on it. Disk, clock and name outlive the process; all else ends with it. */
+/** A simulated machine that runs one process. Only its disk, clock and name survive a crash. */
 export class SimulatedProcess {
+  /** The name of the process. */
   readonly name: string
+  /** The machine's host name. */
   readonly host: string
+  /** The machine's disk. */
   readonly disk: SimulatedDisk
+  /** The machine's clock. */
   readonly clock: SimulatedClock
+  /** The process's recent log lines. */
   readonly log = new LogBook()
   readonly #simulation: Simulation
   readonly #main: (world: World) => Promise<void> | void
@@ -68,6 +75,7 @@ export class SimulatedProcess {
   #computedUntilUs = 0
   #exited: Promise<ProcessExit>
 
+  /** Use `Simulation.process` to create a process. */
   constructor(
     simulation: Simulation,
     name: string,
@@ -88,10 +96,12 @@ export class SimulatedProcess {
     this.#exited = new Promise(() => {})
   }
 
+  /** Whether the process has started, and has not ended since. */
   get isRunning(): boolean {
     return this.#incarnation !== undefined
   }
 
+  /** Whether the process is paused. */
   get isPaused(): boolean {
     return this.#isPaused
   }
@@ -101,7 +111,7 @@ export class SimulatedProcess {
     return this.#startCount
   }
 
-  /** Resolves with the end of the present (or last) run of the process. */
+  /** Resolves when the current or most recent run of the process has ended. */
   get exited(): Promise<ProcessExit> {
     return this.#exited
   }
@@ -128,7 +138,10 @@ export class SimulatedProcess {
     main.dispatchAfter(0, 'start', this, () => void this.#runMain(incarnation, world))
   }
 
-  /** Ends the process at once: its timers, connections, files and threads; none of its promises settles any more. */
+  /**
+   * Crashes the process, by default with a power loss. Its timers, connections, open files and threads end,
+   * and its pending promises never settle.
+   */
   crash(kind: CrashKind = 'power'): void {
     const incarnation = this.#incarnation
     if (incarnation === undefined) return
@@ -142,7 +155,7 @@ export class SimulatedProcess {
     this.start()
   }
 
-  /** As SIGSTOP: nothing of the process runs, while its clock goes on and the kernel goes on receiving for it. Idempotent. */
+  /** Pauses the process, like SIGSTOP. Its clock keeps running, and incoming data is queued. Idempotent. */
   pause(): void {
     if (this.#isPaused || this.#incarnation === undefined) return
     this.#isPaused = true
@@ -150,7 +163,7 @@ export class SimulatedProcess {
     for (const loop of this.#incarnation.loops) loop.hold()
   }
 
-  /** As SIGCONT: what came due meanwhile is handled now, in a seeded order. Idempotent. */
+  /** Resumes the process, like SIGCONT. Queued events run in a seeded order. Idempotent. */
   resume(): void {
     if (!this.#isPaused || this.#incarnation === undefined) return
     this.#isPaused = false

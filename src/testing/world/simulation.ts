@@ -10,31 +10,36 @@ import { SimulatedNetwork } from './simulated-network.ts'
 import { type ProcessOptions, SimulatedProcess } from './simulated-process.ts'
 import { SimulationError } from './simulation-error.ts'
 
+/** Options for constructing a {@link Simulation}. */
 export interface SimulationOptions {
   /** The seed that determines all randomness in the run. */
   readonly seed: number
   /** How many of the last events {@link EventLog.recent} keeps. Default 200. */
   readonly logCapacity?: number
-  /** Sees every event as it is logged: for a trace. Must not draw from the simulation or change it. */
+  /** Called for each logged event, for tracing. It must not change the simulation or use its randomness. */
   readonly onEvent?: (event: LoggedEvent) => void
   /** Fails the run after this many events, to catch endless loops. Default: 50 million. */
   readonly eventsMax?: number
-  /** Wraps the handling of each input, with the name of the loop that handles it. Must call `action` once, at once. */
+  /** Wraps each event handler, given the event loop's name. It must call `action` once, synchronously. */
   readonly around?: (loop: string, action: () => void) => void
 }
 
+/** Options for {@link Simulation.runUntil}. */
 export interface RunOptions {
   /** How long to wait for the predicate before failing, in simulated milliseconds. Default: one hour. */
   readonly limitMs?: number
 }
 
 /**
- * A deterministic world: virtual time, and every process, network link, disk and clock in it, from one seed. The program in it is
- * the real one, promises included: after each event all microtasks run before the next event. The same seed gives the same run.
+ * A deterministic simulation of processes, networks, disks and clocks. It runs your real code in simulated
+ * time, and drains all microtasks after each event. The same seed always gives the same run.
  */
 export class Simulation {
+  /** The seed of the run. */
   readonly seed: number
+  /** The log of the simulation's events. */
   readonly log: EventLog
+  /** The network between the simulated machines. */
   readonly network: SimulatedNetwork
   readonly around: SimulationOptions['around']
   readonly #root: SeededRandom
@@ -46,6 +51,7 @@ export class Simulation {
   #failure: SimulationError | undefined
   #isRunning = false
 
+  /** Creates a simulation with no processes, at time 0. */
   constructor(options: SimulationOptions) {
     this.seed = options.seed
     this.around = options.around
@@ -60,6 +66,7 @@ export class Simulation {
     return this.#time.nowMs
   }
 
+  /** The simulated microseconds since the start. */
   get nowUs(): number {
     return this.#time.nowUs
   }
@@ -69,16 +76,17 @@ export class Simulation {
     return this.#turn
   }
 
-  /** A hash over all that has happened: equal for two runs of the same seed and program. */
+  /** A hash of all events in the run. The same seed and program give the same hash. */
   get logHash(): string {
     return this.log.hash
   }
 
+  /** All processes in the simulation. */
   get processes(): readonly SimulatedProcess[] {
     return [...this.#processes.values()]
   }
 
-  /** The first thing that went wrong, if any. */
+  /** The simulation's first failure, if any. */
   get failure(): SimulationError | undefined {
     return this.#failure
   }
@@ -88,7 +96,7 @@ export class Simulation {
     return this.#root.fork(name)
   }
 
-  /** Makes a machine with a process of that name on it; `main` starts with the next events. */
+  /** Creates a process on a simulated machine. By default, `main` starts when the simulation next runs. */
   process(
     name: string,
     main: (world: World) => Promise<void> | void,
@@ -119,7 +127,7 @@ export class Simulation {
     this.log.add(this.#time.nowUs, kind, loop.name, detail)
   }
 
-  /** Notes an event that is not the handling of an input: a fault, a crash, a line of a program's log. */
+  /** Adds an entry to the event log, such as a fault, a crash or a log line. */
   record(kind: string, subject: string, detail: string | number): void {
     this.log.add(this.#time.nowUs, kind, subject, detail)
   }
@@ -132,9 +140,10 @@ export class Simulation {
   }
 
   /**
-   * Lets the world run up to a point of virtual time (milliseconds since the start), or until `predicate`, asked after every event, is true.
-   * Rejects with a {@link SimulationError} when a process failed, when the predicate did not come true within `limitMs`, and when
-   * it cannot come true because nothing is left to happen. Not reentrant.
+   * Runs the simulation until a time (milliseconds since the start), or until a predicate, checked after each
+   * event, is true. Not reentrant.
+   * @throws {@link SimulationError} if a process fails, or the predicate is still false after `limitMs` or
+   * when no events remain.
    */
   async runUntil(target: number | (() => boolean), options: RunOptions = {}): Promise<void> {
     assert(!this.#isRunning, 'the simulation is running already')

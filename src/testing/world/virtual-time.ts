@@ -1,7 +1,7 @@
 import { assert } from '../../core/base/assert.ts'
 import { Heap } from '../../core/base/heap.ts'
 
-/** Something that will happen at a point of virtual time. Events of the same time happen in the order of their making. */
+/** An event scheduled in simulated time. Events with the same time run in the order they were scheduled. */
 export interface ScheduledEvent {
   readonly atUs: number
   readonly sequence: number

@@ -4,6 +4,7 @@ import { malformedOperation } from '../models/decoding.ts'
 import { kvModel } from '../models/kv.ts'
 import type { FindingsCollector } from '../verdict.ts'
 
+/** Options for the checkers that group operations into client sessions. */
 export interface SessionOptions {
   /**
    * Returns the client session that an operation belongs to. Default: its process name up to the first `#`.

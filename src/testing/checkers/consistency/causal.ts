@@ -4,9 +4,9 @@ import { describeAccess, type SessionOptions, traceAccesses } from './accesses.t
 import { Precedence } from './precedence.ts'
 
 /**
- * Checks causal consistency with convergence: all writes have one order that agrees with cause and effect,
- * and a read returns the last write of its causal past. With unique values this needs no search (Bouajjani,
- * Enea, Guerraoui and Hamza, "On Verifying Causal Consistency", 2017).
+ * Checks causal consistency with convergence: all writes must have a single order that respects causality,
+ * and each read must return the latest write in its causal past. Written values must be unique (Bouajjani et
+ * al., "On Verifying Causal Consistency", 2017).
  */
 export function checkCausalConsistency(
   operations: readonly Operation[],

@@ -4,6 +4,7 @@ import { FindingsCollector, type FindingsResult } from '../verdict.ts'
 import { type Access, describeAccess, traceAccesses } from './accesses.ts'
 import { missedWrites, type WriteOrderOptions } from './staleness.ts'
 
+/** Options for {@link checkEventualConsistency}. */
 export interface EventualOptions extends WriteOrderOptions {
   /**
    * The time from which replicas must agree. All writes must have ended by then, and later reads count as
@@ -12,14 +13,15 @@ export interface EventualOptions extends WriteOrderOptions {
   readonly settledAt: number
 }
 
+/** The result of {@link checkEventualConsistency}. */
 export interface EventualResult extends FindingsResult {
   /** The number of reads after `settledAt`. If it is 0, convergence was not checked. */
   readonly finalReads: number
 }
 
 /**
- * Checks eventual consistency: reads return only values that were put (`written-values`), final reads of a
- * key agree (`convergence`), and they hold the last write (`nothing-lost`).
+ * Checks eventual consistency: reads return only written values (`written-values`), and the final reads of a
+ * key agree (`convergence`) and reflect its last write (`nothing-lost`).
  */
 export function checkEventualConsistency(
   operations: readonly Operation[],

@@ -6,20 +6,22 @@ import { orderOverwritten } from './causal.ts'
 import { Precedence } from './precedence.ts'
 import { SerialSearch } from './serial-search.ts'
 
+/** Options for {@link checkSequentialConsistency}. */
 export interface SequentialOptions extends SessionOptions {
   /** The maximum number of search steps, after which the verdict is `unknown`. Default: 1,000,000. */
   readonly stepsMax?: number
 }
 
+/** The result of {@link checkSequentialConsistency}. */
 export interface SequentialResult extends Omit<FindingsResult, 'verdict'> {
+  /** The result. `unknown` means that a check reached a limit before deciding. */
   readonly verdict: Verdict
 }
 
 /**
- * Checks sequential consistency (Lamport, 1979): one order of all operations explains every read, and keeps
- * the order of each session. Real time does not count. The problem is NP-complete even with unique values
- * (Gibbons and Korach, 1997), so this first infers all that it can of the order, which finds nearly every
- * violation, and then searches.
+ * Checks sequential consistency (Lamport, 1979): a single order of all operations must explain every read and
+ * preserve each session's order, regardless of real time. The problem is NP-complete (Gibbons and Korach,
+ * 1997), so the checker first infers ordering constraints, and then searches.
  */
 export function checkSequentialConsistency(
   operations: readonly Operation[],

@@ -5,6 +5,7 @@ import type { Operation } from '../../history/operation.ts'
 import { FindingsCollector, type FindingsResult } from '../verdict.ts'
 import { type Access, describeAccess, traceAccesses } from './accesses.ts'
 
+/** Options that tell a checker how the store orders writes. */
 export interface WriteOrderOptions {
   /**
    * Returns a write's version, for stores that order writes by version or timestamp. Default: writes are
@@ -13,11 +14,13 @@ export interface WriteOrderOptions {
   readonly versionOf?: (write: Operation) => number
 }
 
+/** Options for {@link checkBoundedStaleness}. */
 export interface StalenessOptions extends WriteOrderOptions {
   /** The maximum allowed staleness, in the history's unit of time. */
   readonly bound: number
 }
 
+/** The result of {@link checkBoundedStaleness}. */
 export interface StalenessResult extends FindingsResult {
   /** Reads that missed a write which was acknowledged before their call. */
   readonly staleReads: number
@@ -26,9 +29,9 @@ export interface StalenessResult extends FindingsResult {
 }
 
 /**
- * Checks bounded staleness: a read holds every write that was acknowledged more than `bound` before its call.
- * It misses a write if it returns no value, or one that was acknowledged or read before that write began.
- * With a bound of 0 this is a regular register (Lamport, 1986), which quorums with R + W > N give.
+ * Checks bounded staleness: a read must reflect every write acknowledged more than `bound` before it began.
+ * It misses a write if it returns no value, or one that was acknowledged or read before that write began. A
+ * bound of 0 checks for a regular register (Lamport, 1986), as quorums with R + W > N provide.
  */
 export function checkBoundedStaleness(
   operations: readonly Operation[],

@@ -34,7 +34,7 @@ export const cellModelNames: readonly string[] = cellModels({}).map(({ name }) =
 /** Names of the models that come with Althing. */
 export const modelNames: readonly string[] = [...cellModelNames, ...otherModels.map(({ name }) => name)]
 
-/** The model of that name; `undefined` when there is none. The registers and `kv` follow `options`. */
+/** Returns a built-in model by name, or `undefined`. `options` apply to the register and `kv` models. */
 export function modelByName(name: string, options: CellOptions = {}): AnySequentialModel | undefined {
   return [...cellModels(options), ...otherModels].find((model) => model.name === name)
 }

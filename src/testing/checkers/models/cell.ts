@@ -9,7 +9,7 @@ export type CellOp =
   | { readonly type: 'read'; readonly value: CanonicalValue | undefined }
   | { readonly type: 'write'; readonly value: CanonicalValue }
   | { readonly type: 'append'; readonly value: CanonicalValue }
-  /** `existed` is undefined when the result does not tell. */
+  /** `existed` is undefined if the result does not report it. */
   | { readonly type: 'delete'; readonly existed: boolean | undefined }
   /** `swapped` is undefined when the result is not known. */
   | {
@@ -21,6 +21,7 @@ export type CellOp =
 
 export type CellVerb = CellOp['type']
 
+/** Options for the register and key-value models. */
 export interface CellOptions {
   /** The value of every key before its first change. Default `null`. */
   readonly initial?: JsonValue

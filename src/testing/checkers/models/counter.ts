@@ -4,13 +4,16 @@ import { malformedOperation, shown, unknownOperation } from './decoding.ts'
 
 export type CounterOp =
   | { readonly type: 'read'; readonly value: number | undefined }
-  /** `value` is the sum after the addition; undefined when the result does not tell. */
+  /** `value` is the counter's new value, or undefined if the result does not report it. */
   | { readonly type: 'add'; readonly amount: number; readonly value: number | undefined }
 
 const name = 'counter'
 const operations = ['read', 'add']
 
-/** One sum for each key, 0 at first: `add` adds its argument (1 without one; integers) and may return the new sum, `read` returns it. */
+/**
+ * Models one counter per key, starting at 0. `add` adds an integer (default: 1), and may return the new
+ * value. `read` returns the value.
+ */
 export function counterModel(): SequentialModel<number, CounterOp> {
   return {
     name,

@@ -8,22 +8,23 @@ export interface LockState {
   readonly isHeld: boolean
   /** The latest fencing token (initially 0), or a lower bound if `isExact` is false. */
   readonly token: number
-  /** False after a grant whose answer was lost: the token is then at least `token`. */
+  /** False if the reply to the last grant was lost, so that `token` is only a lower bound. */
   readonly isExact: boolean
 }
 
 export type LockOp =
-  /** `token`: as granted; `'refused'`: another holds it; undefined: the answer was lost. */
+  /** `token` is the granted token, `'refused'` if the lock was taken, or undefined if the reply was lost. */
   | { readonly type: 'acquire'; readonly token: number | 'refused' | undefined }
-  /** By the holder (`release`) or by the service (`expire`). `ended`: whether `token` held the lock; undefined when the result does not tell. */
+  /** A release or an expiry. `ended` says whether `token` held the lock, if that is known. */
   | { readonly type: 'release' | 'expire'; readonly token: number; readonly ended: boolean | undefined }
 
 const name = 'lock'
 const operations = ['acquire', 'release', 'expire']
 
 /**
- * One lock for each key, with fencing tokens: `acquire` returns its token (a number, or `{ "token": … }`), which is greater than every token before it, or `null` or `false`
- * when another holds the lock; `release` and `expire` take the token and return whether it held the lock (without a result: it did).
+ * Models one lock per key, with increasing fencing tokens. `acquire` returns the token (a number or
+ * `{ "token": … }`), or `null` or `false` if the lock is taken. `release` and `expire` take a token, and
+ * return whether it held the lock. A missing result counts as true.
  */
 export function lockModel(): SequentialModel<LockState, LockOp> {
   return {

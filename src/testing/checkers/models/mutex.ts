@@ -3,7 +3,9 @@ import { unknownOperation } from './decoding.ts'
 
 export interface MutexOp {
   readonly type: 'acquire' | 'release'
-  /** The answer was `false`: the mutex was held (`acquire`) or free (`release`). */
+  /**
+   * Whether the call returned `false`, because the mutex was already held (`acquire`) or free (`release`).
+   */
   readonly isRefused: boolean
 }
 
@@ -11,8 +13,8 @@ const name = 'mutex'
 const operations = ['acquire', 'release']
 
 /**
- * One lock without tokens for each key, free at first. `acquire` needs it free, and `release` needs it held, by any process.
- * Either may return `false` to say that it found the opposite. The state says whether the mutex is held.
+ * Models one mutex per key, initially unlocked. `acquire` succeeds if it is free, and `release` if any
+ * process holds it. Otherwise they return `false`.
  */
 export function mutexModel(): SequentialModel<boolean, MutexOp> {
   return {

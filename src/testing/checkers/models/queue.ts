@@ -14,7 +14,10 @@ export type QueueOp =
 const name = 'queue'
 const operations = ['enqueue', 'dequeue']
 
-/** One queue for each key, empty at first: `enqueue` appends its argument (not `null`), `dequeue` takes and returns the oldest, or `null` when there is none. */
+/**
+ * Models one FIFO queue per key. `enqueue` appends a non-null value. `dequeue` removes and returns the
+ * oldest, or returns `null` if the queue is empty.
+ */
 export function queueModel(): SequentialModel<QueueState, QueueOp> {
   return {
     name,

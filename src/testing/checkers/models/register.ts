@@ -13,14 +13,15 @@ import {
 import { unknownOperation } from './decoding.ts'
 
 export type RegisterModel = SequentialModel<CanonicalValue, CellOp>
+/** Options for the register models. */
 type RegisterOptions = Pick<CellOptions, 'nilRead'>
 
-/** One register for each key, `null` (or `initial`) at first: `read` returns its value, `write` sets it. */
+/** Models one register per key, with `read` and `write`. Each starts as `initial` (default: `null`). */
 export function registerModel(initial: JsonValue = null, options: RegisterOptions = {}): RegisterModel {
   return createRegisterModel('register', ['read', 'write'], { ...options, initial })
 }
 
-/** {@link registerModel} with `cas`: argument `[expected, new]`, result whether it was set. */
+/** Like {@link registerModel}, plus `cas`, which takes `[expected, new]` and returns whether it succeeded. */
 export function casRegisterModel(initial: JsonValue = null, options: RegisterOptions = {}): RegisterModel {
   return createRegisterModel('cas-register', ['read', 'write', 'cas'], { ...options, initial })
 }

@@ -10,7 +10,7 @@ export interface SetState {
 }
 
 export type SetOp =
-  /** `changed` is undefined when the result does not tell. */
+  /** `changed` is undefined if the result does not report it. */
   | {
       readonly type: 'add' | 'remove'
       readonly element: CanonicalValue
@@ -23,9 +23,9 @@ const name = 'set'
 const operations = ['add', 'remove', 'contains', 'read']
 
 /**
- * One set for each key, empty at first: `add` and `remove` may return whether they changed it, `contains`
- * returns whether the element is in it, `read` returns all elements as a list in any order. A set of which
- * the whole is never read is checked element by element.
+ * Models one set per key. `add` and `remove` may return whether the set changed, `contains` tests for an
+ * element, and `read` returns all elements in any order. Without a `read`, each element is checked
+ * separately.
  */
 export function setModel(): SequentialModel<SetState, SetOp> {
   return {

@@ -10,7 +10,7 @@ export interface VersionedState {
   readonly value: CanonicalValue
   /** The revision of the key's last change (initially 0), or a lower bound if `isExact` is false. */
   readonly revision: number
-  /** False after a change whose answer was lost: its revision is then at least `revision`. */
+  /** False if the reply to the last write was lost, so that `revision` is only a lower bound. */
   readonly isExact: boolean
 }
 
@@ -46,16 +46,17 @@ const initial: VersionedState = { value: canonicalNull, revision: 0, isExact: tr
 const operations = ['get', 'put', 'delete', 'cas']
 
 /**
- * The store of Althing (and of etcd): every change makes a new revision of the whole store, and results carry revisions, which narrow the orders that can be right.
+ * Models the key-value store of Althing or etcd, in which every write creates a store-wide revision. The
+ * revisions in results constrain the valid orderings.
  *
  * | op | argument | result |
  * | --- | --- | --- |
- * | `get` | | `{ value, modRevision, revision? }`, or `null` when the key does not exist |
- * | `put` | the value, not `null` | `{ revision }` |
+ * | `get` | | `{ value, modRevision, revision? }`, or `null` if the key does not exist |
+ * | `put` | a non-null value | `{ revision }` |
  * | `delete` | | `{ deleted: boolean, revision? }` |
- * | `cas` | `{ expected: modRevision, value }`: put if the key's newest change is that (0: does not exist) | `{ succeeded: boolean, revision }` |
+ * | `cas` | `{ expected: modRevision, value }`; 0 expects a missing key | `{ succeeded: boolean, revision }` |
  *
- * Each key is judged apart. What only the whole shows, that revisions of all keys together follow real time, is judged by {@link findRevisionFault}.
+ * Keys are checked separately. {@link findRevisionFault} checks that revisions follow real time across keys.
  */
 export function versionedKvModel(): SequentialModel<VersionedState, VersionedOp> {
   return {

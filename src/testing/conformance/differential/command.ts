@@ -25,9 +25,9 @@ export type DrawnCommand = { readonly via: number } & (
       readonly from?: RevisionReference
       readonly previous: boolean
     }
-  /** Ends the watch that was set so many watches ago. */
+  /** Cancels an earlier watch, counting back from the latest. */
   | { readonly type: 'closeWatch'; readonly ago: number }
-  /** Grants a lease, binds the keys to it, and waits until it has run out. */
+  /** Grants a lease, attaches the keys to it, and waits for it to expire. */
   | { readonly type: 'lapse'; readonly keys: readonly ByteString[] }
 )
 

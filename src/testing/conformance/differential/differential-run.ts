@@ -7,9 +7,11 @@ import { drawCommands } from './draw-commands.ts'
 import { type Difference, play } from './play.ts'
 import { shrinkCommands } from './shrink-commands.ts'
 
+/** Options for {@link differentialRun}. */
 export interface DifferentialOptions {
   /** Connections to one server, used in rotation. Nothing else may write to it during the run. */
   readonly stores: readonly Store[]
+  /** The clock, timers and randomness that the run uses. */
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   /** The seed from which the commands are generated. */
   readonly seed: number | string
@@ -23,9 +25,12 @@ export interface DifferentialOptions {
   readonly shrinkRunsMax?: number
 }
 
+/** The result of {@link differentialRun}. */
 export interface DifferentialResult {
+  /** The seed of the run. */
   readonly seed: number | string
   readonly commands: number
+  /** The mismatch between the engine and the model, if any. */
   readonly difference?: Difference & {
     /** The shortest list of commands found that still fails. */
     readonly shortest: readonly DrawnCommand[]
