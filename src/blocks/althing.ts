@@ -92,7 +92,9 @@ const optionNames = Object.keys({
 } satisfies Record<keyof OpenOptions, true>)
 
 interface Observers {
+  /** Starts forwarding this process's logs. */
   startLogs?(parts: Pick<ProgramTracerParts, 'store' | 'world'>): ProgramLogs
+  /** Starts recording and exporting this process's traces. */
   startTracer?(parts: Omit<ProgramTracerParts, 'system'>): { close(): Promise<void> }
 }
 
@@ -196,7 +198,7 @@ const thisProgram = `${hostname()}, process ${process.pid}`
 // eslint-disable-next-line @typescript-eslint/no-unsafe-declaration-merging -- a getter for each block is defined below
 export interface Althing extends Blocks {}
 
-/** A store and the blocks above it, for one application process. Close it when done. */
+/** The entry point to a store and all building blocks on it. Open one per process, and close it when done. */
 export class Althing {
   /** The key-value store, with string keys and JSON values. */
   readonly store: TypedStore

@@ -21,9 +21,11 @@ export function openRedisStore(world: World, options: RedisStoreOptions): Promis
 }
 
 /**
- * Opens a store on NATS JetStream, 2.9 or later: makes its streams where they are missing, and reads them into this process. Rejects with `invalid-argument`, `not-found` (a package that is not
- * installed, a stream that may not be made), `unavailable`, `unauthenticated`, `permission-denied`, `no-space`, `corrupt`, and `incompatible-peer` for servers or streams that cannot carry a
- * store.
+ * Opens a store on NATS JetStream 2.9 or later. It creates any missing streams and loads them into this
+ * process.
+ * @throws `not-found` if a package is not installed or a missing stream may not be created, and
+ * `incompatible-peer` if the server or streams are unsuitable. Other codes are `invalid-argument`,
+ * `unavailable`, `unauthenticated`, `permission-denied`, `no-space` and `corrupt`.
  */
 export function openNatsStore(world: World, options: NatsStoreOptions): Promise<NatsStore> {
   return connectNats(world, options, declaredAdapters())

@@ -9,8 +9,10 @@ import { type LocalStore, type LocalStoreOptions, startLocalStore } from '../eng
 export type ClusterStore = ClusterClient<ShardLink>
 
 /**
- * The embedded engine: a group of one member in this process. With a directory every acknowledged write is on the disk (fsync); without, it
- * lives as long as the process. Rejects with `corrupt` when the log or the snapshot is damaged, and with `conflict` when another process has the directory.
+ * Opens an embedded, single-node store in this process. With a directory, every write is synced to disk
+ * before it is acknowledged. Without one, data is kept only in memory.
+ * @throws `corrupt` if the log or snapshot is damaged, or `conflict` if another process is using the
+ * directory.
  */
 export function openLocalStore(options: LocalStoreOptions): Promise<LocalStore> {
   return startLocalStore(options, declaredAdapters())

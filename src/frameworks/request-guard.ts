@@ -21,7 +21,10 @@ export interface MiddlewareOptions<Native> extends DeadlineRules {
   readonly limit?: RequestLimitRules<Native>
   /** Serves `/livez` and `/readyz`. By default, these paths reach your own handlers. */
   readonly health?: HealthRules<Native>
-  /** Proxies whose `X-Forwarded-For` is believed, as addresses and networks (`10.0.0.0/8`). Default: none. */
+  /**
+   * The addresses or CIDR ranges (`10.0.0.0/8`) of proxies whose `X-Forwarded-For` header is trusted.
+   * Default: none.
+   */
   readonly trustedProxies?: readonly string[]
   /** Responds with 503 under sustained overload. Default true, or false with `compatibility: '0.1'`. */
   readonly shedLoad?: boolean

@@ -60,7 +60,7 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
   readonly prefix?: string
   /**
    * How long a call's idempotency `key` is remembered. Setting it costs a read and a stored record for each
-   * call with a key. Default: one minute, or one day for keys of saga steps.
+   * call with a key. Default: at least one minute, or one day for keys of saga steps.
    */
   readonly keepKeysFor?: Duration
   /**
@@ -69,8 +69,8 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
    */
   readonly watched?: readonly (keyof State & string)[]
   /**
-   * The number of groups in which actors are assigned to hosts. It is fixed when the name is first used.
-   * Default 64.
+   * The number of groups in which actors are assigned to hosts, from 1 to 1,024. It is fixed when the name is
+   * first used. Default 64.
    */
   readonly partitions?: number
 }
@@ -79,9 +79,14 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
 export interface ActorHostOptions {
   /** Where other processes reach this host. Default: a free port on the address through which this process reaches the store. */
   readonly listen?: string
-  /** The address that others dial, if it is not the one in `listen`. Port 0 stands for the port that was bound. */
+  /**
+   * The address that other processes connect to, if it differs from `listen`. Port 0 means the bound port.
+   */
   readonly advertise?: string
-  /** The actors of a lost or frozen host wake elsewhere within about this time; those of a killed process usually at once. Default '5s'. */
+  /**
+   * The TTL of the host's lease. If the host hangs or becomes unreachable, its actors move within about this
+   * time; if its process is killed, they usually move immediately. Default `'5s'`.
+   */
   readonly ttl?: Duration
   /** An actor is unloaded after this long without a call. Default `'1m'`. */
   readonly idle?: Duration
@@ -94,7 +99,7 @@ export interface ActorHostOptions {
    * save CPU time. Default `'8ms'`, at most `'1s'`.
    */
   readonly linger?: Duration
-  /** Closes the host. */
+  /** Closes the host when aborted. */
   readonly signal?: AbortSignal
 }
 

@@ -32,11 +32,11 @@ export type RouteOptions = Omit<JobOptions, 'after' | 'afterAny' | 'subject'>
 
 /** The result of publishing to an exchange. */
 export type Routed =
-  /** It is a job in each of these queues. */
+  /** The message was added as a job to each of these queues. */
   | { readonly status: 'added'; readonly jobs: readonly { readonly queue: string; readonly id: string }[] }
-  /** No queue is bound to what it is: it was not stored. */
+  /** No binding matched the message, so it was not stored. */
   | { readonly status: 'unroutable' }
-  /** A job with its `id` was there already: nothing was added. */
+  /** A job with the message's `id` already exists, so nothing was added. */
   | { readonly status: 'duplicate' }
 
 interface Known {
@@ -44,7 +44,7 @@ interface Known {
   readonly routes: Routes
 }
 
-/** Puts messages into the queues that are bound to it: into all of them, or none. */
+/** Routes each message atomically to all bound queues that match it. */
 export class Exchange {
   /** The exchange's name. */
   readonly name: string

@@ -4,9 +4,11 @@ import { textHash } from '../../core/base/text-hash.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
 export interface BloomFilterOptions {
-  /** How many different keys are expected. With more, `mayHave` is wrong more often. 1..100,000,000. */
+  /**
+   * The expected number of distinct keys, from 1 to 100,000,000. Adding more raises the false positive rate.
+   */
   readonly keys: number
-  /** How often `mayHave` may be wrong about a key that was not added: from 0.000001 to 0.5. Default 0.01, which takes 1.2 bytes a key. */
+  /** The target false positive rate, from 0.000001 to 0.5. Default 0.01, which uses 1.2 bytes per key. */
   readonly falsePositiveRate?: number | undefined
 }
 

@@ -138,7 +138,7 @@ export interface CacheStatistics {
   readonly loadsAlone: number
   /** The number of loads that threw. */
   readonly loadsFailed: number
-  /** Values served after their ttl. */
+  /** The number of stale values served after their TTL expired. */
   readonly staleHits: number
   /**
    * The highest possible staleness of any value served from memory, in milliseconds. It never exceeds

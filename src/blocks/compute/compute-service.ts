@@ -153,7 +153,10 @@ export class ComputeService extends Service {
     }
   }
 
-  /** `compute.of<typeof import('./tasks.ts')>()` checks names, inputs and results. */
+  /**
+   * Returns a typed view that checks task names, inputs and results:
+   * `compute.of<typeof import('./tasks.ts')>()`.
+   */
   of<Module>(): TasksOf<Module> {
     return this
   }

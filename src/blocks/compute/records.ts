@@ -18,7 +18,7 @@ export interface TaskSpec {
   readonly near?: {
     readonly worker?: string
     readonly zone?: string
-    /** Any worker whose `address` has one of these hosts. */
+    /** Matches any worker whose `address` has one of these hosts. */
     readonly hosts?: readonly string[]
     readonly zones?: readonly string[]
   }
@@ -113,11 +113,11 @@ export interface WorkerRecord {
 
 /** An autoscaling rule. `target` is the desired CPU share, queue length or metric value per instance. */
 export type Scaling =
-  /** `target`: the share of its `cpu` that an instance should use. */
+  /** Scales on CPU use. `target` is the fraction of its requested `cpu` that each instance should use. */
   | { readonly by: 'cpu'; readonly target: number }
-  /** `target`: jobs of the queue for each instance. */
+  /** Scales on queue length. `target` is the number of jobs per instance. */
   | { readonly by: 'queue'; readonly queue: string; readonly target: number }
-  /** `target`: how much of the reported value one instance handles. */
+  /** Scales on a reported metric. `target` is the amount that one instance handles. */
   | { readonly by: 'metric'; readonly target: number }
 
 export interface ServiceRecord {
@@ -138,7 +138,10 @@ export interface StageProgress {
   readonly done: number
   /** Tasks that ran again because their output was lost. */
   readonly repeated: number
-  /** Tasks that ran on a machine that holds their blocks. Only where the input's blocks have hosts. */
+  /**
+   * The number of tasks that ran on a machine storing their input. Present only if the input's location is
+   * known.
+   */
   readonly local?: number
   /** The number of records that the stage's tasks wrote, after combining. */
   readonly records: number

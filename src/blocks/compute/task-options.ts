@@ -12,7 +12,7 @@ import { resourceNames, type ResourceOptions, type Resources, resourcesFrom } fr
 /** The name of a function of the workers, or a program with its arguments. No shell is involved. */
 export type Runnable = string | { readonly command: readonly string[] }
 
-/** By default a task needs one core and 256 MiB. */
+/** Options for a task. By default it requires one core and 256 MiB of memory. */
 export interface TaskOptions extends ResourceOptions {
   /** The memory that the task may grow to while its worker has some to spare. Default: `memory`. */
   readonly maxMemory?: ByteSize
@@ -33,7 +33,7 @@ export interface TaskOptions extends ResourceOptions {
   readonly attempts?: number
   /** The time limit for each attempt. Default: none. */
   readonly timeout?: Duration
-  /** How long its result is kept. Default `'1h'`. */
+  /** How long the task's result is kept. Default `'1h'`. */
   readonly keepFor?: Duration
   /** Whether the scheduler may stop this task to make room for another. Default: true. */
   readonly preemptible?: boolean

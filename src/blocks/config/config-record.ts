@@ -36,7 +36,7 @@ export type StoredValues = Readonly<Record<string, StoredValue>>
 export type VersionCause =
   | { readonly kind: 'write' }
   | { readonly kind: 'schema' }
-  /** The content of version `of` again. */
+  /** A version that restores the content of version `of`. */
   | { readonly kind: 'rollback' | 'abort'; readonly of: number }
 
 /** One version of a scope, whole. Never changed, but for the envelopes of its secrets when keys are rotated. */
@@ -54,7 +54,7 @@ export interface StoredVersion {
 
 /** Selects the instances that get a staged version: a percentage, plus any with matching labels. */
 export interface ReleaseRule {
-  /** Percent of the instances, 0..100. */
+  /** The percentage of instances that receive the version, from 0 to 100. */
   readonly share: number
   readonly match?: Readonly<Record<string, string>>
 }

@@ -31,7 +31,7 @@ export interface OpenConfigOptions<Values> {
   readonly staleAfter?: Duration
   /** Whether this instance publishes the version that it runs, for operators. Default: true. */
   readonly report?: boolean
-  /** Closes the reader. */
+  /** Closes the configuration reader when aborted. */
   readonly signal?: AbortSignal
 }
 
@@ -145,7 +145,7 @@ export interface StagedRelease {
 export interface ConfigDocument extends MaybeStale {
   /** A service's name, or `*` for the global layer. */
   readonly scope: string
-  /** The newest version, staged or not. 0: nothing written yet. */
+  /** The newest version number, including staged versions, or 0 if nothing has been written. */
   readonly latest: number
   readonly stable: ConfigVersion
   readonly staged?: StagedRelease

@@ -361,7 +361,7 @@ export class ConfigService extends Service {
     }
   }
 
-  /** Every scope that has a configuration, the global layer first. */
+  /** Lists every scope that has a configuration, starting with the global one. */
   async list(options: CallOptions = {}): Promise<readonly ScopeSummary[]> {
     const scopes = await readOrLastKnown(
       options,

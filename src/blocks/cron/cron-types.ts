@@ -67,7 +67,7 @@ export interface ScheduleOptions {
   readonly ttl?: Duration
   /** The number of history records to keep, from 1 to 1,000. Default 50. */
   readonly historyMax?: number
-  /** Ends the registration while it waits for the store (`aborted`). */
+  /** Cancels the registration with `aborted` while it waits for the store. */
   readonly signal?: AbortSignal
   /**
    * The function to run. Its JSON result or error message is recorded in the history, truncated to 1,000
@@ -79,7 +79,7 @@ export interface ScheduleOptions {
 /** Whether the run is on schedule, catches up on missed occurrences, or was started by `runNow`. */
 export type CronRunKind = 'scheduled' | 'missed' | 'manual'
 
-/** One run, held by one instance. */
+/** One run of a cron schedule, owned by a single instance. */
 export interface CronRun extends KeyRight {
   /** The schedule's name. */
   readonly name: string
@@ -160,7 +160,7 @@ export interface CronPause {
   readonly atMs: number
 }
 
-/** An occurrence that is to be run. */
+/** A scheduled run that is still pending. */
 export interface CronPending {
   readonly id: string
   /** Whether the run is on schedule, catches up on missed occurrences, or was started by `runNow`. */

@@ -105,7 +105,10 @@ export class CronService extends Service {
     return await this.#office.list(options)
   }
 
-  /** The last records of a schedule, newest first. `not-found` when there is no such schedule. */
+  /**
+   * Returns a schedule's recent runs, newest first.
+   * @throws `not-found` if the schedule does not exist.
+   */
   async history(
     name: string,
     options: { readonly limit?: number; readonly signal?: AbortSignal } = {},

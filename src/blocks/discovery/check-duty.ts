@@ -24,9 +24,13 @@ const retryMs = 1_000
 const probesMax = 256
 
 export interface CheckDutyOptions {
+  /** The store to read from and write to. */
   readonly store: Store
+  /** The runtime environment, which provides the clock, timers, network and logger. */
   readonly world: World
+  /** The lease keeper that renews this process's leases. */
   readonly keeper?: LeaseKeeper
+  /** Guarantees that you accept the engine may lack. */
   readonly accept?: readonly Guarantee[]
   /** This process's unique name in the election for the health checker. */
   readonly candidate: string
@@ -61,7 +65,7 @@ export class CheckDuty {
     return this.#leadership?.isLeader === true
   }
 
-  /** How many instances it checks now. */
+  /** The number of instances that this process is currently checking. */
   get size(): number {
     return this.#checked.size
   }

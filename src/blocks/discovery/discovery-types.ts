@@ -13,7 +13,7 @@ export type InstanceState = 'up' | 'draining'
  */
 export type HealthState = 'healthy' | 'unhealthy' | 'unknown'
 
-/** One run of a check, or one report. */
+/** The result of a health check or of a health report. */
 export interface HealthResult {
   readonly ok: boolean
   /** When the result was recorded, in milliseconds since the Unix epoch. For display only. */
@@ -30,7 +30,7 @@ export interface InstanceHealth {
   readonly results: readonly HealthResult[]
 }
 
-/** One instance of a service, as the others see it. */
+/** A registered instance of a service. */
 export interface ServiceInstance {
   readonly service: string
   /** The instance's id, unique within its service. */
@@ -53,7 +53,7 @@ export interface ServiceInstance {
   readonly registrar: 'process' | 'api'
   /** Wall time of the instance's machine at registration, milliseconds since 1970. */
   readonly registeredAtMs: number
-  /** Grows with each registration of this id: the later of two registrations has the larger one. */
+  /** Increases each time this id is registered, so it identifies the newer of two registrations. */
   readonly registrationRevision: number
   /** Store revision of the last change of this entry. */
   readonly revision: number
@@ -104,7 +104,7 @@ export type InstanceUpdate = Partial<
 export interface Registration {
   readonly service: string
   readonly id: string
-  /** The entry as last written. */
+  /** The instance's registry entry, as last written. */
   readonly instance: ServiceInstance
   /**
    * Whether the entry is certain to be in the registry now. False from a lost lease until re-registration.
@@ -126,9 +126,9 @@ export interface Registration {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** A service's instances as known now. A new object with each change. */
+/** A snapshot of a service's known instances. Each change produces a new object. */
 export interface LiveSetState {
-  /** Ordered by id. */
+  /** The instances, sorted by id. */
   readonly instances: readonly ServiceInstance[]
   /** True if the store has been unreachable for longer than `staleAfter`, so the data may be outdated. */
   readonly stale: boolean

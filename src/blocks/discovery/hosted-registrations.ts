@@ -21,7 +21,9 @@ import {
  * language.
  */
 export interface HostedPlace {
+  /** The name of the service. */
   readonly service: string
+  /** The instance's id, unique within its service. */
   readonly id: string
 }
 

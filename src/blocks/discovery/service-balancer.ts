@@ -137,7 +137,7 @@ export class ServiceBalancer {
     return this.#liveSet.current.stale
   }
 
-  /** How many instances can be picked from now. */
+  /** The number of instances currently available for selection. */
   get size(): number {
     return this.#all.length
   }

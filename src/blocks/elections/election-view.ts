@@ -17,6 +17,7 @@ export interface ElectionKeys {
   readonly range: KeySpan
   readonly leader: ByteString
   readonly heir: ByteString
+  /** Returns the store key of a candidate. */
   candidate(id: string): ByteString
 }
 

@@ -7,6 +7,7 @@ import type { Extent } from './records.ts'
 /** A file system change to commit. For a small file, it also carries the contents. */
 export interface Submission<T = unknown> {
   readonly bytes?: Uint8Array | undefined
+  /** Applies the change to a draft transaction. */
   change(draft: Draft, packed: Extent | undefined): T
 }
 

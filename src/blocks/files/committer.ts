@@ -51,7 +51,10 @@ const waitingBytesMax = 256 * 1024 * 1024
 const attemptsMax = 200
 const backoff = { minMs: 1, maxMs: 50 }
 
-/** Runs changes against the store. Those that wait at the same time share one transaction, and their small files one blob. */
+/**
+ * Commits file system changes. Concurrent changes share one transaction, and their small files share one
+ * blob.
+ */
 export class Committer {
   readonly #parts: CommitterParts
   readonly #cache: PathCache = new Map()
@@ -94,7 +97,10 @@ export class Committer {
     throw contended()
   }
 
-  /** Rejects with what the change throws. Any other failure says by its `outcome` whether the change may have happened. */
+  /**
+   * Commits a change, or rejects with the error that it throws. For other errors, `outcome` says whether it
+   * may have been applied.
+   */
   async submit<T>(submission: Submission<T>, signal: AbortSignal): Promise<T> {
     const length = submission.bytes?.length ?? 0
     if (this.#queue.length >= waitingMax || this.#queue.bytes + length > waitingBytesMax)

@@ -2,7 +2,7 @@ import type { ByteString, KeySpan } from '../../core/base/bytes.ts'
 import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
 import type { Garbage } from './records.ts'
 
-/** A key as a change sees it. One that the same transaction writes has the revisions -1. */
+/** A key as read within a change. Keys written by the same transaction have revision -1. */
 export type Seen = Pick<KeyValue, 'value' | 'createRevision' | 'modRevision'>
 
 /** What is known of the store. It may be out of date: the transaction compares all that was used. */
@@ -13,7 +13,7 @@ export interface Known {
   keep(key: ByteString): void
 }
 
-/** A function of the store's keys, without I/O. It may run many times, and refuses by throwing. */
+/** A change to the store's keys. It must do no I/O, because it may be retried. It aborts by throwing. */
 export type Change<T> = (draft: Draft) => T
 
 /** Thrown by a change that needs other work first. Its caller does that, and tries again. */
@@ -30,14 +30,14 @@ export class Unprepared extends Error {
 
 /** The reads and writes of an uncommitted transaction. A nested draft sees its parent's writes. */
 export class Draft {
-  /** Mod revisions by key. */
+  /** The modification revision of each key that was read. */
   readonly reads = new Map<ByteString, number>()
-  /** `undefined` deletes. */
+  /** The staged writes by key. A value of `undefined` deletes the key. */
   readonly writes = new Map<ByteString, Uint8Array | undefined>()
   /** Key ranges to delete. They are already unreachable by path, so `get` does not check them. */
   readonly cleared: KeySpan[] = []
   readonly garbage: Garbage = { extents: [], directories: [], blobs: [] }
-  /** Ids of directories that this transaction makes. The store has nothing below them. */
+  /** The ids of directories created by this transaction, which have no stored entries yet. */
   readonly newDirectories: Set<string>
   readonly #known: Known
   readonly #below: Draft | undefined
@@ -48,6 +48,7 @@ export class Draft {
     this.newDirectories = below?.newDirectories ?? new Set()
   }
 
+  /** Reads a key. Returns `undefined` if it does not exist. */
   get(key: ByteString): Seen | undefined {
     const writes = this.writes.has(key) ? this.writes : this.#below?.writes
     if (writes?.has(key) === true) {
@@ -59,6 +60,7 @@ export class Draft {
     return kv
   }
 
+  /** Returns whether the transaction writes this key. */
   isWritten(key: ByteString): boolean {
     return this.writes.has(key) || this.#below?.writes.has(key) === true
   }
@@ -67,10 +69,12 @@ export class Draft {
     this.#known.keep(key)
   }
 
+  /** Stages a write to a key. */
   put(key: ByteString, value: Uint8Array): void {
     this.writes.set(key, value)
   }
 
+  /** Stages the deletion of a key. */
   delete(key: ByteString): void {
     this.writes.set(key, undefined)
   }
@@ -83,6 +87,7 @@ export class Draft {
     this.garbage.directories.length = 0
   }
 
+  /** Merges another draft's reads and writes into this one. */
   absorb({ reads, writes, cleared, garbage }: Draft): void {
     this.cleared.push(...cleared)
     for (const [key, revision] of reads) this.reads.set(key, revision)
@@ -91,10 +96,12 @@ export class Draft {
     this.garbage.directories.push(...garbage.directories)
   }
 
+  /** Returns the conditions that verify the draft's reads at commit. */
   compares(): Compare[] {
     return [...this.reads].map(([key, value]) => ({ target: 'modRevision', key, op: '=', value }))
   }
 
+  /** Returns the draft's writes as store operations. */
   operations(): Operation[] {
     const writes = [...this.writes].map(
       ([key, value]): Operation => (value === undefined ? { op: 'delete', key } : { op: 'put', key, value }),

@@ -38,6 +38,7 @@ export class FileWrites {
     this.#parts = parts
   }
 
+  /** Writes data to a file and returns the file's metadata. */
   async write(write: FileWrite, data: FileData, signal: AbortSignal, fence?: BlobFence): Promise<FileInfo> {
     const place = (draft: Draft, extent: Extent | undefined) => ({
       file: writeFile(draft, write, extent, this.#parts.stamps),
@@ -49,7 +50,10 @@ export class FileWrites {
     return infoOf(write.path, file)
   }
 
-  /** `place` may run before the last byte is read, to end a write that cannot succeed. */
+  /**
+   * Stores the data, then commits `place`. It may also run `place` early, to fail a doomed write before all
+   * data is read.
+   */
   async store<T>(data: FileData, place: Placing<T>, signal: AbortSignal, fence?: BlobFence): Promise<T> {
     const { committer, smallBytesMax } = this.#parts
     const source = new ByteSource(data, signal)

@@ -23,7 +23,9 @@ import {
 
 /** Supplies timestamps and random IDs for file changes. */
 export interface Stamps {
+  /** Returns the current time in milliseconds since the Unix epoch. */
   nowMs(): number
+  /** Generates a unique id. */
   newId(): string
 }
 

@@ -15,7 +15,7 @@ export interface FileEntry {
   readonly etag: string
   readonly modifiedMs: number
   readonly extents: readonly Extent[]
-  /** The lock of its last writer. It counts only while it is held. */
+  /** The fence of the file's last writer. It applies only while that lock is held. */
   readonly writer?: Fence | undefined
   readonly attributes?: Attributes | undefined
 }

@@ -12,7 +12,7 @@ export interface GatewayMetrics {
   readonly unrouted: number
   /** Forwarded responses by status class. `1xx` counts WebSocket upgrades. */
   readonly replies: Readonly<Record<'1xx' | '2xx' | '3xx' | '4xx' | '5xx', number>>
-  /** Refused by the gateway, by code. */
+  /** The number of requests that the gateway rejected, by error code. */
   readonly refusals: Readonly<Partial<Record<ErrorCode, number>>>
   /** Failed attempts, by kind. */
   readonly failures: Readonly<Record<AttemptFailure['kind'], number>>

@@ -55,11 +55,11 @@ export interface GatewayOptions extends RoutingOptions {
    * The service to route to, by its name in discovery. Its instances must serve plain HTTP at `host:port`.
    */
   readonly service: string
-  /** `host:port`; port 0 takes a free one. */
+  /** The address to listen on, as `host:port`. Port 0 picks a free port. */
   readonly listen: string
   /** Size limits and timeouts for connections, requests and responses. */
   readonly limits?: Omit<HttpProxyOptions, 'address' | 'tls'>
-  /** Serves HTTPS, by HTTP/2 and HTTP/1.1. Default: plain HTTP/1.1. */
+  /** Enables HTTPS with HTTP/2 and HTTP/1.1. Default: unencrypted HTTP/1.1. */
   readonly tls?: ServerTls
   /** How many routes {@link Gateway.recentRoutes} remembers: 0..10,000. Default 256. */
   readonly recentRoutesMax?: number

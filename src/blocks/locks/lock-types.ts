@@ -35,7 +35,7 @@ export interface Lock extends SingleHold {
 
 export type AcquireAllOptions = Omit<AcquireOptions, 'owner' | 'mode'>
 
-/** Several locks as one: held, lost and released together. All have the same token. */
+/** A group of locks that are acquired, lost and released together. They share one fencing token. */
 export interface MultiLock extends Hold {
   /** The names of the locks, sorted and without duplicates. */
   readonly names: readonly string[]

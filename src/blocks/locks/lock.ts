@@ -125,8 +125,10 @@ export class LockService extends TurnTaker {
    */
   with<T>(name: string, body: (lock: Lock) => T | Promise<T>): Promise<T>
   /**
-   * Runs `body` under the lock and releases it afterwards. Rejects with `lost` when the lock was lost before `body` had ended, whatever its
-   * result: the work may have overlapped with another's. `body` should stop when `lock.lost` fires.
+   * Acquires the lock, runs `body`, and releases the lock. `body` should stop when `lock.lost` fires. If
+   * `body` throws, its error is rethrown.
+   * @throws `lost` if the lock was lost before `body` returned, because its work may have overlapped with
+   * another holder's.
    */
   with<T>(name: string, options: AcquireOptions, body: (lock: Lock) => T | Promise<T>): Promise<T>
   async with<T>(name: string, ...rest: WithArguments<AcquireOptions, Lock, T>): Promise<T> {
@@ -140,7 +142,7 @@ export class LockService extends TurnTaker {
     return await this.#overview.explain(name, options)
   }
 
-  /** Every lock that is held or waited for, by name. */
+  /** Lists the locks that have holders or waiters, sorted by name. */
   async list(options: { readonly signal?: AbortSignal } = {}): Promise<readonly LockExplanation[]> {
     this.assertOpen()
     return await this.#overview.list(options)
@@ -157,7 +159,7 @@ export class LockService extends TurnTaker {
     return await this.#overview.forceRelease(name, options)
   }
 
-  /** The records of forced releases of a lock, oldest first. */
+  /** Returns the audit records of forced releases for this name, oldest first. */
   async forcedReleases(name: string): Promise<readonly ForcedLockRelease[]> {
     this.assertOpen()
     return await this.#overview.forcedReleases(name)

@@ -39,7 +39,9 @@ export interface AtomicContext {
   readonly store: Store
   readonly name: string
   readonly key: string
+  /** Throws `closed` if the service has been closed. */
   assertOpen(): void
+  /** Watches the key and yields its values, decoded by `read`. */
   follow<S>(read: (kv: KeyValue | undefined) => S, signal: AbortSignal | undefined): AsyncIterable<S>
 }
 

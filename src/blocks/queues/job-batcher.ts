@@ -12,15 +12,23 @@ import type {
 } from '../../core/contracts/job-store.ts'
 import type { World } from '../../core/contracts/world.ts'
 
-/** A worker. It is asked as each call leaves, so its claim counts the slots that the same call frees. */
+/**
+ * A worker that claims jobs. It is polled just before each batch is sent, so it can refill the slots that the
+ * batch frees.
+ */
 export interface Claimer {
-  /** `addsJobs`: this call may give an idle worker something to do. */
+  /**
+   * Returns the claim to include in the next batch, if any. `addsJobs` is true if that batch may make jobs
+   * available.
+   */
   nextClaim(addsJobs: boolean): JobCommand | undefined
+  /** Receives the result of a claim. */
   claimed(reply: ClaimReply): void
+  /** Receives the error of a failed claim. */
   claimFailed(error: unknown): void
 }
 
-/** A step's reply. Its error is thrown instead. */
+/** The reply to a step, excluding errors, which are thrown. */
 export type StepOutcome = Exclude<JobStepReply, { refused: 'error' }>
 
 type Request =
@@ -41,7 +49,8 @@ const callersMax = 2_000
 const charsMax = 512 * 1024
 
 /**
- * One process's writes to one queue, in order, with one call in flight. Ends, adds and the next claims share a call, and so a commit.
+ * Batches a process's writes to one queue, in order, with one request in flight. Completions, additions and
+ * claims share a commit.
  */
 export class JobBatcher {
   readonly claimers = new Set<Claimer>()
@@ -61,16 +70,17 @@ export class JobBatcher {
     this.#queue = queue
   }
 
-  /** The job's id; `undefined` if it was taken. */
+  /** Adds a job and returns its id, or `undefined` if the id is in use. */
   add(value: JobToAdd): Promise<string | undefined> {
     return this.#ask({ kind: 'add', value })
   }
 
-  /** The job's new version; `undefined` if it was not as expected. */
+  /** Changes a job and returns its new version, or `undefined` if a precondition fails. */
   change(value: JobChange): Promise<number | undefined> {
     return this.#ask({ kind: 'change', value })
   }
 
+  /** Runs a step as part of the next batch. */
   run(value: JobStep): Promise<StepOutcome> {
     return this.#ask({ kind: 'step', value })
   }
@@ -83,7 +93,7 @@ export class JobBatcher {
     })
   }
 
-  /** Makes a call soon, if a claimer wants one. */
+  /** Schedules a request if any worker wants to claim jobs. */
   schedule(): void {
     this.#isDue = true
     if (this.#isBusy) return

@@ -18,7 +18,7 @@ type Kind = 'members' | 'inbox' | 'reuse' | 'repeats' | `after/${'due' | 'awaite
  */
 export class QueueKeys {
   readonly name: string
-  /** Its name in the queue contract. */
+  /** The name that identifies the queue in the job store. */
   readonly segment: string
   readonly prefix: ByteString
 
@@ -28,11 +28,12 @@ export class QueueKeys {
     this.prefix = `${queuesPrefix}${this.segment}/`
   }
 
-  /** `id` is a key segment. */
+  /** Returns the store key of a record. `id` must already be encoded as a key segment. */
   of(kind: Kind, id: string): ByteString {
     return `${this.prefix}${kind}/${id}`
   }
 
+  /** Returns the key range that holds records of this kind. */
   range(kind: Kind): KeySpan {
     const key = this.of(kind, '')
     return kind === 'members' ? { key, end: key + lenderName } : prefixRange(key)

@@ -45,7 +45,7 @@ export function withWrites(
 const linksMax = 1_000
 const trimMax = 1_000
 
-/** The one place that opens the jobs of a store. */
+/** Opens a store's job storage and shares it between queues. */
 export class QueueLinks {
   readonly jobs: UpgradingJobs
   readonly store: Store
@@ -62,7 +62,10 @@ export class QueueLinks {
     )
   }
 
-  /** Users of one name share their batches. A link that is forgotten here still works. */
+  /**
+   * Returns the shared link to a queue, so that its users' writes are batched together. An evicted link
+   * remains usable.
+   */
   to(name: string): QueueLink {
     const link = this.#links.get(name) ?? new QueueLink(this, this.jobs, new QueueKeys(name))
     if (this.#links.size > linksMax) this.#links.clear()
@@ -70,6 +73,7 @@ export class QueueLinks {
     return link
   }
 
+  /** Closes this handle and releases its resources. */
   async close(): Promise<void> {
     await Promise.allSettled(
       [...this.#links.values()].flatMap(({ batcher, lastAdd }) => [batcher.sent(), lastAdd]),
@@ -99,12 +103,12 @@ export class QueueLink {
   readonly jobs: SqlJobStore
   readonly upgrades: UpgradingJobs
   readonly keys: QueueKeys
-  /** Its name in commands. */
+  /** The name that identifies the queue in the job store. */
   readonly queue: string
   readonly batcher: JobBatcher
   /** Its new workers store state that version 0.1.0 cannot read, so old workers get no job after the first new one has started. */
   excludesOldWorkers = false
-  /** Closing waits for it. */
+  /** The most recent `add`, which closing waits for. */
   lastAdd: Promise<unknown> = Promise.resolve()
 
   constructor(
@@ -121,13 +125,16 @@ export class QueueLink {
     this.batcher = new JobBatcher(jobs, world, keys.segment)
   }
 
-  /** So many jobs fit into an atomic step together with a few store writes for each. */
+  /** The maximum number of jobs in an atomic step, allowing for a few store writes per job. */
   get stepJobsMax(): number {
     const { txnOperationsMax } = limitsOf(this.store.capabilities)
     return Math.max(1, Math.floor(Math.min(this.jobs.atomicJobsMax / 2, txnOperationsMax / 4)))
   }
 
-  /** A fence makes the step atomic, and rejects with `stale-token`. A step with a signal or a timeout gets a call of its own. */
+  /**
+   * Runs a step. With a fence, the step is atomic and rejects with `stale-token` if the fence is stale. A
+   * step with a signal or timeout is not batched.
+   */
   async run(step: JobStep, { fence, signal, timeoutMs }: WriteOptions = {}): Promise<StepOutcome> {
     const call = { signal, timeoutMs }
     if (fence !== undefined) {
@@ -142,7 +149,7 @@ export class QueueLink {
     return reply
   }
 
-  /** The atomic step of these updates. */
+  /** Combines updates into one atomic step. */
   stepOf(updates: readonly JobUpdate[]): JobStep {
     const changes = updates.map(({ change }) => change)
     const compare = updates.flatMap(({ txn }) => txn?.compare ?? [])
@@ -157,7 +164,10 @@ export class QueueLink {
     }
   }
 
-  /** The job's new version. `undefined`: a job was not as expected. `compare`: a condition of `txn` did not hold. */
+  /**
+   * Applies an update. Returns the job's new version, `undefined` if a job's precondition fails, or
+   * `'compare'` if a condition of `txn` fails.
+   */
   update(update: JobUpdate): Promise<number | 'compare' | undefined> {
     if (update.txn === undefined && update.commands === undefined) return this.batcher.change(update.change)
     return this.batcher.run(this.stepOf([update])).then((outcome) => {
@@ -166,10 +176,12 @@ export class QueueLink {
     })
   }
 
+  /** Reads a job. Returns `undefined` if it does not exist. */
   async get(id: string, call?: CallOptions): Promise<StoredJob | undefined> {
     return (await this.jobs.get(this.queue, [id], call))[0]
   }
 
+  /** Reads the queue's job counts and settings. */
   status(call?: CallOptions): Promise<QueueStatus> {
     return this.jobs.status(this.queue, call)
   }

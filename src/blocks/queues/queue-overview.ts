@@ -140,7 +140,7 @@ export class QueueOverview {
     return await this.#on(queue, options, (link) => changeAll(link, 'dead', again, options))
   }
 
-  /** Deletes dead jobs for good, or cancels those that have not ended. Returns their ids. */
+  /** Permanently deletes dead jobs, or cancels unfinished ones. Returns their ids. */
   async purge(queue: string, options: PurgeOptions): Promise<readonly string[]> {
     const { state = 'dead', signal, fence } = options
     checkOneOf('state', state, jobStates)

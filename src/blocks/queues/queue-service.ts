@@ -29,13 +29,13 @@ export interface QueueServiceOptions extends ServiceOptions {
   readonly ttl?: Duration
 }
 
-/** What a layer with its own workers needs of the service. */
+/** The parts of the queue service used by layers that run their own workers. */
 export interface QueueWorks {
   readonly links: QueueLinks
   readonly keeper: LeaseKeeper
   readonly program: string
   readonly ttlMs: number
-  /** The loop drains and closes with the service. */
+  /** Registers a claim loop to be drained and closed with the service. */
   keep(loop: ClaimLoop): void
 }
 

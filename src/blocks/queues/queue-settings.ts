@@ -17,7 +17,7 @@ export interface RateOption {
 
 /** Exponential backoff between the attempts of a job. */
 export interface BackoffOption {
-  /** The delay before the first retry. Default `'1s'`. */
+  /** The delay before the first retry. Jitter shortens it by up to 50%. Default `'1s'`. */
   readonly first?: Duration
   /** The longest delay between attempts. Default `'1h'`. */
   readonly max?: Duration
@@ -41,15 +41,17 @@ export interface QueueSettingsOptions {
    */
   readonly attempts?: number
   /**
-   * The delays between attempts. They double from `first` to `max`, with up to 50% jitter. Default: from 1
-   * second to 1 hour.
+   * The delays between attempts. They double from `first` to `max`, and jitter shortens each by up to 50%.
+   * Default: from 1 second to 1 hour.
    */
   readonly backoff?: BackoffOption
   /**
    * How long the results of finished jobs are kept, and how many. Default: the newest 1,000, for one hour.
    */
   readonly results?: {
+    /** How long a finished job's result is kept. Default `'1h'`. */
     readonly for?: Duration
+    /** The maximum number of results to keep, up to 1,000,000. Default 1,000. */
     readonly max?: number
     /** Older name of `max`. */
     readonly most?: number

@@ -61,7 +61,10 @@ export interface QueueOptions<Payload> extends QueueSettingsOptions {
 export interface ProcessOptions {
   /** The maximum number of jobs that this worker runs at once, from 1 to 10,000. Default 1. */
   readonly concurrency?: number
-  /** Jobs that this worker claims beyond its free handlers, which speeds up short jobs. They count as active, and a crash costs each an attempt. Default 0. */
+  /**
+   * How many extra jobs the worker claims in advance, from 0 to 10,000. This speeds up short jobs. Prefetched
+   * jobs count as active, and each loses an attempt if the worker crashes. Default 0.
+   */
   readonly prefetch?: number
   /**
    * The time limit for each attempt. When it expires, the attempt fails and `job.signal` fires. Default: no
@@ -79,7 +82,7 @@ interface InTransaction {
 export interface AddedJob<Result = unknown> {
   /** The job's id. */
   readonly id: string
-  /** The name of its queue. */
+  /** The name of the job's queue. */
   readonly queue?: string
   /** False if a job with this id already existed, so nothing was added. */
   readonly isNew: boolean

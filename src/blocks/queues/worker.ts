@@ -40,8 +40,9 @@ export interface WorkerParts {
 }
 
 export interface WorkerOptions<Payload> {
-  /** Handlers at a time. */
+  /** The maximum number of handlers that run at once. */
   readonly concurrency: number
+  /** How many extra jobs the worker claims in advance. */
   readonly prefetch: number
   /** A handler that takes longer has failed. */
   readonly timeoutMs: number | undefined

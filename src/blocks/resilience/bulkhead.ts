@@ -12,7 +12,7 @@ export interface BulkheadRules {
   readonly calls: number | 'adaptive'
   /** How many calls may wait for a free slot. Further ones fail with `overloaded`. Default: 0. */
   readonly queue?: number
-  /** Longest wait in the queue. Default '1s'. */
+  /** How long a call may wait for a free slot. Default `'1s'`. */
   readonly wait?: Duration
 }
 

@@ -11,11 +11,11 @@ import { RollingCounts } from './rolling-counts.ts'
 export interface BreakerRules {
   /** Opens the circuit breaker after this many consecutive failures. Default: off. */
   readonly failures?: number
-  /** Opens when this share of the calls in the window failed. Default 0.5. */
+  /** The circuit breaker opens when this fraction of the calls in its window fail. Default 0.5. */
   readonly failureRate?: number
   /** Calls that take longer than this count towards `slowRate`. Default: off. */
   readonly slowerThan?: Duration
-  /** Opens when this share of the calls in the window was slow. Default 0.8. */
+  /** The circuit breaker opens when this fraction of the calls in its window are slow. Default 0.8. */
   readonly slowRate?: number
   /** The minimum number of calls in the window before `failureRate` and `slowRate` apply. Default: 10. */
   readonly callsMin?: number
@@ -75,7 +75,9 @@ export type CallOutcome = 'success' | 'failure'
 
 /** Receives the state changes of a circuit breaker. */
 export interface BreakerListener {
+  /** Called when the circuit breaker opens. */
   opened(): void
+  /** Called when the circuit breaker closes. */
   closed(): void
   /** A call was refused that could have been a trial, had {@link CircuitBreaker.beginTrials} been called. */
   trialWanted(): void
@@ -114,6 +116,7 @@ export class CircuitBreaker {
     this.#counts = new RollingCounts(bounds.windowMs, ['calls', 'failures', 'slow'])
   }
 
+  /** Returns the circuit breaker's state at the given time. */
   state(nowMs: number): BreakerState {
     if (this.#state === 'held') return 'open'
     if (this.#state === 'readmitting') return nowMs >= this.#readmitUntilMs ? 'closed' : 'half-open'
@@ -131,6 +134,7 @@ export class CircuitBreaker {
     return this.#counts.totals(nowMs).calls
   }
 
+  /** Whether the circuit breaker is closed, and therefore lets calls through. */
   get isClosed(): boolean {
     return this.#state === 'closed'
   }
@@ -163,6 +167,7 @@ export class CircuitBreaker {
     return 0
   }
 
+  /** Records the outcome and duration of a finished call. */
   record(phase: number, outcome: CallOutcome, durationMs: number, nowMs: number): void {
     if (phase !== this.#phase) return
     const isSlow = durationMs > this.bounds.slowerThanMs
@@ -194,6 +199,7 @@ export class CircuitBreaker {
     this.listener?.opened()
   }
 
+  /** Closes the circuit breaker, so that calls pass again. */
   close(): void {
     this.#state = 'closed'
     this.#nextPhase()
@@ -217,6 +223,7 @@ export class CircuitBreaker {
     this.#readmitUntilMs = nowMs + overMs
   }
 
+  /** Makes an open circuit breaker half-open, so that it admits trial calls. */
   beginTrials(nowMs: number): void {
     this.#state = 'half-open'
     this.#trialsBegun = 0

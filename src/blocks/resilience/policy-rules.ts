@@ -66,7 +66,7 @@ const ruleNames: ReadonlySet<string> = new Set<keyof PolicyRules>([
 /** Connects a policy's `shared` rules to the store. Provided by `althing.resilience`. */
 export interface Sharing {
   readonly limit: CreateSharedLimit
-  /** The breaker that this policy has from now on. */
+  /** Sets or removes the policy's circuit breaker. */
   breaker(breaker: CircuitBreaker | undefined, rules: BreakerRules | undefined): void
 }
 

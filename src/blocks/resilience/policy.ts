@@ -19,7 +19,10 @@ export interface PolicyOptions {
    * `invalid-argument` and `not-found`.
    */
   readonly isFailure?: (error: unknown) => boolean
-  /** Whether an answer is a failure, such as a response with status 503. It is tried again like an error; the last one is returned as it is. */
+  /**
+   * Decides whether a result counts as a failure, such as a 503 response. Such results are retried like
+   * errors, and the last one is returned unchanged.
+   */
   readonly isBadAnswer?: (answer: unknown) => boolean
 }
 

@@ -23,7 +23,10 @@ export interface LimitRules {
    * Shares the limit among all instances. Requires `althing.resilience` and a token bucket. Default: false.
    */
   readonly shared?: boolean
-  /** While the store does not answer, each instance may make this share of `calls`. 0: none. Default 0.1. */
+  /**
+   * The fraction of `calls` that each instance may make while the store is unreachable. Zero rejects all
+   * calls. Default 0.1.
+   */
   readonly aloneShare?: number
   /** Admits every call while the store is down, slow or full, instead of `aloneShare`. Default false. */
   readonly failOpen?: boolean

@@ -45,7 +45,10 @@ export interface ResilienceServiceOptions extends ConfigServiceOptions {
 }
 
 export interface SharedPolicyOptions extends PolicyOptions {
-  /** Reported as unhealthy while only this instance cannot reach the dependency, so that others do its work. For rules with `breaker.shared`. */
+  /**
+   * A service registration to mark unhealthy while this instance alone cannot reach the dependency, so that
+   * traffic goes to others. Requires `breaker.shared`.
+   */
   readonly registration?: ReportedRegistration
 }
 

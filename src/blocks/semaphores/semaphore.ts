@@ -102,7 +102,7 @@ export class SemaphoreService extends TurnTaker {
     return await this.#overview.explain(name, options)
   }
 
-  /** Every semaphore that is held or waited for, or has a limit set, by name. */
+  /** Lists the semaphores that have holders, waiters or a stored limit, sorted by name. */
   async list(options: { readonly signal?: AbortSignal } = {}): Promise<readonly SemaphoreExplanation[]> {
     this.assertOpen()
     return await this.#overview.list(options)
@@ -119,7 +119,7 @@ export class SemaphoreService extends TurnTaker {
     return await this.#overview.setLimit(name, limit, options)
   }
 
-  /** The records of limits set, oldest first. */
+  /** Returns the history of changes to a semaphore's limit, oldest first. */
   async limitChanges(name: string): Promise<readonly LimitChange[]> {
     this.assertOpen()
     return await this.#overview.limitChanges(name)
@@ -136,7 +136,7 @@ export class SemaphoreService extends TurnTaker {
     return await this.#overview.forceRelease(name, options)
   }
 
-  /** The records of forced releases, oldest first. */
+  /** Returns the audit records of forced releases for this name, oldest first. */
   async forcedReleases(name: string): Promise<readonly ForcedPermitRelease[]> {
     this.assertOpen()
     return await this.#overview.forcedReleases(name)

@@ -5,10 +5,15 @@ import type { Duration } from '../../core/base/duration.ts'
  * The subset of the WebSocket API that sessions use. The sockets of `ws`, Deno, Bun and browsers provide it.
  */
 export interface WorkerSocket {
+  /** Sends a text message. */
   send(text: string): void
+  /** Closes the WebSocket, with an optional close code and reason. */
   close(code?: number, reason?: string): void
+  /** Adds a listener for incoming messages. */
   addEventListener(type: 'message', listener: (event: { readonly data: unknown }) => void): void
+  /** Adds a listener that is called when the connection closes. */
   addEventListener(type: 'close', listener: (event: { readonly code: number }) => void): void
+  /** Adds a listener for connection errors. */
   addEventListener(type: 'error', listener: () => void): void
   /** Forcibly closes an unresponsive connection, if the implementation supports that. */
   terminate?(): void

@@ -14,7 +14,7 @@ export type WantedTopic = Pick<TopicOptions<never>, 'partitions' | 'retention' |
 /** How often a shared log is asked for added partitions. */
 const refreshMs = 10_000
 
-/** Opens the log at its first use, makes topics, and remembers their settings. */
+/** Opens the log on first use, creates topics, and caches their settings. */
 export class TopicCatalog {
   readonly #openLog: (() => Promise<Log>) | undefined
   readonly #world: World
@@ -30,6 +30,7 @@ export class TopicCatalog {
     this.#world = world
   }
 
+  /** Returns the log, opening it on first use. */
   async log(): Promise<Log> {
     if (this.#closed.signal.aborted) throw refusal('closed', 'the topic service was closed')
     if (this.#openLog === undefined) {
@@ -49,6 +50,7 @@ export class TopicCatalog {
     return known !== undefined && this.#fits(known, partitions) ? known : undefined
   }
 
+  /** Removes a topic's settings from the cache. */
   forget(name: string): void {
     this.#known.delete(name)
   }
@@ -109,6 +111,7 @@ export class TopicCatalog {
     for (const follower of this.#followers) follower.see(counts?.get(follower.name) ?? 0)
   }
 
+  /** Closes this handle and releases its resources. */
   async close(): Promise<void> {
     this.#closed.abort()
     await (await this.#log?.catch(() => undefined))?.close()

@@ -44,7 +44,7 @@ export interface TopicInternals {
   readonly catalog: TopicCatalog
   /** Resolves a topic handle. Throws `invalid-argument` if it does not belong to this service. */
   targetOf(topic: object): Target
-  /** The revision of the commit; `undefined` when a comparison failed. */
+  /** Commits the changes and returns the revision, or `undefined` if a condition fails. */
   commit(changes: Changes): Promise<number | undefined>
 }
 

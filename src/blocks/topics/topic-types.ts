@@ -157,7 +157,10 @@ export interface TopicReadOptions {
    * `'skip'` logs and skips it.
    */
   readonly unreadable?: Unreadable
-  /** Ends the loop. With `until`, the loop throws `aborted`, because messages are missing. */
+  /**
+   * Stops the iteration when aborted. If `until` is set, the iterator throws `aborted` because the read is
+   * incomplete.
+   */
   readonly signal?: AbortSignal
 }
 

@@ -23,6 +23,7 @@ import type { TopicMessageOptions } from './topic-types.ts'
 export interface TransactionTopic<Data> {
   /** The name of the topic. */
   readonly name: string
+  /** Publishes a message to the topic. */
   publish(data: Data): Promise<unknown>
 }
 

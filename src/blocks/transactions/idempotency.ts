@@ -25,7 +25,7 @@ export interface OnceOptions {
   readonly caller?: string
   /** The request, as JSON. Reusing the key with a different request fails with `conflict`. */
   readonly request?: unknown
-  /** How long the answer is kept at least. Default `'1d'`. */
+  /** The minimum time for which the result is kept. Default `'1d'`. */
   readonly keepFor?: Duration
   /** How long a duplicate waits for the first call. Then it fails with `timeout`. Default `'30s'`. */
   readonly waitTimeout?: Duration

@@ -5,14 +5,14 @@ import { refuseUnknown } from './lacking.ts'
 
 /** BullMQ-style connection options. Jobs are stored in this Redis, under Althing's own keys. */
 export interface RedisAddress {
-  /** Any address for `open()`, in place of the other fields. */
+  /** Any URL that `open()` accepts. It replaces the other fields. */
   readonly url?: string
   readonly host?: string
   readonly port?: number
   readonly username?: string
   readonly password?: string
   readonly db?: number
-  /** `{}` for a connection with TLS. */
+  /** TLS options. Pass `{}` to enable TLS with the defaults. */
   readonly tls?: object
   /** Accepted for compatibility with BullMQ. Althing applies its own retry policy. */
   readonly maxRetriesPerRequest?: null

@@ -9,7 +9,10 @@ export class UnrecoverableError extends Error {
   }
 }
 
-/** Throw it after `job.moveToDelayed(...)`. */
+/**
+ * Throw this from a processor after `job.moveToDelayed()`, so that the worker neither completes nor fails the
+ * job.
+ */
 export class DelayedError extends Error {
   override readonly name = 'DelayedError'
 
@@ -18,7 +21,10 @@ export class DelayedError extends Error {
   }
 }
 
-/** Throw it after `job.moveToWait(...)`. */
+/**
+ * Throw this from a processor after `job.moveToWait()`, so that the worker neither completes nor fails the
+ * job.
+ */
 export class WaitingError extends Error {
   override readonly name = 'WaitingError'
 
@@ -27,7 +33,10 @@ export class WaitingError extends Error {
   }
 }
 
-/** Throw it after `job.moveToWaitingChildren(...)` has returned true. */
+/**
+ * Throw this from a processor after `job.moveToWaitingChildren()` returns true, so that the job waits for its
+ * children.
+ */
 export class WaitingChildrenError extends Error {
   override readonly name = 'WaitingChildrenError'
 
@@ -36,7 +45,10 @@ export class WaitingChildrenError extends Error {
   }
 }
 
-/** Throw it after `queue.rateLimit(...)`. The job waits again, and uses no attempt. */
+/**
+ * Throw this from a processor after `queue.rateLimit()`. The job returns to the queue without using up an
+ * attempt.
+ */
 export class RateLimitError extends Error {
   override readonly name = 'RateLimitError'
 

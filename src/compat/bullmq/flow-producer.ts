@@ -42,6 +42,7 @@ export class FlowProducer extends QueueBase {
 
   /** Adds a job with its children, and returns the tree of jobs. */
   add(flow: FlowJob, options?: FlowOpts): Promise<JobNode>
+  /** Adds a tree of jobs, in which each parent waits for its children. */
   add(flow: FlowJob, ...rest: unknown[]): Promise<JobNode>
   async add(flow: FlowJob, options?: unknown): Promise<JobNode> {
     const start = { operation: 'addFlow', attributes: { 'flow.name': flow.name } }

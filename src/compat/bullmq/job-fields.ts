@@ -67,14 +67,17 @@ export class JobFields<DataType, ReturnType, NameType extends string> {
     this.setParent(opts.parent)
   }
 
+  /** The key prefix of the job's queue. */
   get prefix(): string {
     return partsOf(this.queueQualifiedName).prefix
   }
 
+  /** Returns the job's properties as a plain object, for `JSON.stringify`. */
   toJSON(): object {
     return Object.fromEntries(Object.entries(this))
   }
 
+  /** Returns the job in BullMQ's serialized form. */
   asJSON(): JobJson {
     const { returnvalue, stacktrace, failedReason } = this
     const data = this.data === undefined ? {} : this.data
@@ -84,6 +87,7 @@ export class JobFields<DataType, ReturnType, NameType extends string> {
     return withDefaults({}, { ...this.toJSON(), ...Object.fromEntries(texts), token: undefined })
   }
 
+  /** Returns the serialized form that is sent to a sandboxed processor. */
   asJSONSandbox(): JobJson {
     return { ...this.asJSON(), prefix: this.prefix }
   }

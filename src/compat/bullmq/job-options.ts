@@ -25,6 +25,7 @@ export interface KeepJobs {
 }
 
 export interface DefaultJobOptions {
+  /** The job's creation time, in milliseconds since the Unix epoch. `delay` counts from it. Default: now. */
   readonly timestamp?: number
   /** Lower numbers run first. Jobs with 0, the default, run before all prioritized jobs. */
   readonly priority?: number
@@ -52,6 +53,7 @@ export interface DefaultJobOptions {
 }
 
 export interface DeduplicationOptions {
+  /** The deduplication id. Jobs that share it count as duplicates. */
   readonly id: string
   /** How long duplicates are ignored, in milliseconds. Default: until the job has finished. */
   readonly ttl?: number
@@ -59,7 +61,7 @@ export interface DeduplicationOptions {
   readonly extend?: boolean
   /** A duplicate replaces the job while that is delayed. */
   readonly replace?: boolean
-  /** The last duplicate of an active job runs after it. */
+  /** If duplicates arrive while the job is active, runs the latest one after it finishes. */
   readonly keepLastIfActive?: boolean
 }
 
@@ -78,9 +80,17 @@ export interface JobsOptions extends DefaultJobOptions {
   readonly continueParentOnFailure?: boolean
   /** The parent job. `queue` is a qualified name, such as `bull:paint`. */
   readonly parent?: { readonly id: string; readonly queue: string } | undefined
+  /**
+   * Trace propagation: `metadata` is a serialized trace context, and `omitContext` keeps the current context
+   * from being attached to the job.
+   */
   readonly telemetry?: { readonly metadata?: string | undefined; readonly omitContext?: boolean }
-  /** Set by a job scheduler. */
+  /** The repeat options of the job scheduler that created this job. The scheduler sets them. */
   readonly repeat?: RepeatOptions
+  /**
+   * The time for which a job scheduler planned this job, in milliseconds since the Unix epoch. The scheduler
+   * sets it.
+   */
   readonly prevMillis?: number
 }
 

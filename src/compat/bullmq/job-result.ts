@@ -11,9 +11,13 @@ export interface JobEnd {
 }
 
 export interface FinishedEvents {
+  /** Resolves once events are being received. */
   waitUntilReady(): Promise<unknown>
+  /** Adds an event listener. */
   on(event: string, listener: (event: Any) => void): unknown
+  /** Removes an event listener. */
   off(event: string, listener: (event: Any) => void): unknown
+  /** Returns the outcome of a job that finished recently, if it is known. */
   recentEnd?(jobId: string): JobEnd | undefined
 }
 

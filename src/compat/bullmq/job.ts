@@ -42,12 +42,15 @@ export interface JobHome {
   readonly name: string
   readonly qualifiedName: string
   readonly opts: WorkerOptions
+  /** Returns the queue's storage handle. */
   data(): Promise<QueueData>
+  /** Emits an event on the queue or worker. */
   emit(event: 'progress' | 'removed' | 'error', ...values: unknown[]): boolean
 }
 
 /** The minimal queue interface that a job needs. */
 type BareHome = Pick<JobHome, 'name' | 'data'> & {
+  /** Emits an event on the queue or worker. */
   emit(event: 'progress' | 'removed', ...values: unknown[]): boolean
 }
 type OldRecord<Data> = Pick<Entry, 'id' | 'header'> & { readonly data: Data }
@@ -135,6 +138,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return entry && this.fromEntry<T, R, N>(homeOf(queue), entry)
   }
 
+  /** Creates a job object from its serialized form. */
   static fromJSON<T = Any, R = Any, N extends string = string>(
     queue: JobHome,
     json: JobJson,
@@ -270,7 +274,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     )
   }
 
-  /** Runs an ended job again. */
+  /** Moves a failed or completed job back to the queue to run again. */
   async retry(state: 'completed' | 'failed' = 'failed', options: RetryOpts = {}): Promise<void> {
     await this.#editIn(state, 'reprocessJob', (entry, edit) => retry(edit, entry, options))
     Object.assign(this, { failedReason: null, finishedOn: null, processedOn: null, returnvalue: null })
@@ -278,7 +282,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     if (options.resetAttemptsStarted) this.attemptsStarted = 0
   }
 
-  /** Ends the delay of a delayed job. */
+  /** Makes a delayed job ready to run immediately. */
   async promote(): Promise<void> {
     await this.#editIn('delayed', 'promote', (entry) => entry.toWaiting(false))
     this.delay = 0
@@ -411,6 +415,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return this.#outcomes('ignored')
   }
 
+  /** Returns the failure reasons of ignored children, by job key. */
   getFailedChildrenValues(): Promise<Record<string, string>> {
     return this.#outcomes('ignored')
   }

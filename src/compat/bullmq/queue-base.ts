@@ -14,10 +14,11 @@ import { refuseMethods } from './lacking.ts'
 import type { Telemetry } from './telemetry.ts'
 
 export interface QueueBaseOptions {
-  /** Where the jobs are: see {@link ConnectionOptions}. */
+  /** The connection to the store that holds the jobs. See {@link ConnectionOptions}. */
   readonly connection: ConnectionOptions
   /** Queues with different prefixes are different queues. Default `bull`. */
   readonly prefix?: string
+  /** A BullMQ telemetry provider that receives spans and metrics. Default: none. */
   readonly telemetry?: Telemetry
 }
 
@@ -68,6 +69,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     this.qualifiedName = `${options.prefix ?? 'bull'}:${name}`
   }
 
+  /** Returns the BullMQ-style key name for `type` in this queue. */
   toKey(type: string): string {
     return `${this.qualifiedName}:${type}`
   }
@@ -114,6 +116,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     return this.closing
   }
 
+  /** Disconnects by closing this object. */
   async disconnect(): Promise<void> {
     await this.close()
   }

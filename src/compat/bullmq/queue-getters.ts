@@ -271,6 +271,7 @@ export class QueueGetters<
     return await readMetrics(await this.data(), type, start, end)
   }
 
+  /** Returns the job counts by state, and records them as a telemetry gauge if one is configured. */
   async recordJobCountsMetric(...types: JobType[]): Promise<Record<string, number>> {
     const counts = await this.getJobCounts(...types)
     meterCounts(this, counts)

@@ -34,6 +34,7 @@ import { type Trace, traced } from './telemetry.ts'
 export interface QueueOptions extends QueueBaseOptions {
   /** Options that apply to every job, unless the job overrides them. */
   readonly defaultJobOptions?: DefaultJobOptions
+  /** Advanced settings. `repeatStrategy` computes when a job scheduler's next job runs. */
   readonly settings?: { readonly repeatStrategy?: RepeatStrategy }
 }
 
@@ -60,6 +61,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     checkJobOptions(this.jobsOpts)
   }
 
+  /** The options that apply to every job unless the job overrides them. */
   get defaultJobOptions(): DefaultJobOptions {
     return { ...this.jobsOpts }
   }
@@ -159,11 +161,12 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     )
   }
 
+  /** Older name of `removeDeduplicationKey`. */
   removeDebounceKey(id: string): Promise<number> {
     return this.removeDeduplicationKey(id)
   }
 
-  /** No worker starts a job until {@link resume}. */
+  /** Pauses the queue for all workers until {@link resume} is called. Running jobs continue. */
   async pause(): Promise<void> {
     await this.#traced('pause', (data) => data.configure({ isPaused: true }, 'paused'))
     this.emit('paused')
@@ -212,10 +215,12 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     return Promise.resolve(0)
   }
 
+  /** Returns the BullMQ version whose API this queue implements. */
   getVersion(): Promise<string> {
     return Promise.resolve(version)
   }
 
+  /** Returns the queue's version, paused state, global concurrency and rate limit. */
   async getMeta(): Promise<{
     version: string
     paused: boolean
@@ -292,7 +297,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     })
   }
 
-  /** Ends the delay of all delayed jobs. */
+  /** Makes all delayed jobs ready to run immediately. */
   promoteJobs(_options: { readonly count?: number } = {}): Promise<void> {
     return this.#traced('promoteJobs', async (data) => {
       await editEach(data, { state: 'delayed' }, { change: (_, entry) => entry.toWaiting(false) })

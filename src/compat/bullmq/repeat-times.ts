@@ -16,7 +16,7 @@ export interface RepeatOptions {
   readonly startDate?: Moment | undefined
   /** The time after which no job is scheduled. */
   readonly endDate?: Moment | undefined
-  /** The most jobs that the scheduler adds. */
+  /** The maximum number of jobs that the scheduler creates. */
   readonly limit?: number | undefined
   /** The initial iteration count, which counts towards `limit`. */
   readonly count?: number | undefined

@@ -5,28 +5,41 @@ import type { JobsOptions } from './job-options.ts'
 type Attributes = Record<string, Any>
 
 interface Span {
+  /** Returns a copy of the context with the span set as active. */
   setSpanOnContext(context: Any): Any
+  /** Sets attributes on the span. */
   setAttributes(attributes: Attributes): void
+  /** Adds an event to the span. */
   addEvent(name: string, attributes?: Attributes): void
+  /** Records an exception on the span. */
   recordException(exception: Any): void
+  /** Ends the span. */
   end(): void
 }
 
 interface Recorder {
+  /** Records a measurement. */
   record(value: number, attributes?: Attributes): void
 }
 
 export interface Telemetry {
   readonly tracer: { startSpan(name: string, options?: Any, context?: Any): Span }
   readonly contextManager: {
+    /** Returns the active trace context. */
     active(): Any
+    /** Runs `work` with the given context active. */
     with(context: Any, work: () => Any): Any
+    /** Serializes a context so that it can be stored with a job. */
     getMetadata(context: Any): string
+    /** Restores a context that `getMetadata` serialized. */
     fromMetadata(context: Any, metadata: string): Any
   }
   readonly meter?: {
+    /** Creates a counter metric. */
     createCounter(name: string, options?: Any): { add(value: number, attributes?: Attributes): void }
+    /** Creates a histogram metric. */
     createHistogram(name: string, options?: Any): Recorder
+    /** Creates a gauge metric. */
     createGauge?(name: string, options?: Any): Recorder
   }
 }

@@ -8,7 +8,7 @@ import type { RepeatStrategy } from './repeat-times.ts'
 import type { SandboxSettings } from './sandbox/sandbox-pool.ts'
 
 export interface WorkerOptions extends QueueBaseOptions, SandboxSettings {
-  /** Shown in `job.processedBy` and `queue.getWorkers()`. */
+  /** The worker's name, shown in `job.processedBy` and `queue.getWorkers()`. */
   readonly name?: string
   /** The maximum number of jobs that this worker runs at once. Default 1. */
   readonly concurrency?: number
@@ -20,6 +20,10 @@ export interface WorkerOptions extends QueueBaseOptions, SandboxSettings {
   readonly removeOnComplete?: KeepJobs
   /** Limits the failed jobs that are kept. Default: keep all. */
   readonly removeOnFail?: KeepJobs
+  /**
+   * Advanced settings. `backoffStrategy` computes the delay for custom backoff types, and `repeatStrategy`
+   * computes when a job scheduler's next job runs.
+   */
   readonly settings?: { readonly backoffStrategy?: BackoffStrategy; readonly repeatStrategy?: RepeatStrategy }
   /** How many minutes `queue.getMetrics()` covers. */
   readonly metrics?: { readonly maxDataPoints?: number }

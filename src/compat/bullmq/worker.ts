@@ -71,6 +71,7 @@ export class Worker<
     refuseMethods(this, 'extendJobLocks')
   }
 
+  /** Creates the error that a processor throws after `queue.rateLimit()`. */
   static RateLimitError(): Error {
     return new RateLimitError()
   }
@@ -94,6 +95,7 @@ export class Worker<
     started.catch((error: unknown) => this.report(error))
   }
 
+  /** The maximum number of jobs that this worker runs at once. */
   get concurrency(): number {
     return this.#concurrency
   }
@@ -125,10 +127,12 @@ export class Worker<
     }
   }
 
+  /** Returns whether the worker is running. */
   isRunning(): boolean {
     return this.#run !== undefined
   }
 
+  /** Returns whether the worker is paused. */
   isPaused(): boolean {
     return this.#isPaused
   }
@@ -172,7 +176,7 @@ export class Worker<
     return (await this.#fetcher.next(token, block)) as Job<Any, Any, NameType> | undefined
   }
 
-  /** Fires the processor's signal. False if this worker does not run the job. */
+  /** Aborts the signal passed to the job's processor. Returns false if this worker is not running the job. */
   cancelJob(jobId: string, reason?: string): boolean {
     const hold = this.#source?.holds.get(jobId)
     if (hold === undefined || hold.hasReturned) return false
@@ -195,6 +199,7 @@ export class Worker<
     return this.waitUntilReady()
   }
 
+  /** Waits for `milliseconds` (default 100), or until `controller` is aborted. */
   async delay(milliseconds = 100, controller?: AbortController): Promise<void> {
     await pause((await this.data()).world, milliseconds, controller?.signal, true)
   }

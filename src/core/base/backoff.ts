@@ -1,4 +1,4 @@
-/** Milliseconds between attempts: the first pause, and the longest. */
+/** The initial and maximum delay between attempts, in milliseconds. */
 export interface BackoffRange {
   readonly minMs: number
   readonly maxMs: number

@@ -1,9 +1,6 @@
 /**
- * An ordered map: a B+tree whose nodes are copied on write (after the epochs of ownership of Clojure's transients). {@link BTree.clone} takes
- * constant time: both trees give up the ownership of the nodes they share, and each copies a shared node before it changes it first. So a clone serves
- * as a frozen view while the original goes on changing.
- *
- * Each inner node knows the number of entries below it, so counting a range takes logarithmic time.
+ * An ordered map, implemented as a copy-on-write B+tree. {@link BTree.clone} takes constant time, so a clone
+ * can serve as a snapshot while the original changes. Counting a range takes logarithmic time.
  */
 export class BTree<K extends string | number, V> {
   #root: Node<K, V>
@@ -14,10 +11,12 @@ export class BTree<K extends string | number, V> {
     this.#root = { owner: this.#owner, keys: [], values: [], children: undefined, size: 0 }
   }
 
+  /** The number of entries. */
   get size(): number {
     return this.#root.size
   }
 
+  /** Reads a key. Returns `undefined` if it does not exist. */
   get(key: K): V | undefined {
     let node = this.#root
     while (node.children !== undefined) node = node.children[childIndex(node, key)] as Node<K, V>
@@ -25,13 +24,14 @@ export class BTree<K extends string | number, V> {
     return node.keys[at] === key ? (node.values as V[])[at] : undefined
   }
 
+  /** Returns whether the key exists. */
   has(key: K): boolean {
     let node = this.#root
     while (node.children !== undefined) node = node.children[childIndex(node, key)] as Node<K, V>
     return node.keys[lowerBound(node.keys, key)] === key
   }
 
-  /** Returns the value that was there before. */
+  /** Sets a key and returns its previous value, if any. */
   set(key: K, value: V): V | undefined {
     const root = owned(this.#root, this.#owner)
     this.#root = root
@@ -40,7 +40,7 @@ export class BTree<K extends string | number, V> {
     return previous
   }
 
-  /** Returns the value that was there. */
+  /** Deletes a key and returns its previous value, if any. */
   delete(key: K): V | undefined {
     if (!this.has(key)) return undefined
     const root = owned(this.#root, this.#owner)
@@ -49,7 +49,7 @@ export class BTree<K extends string | number, V> {
     return removed
   }
 
-  /** A tree with the same entries, in constant time. Later changes of one are not seen in the other. */
+  /** Returns an independent copy in constant time. */
   clone(): BTree<K, V> {
     const copy = new BTree<K, V>()
     copy.#root = this.#root
@@ -88,13 +88,16 @@ export class BTree<K extends string | number, V> {
     return Math.max(0, (end === null ? this.size : this.rank(end)) - this.rank(from))
   }
 
-  /** Visits the entries with `from <= key < end` in rising order until `visit` returns false. `visit` must not change the tree. */
+  /**
+   * Visits the entries with `from <= key < end` in ascending order, until `visit` returns false. `visit` must
+   * not modify the map.
+   */
   scan(from: K, end: K | null, visit: (value: V, key: K) => boolean): void {
     if (end !== null && end <= from) return
     scanUp(this.#root, from, end, visit)
   }
 
-  /** As {@link scan}, in falling order. */
+  /** Like {@link scan}, but in descending order. */
   scanBackwards(from: K, end: K | null, visit: (value: V, key: K) => boolean): void {
     if (end !== null && end <= from) return
     scanDown(this.#root, from, end, visit)

@@ -77,7 +77,7 @@ export function prefixEnd(prefix: ByteString): ByteString | undefined {
   return undefined
 }
 
-/** A range of keys with an end. */
+/** A key range with an explicit end. */
 export interface KeySpan {
   readonly key: ByteString
   readonly end: ByteString

@@ -1,12 +1,15 @@
 import { sharedAbortController } from './shared-abort.ts'
 
-/** An abort signal that is made when it is first asked for. Most rights come and go without that, and a signal costs more than all else in memory about one. */
+/**
+ * An abort signal that is created on first use. Signals are expensive, and most holders of a lock or job
+ * never read theirs.
+ */
 export class LazySignal {
   #controller: AbortController | undefined
   #fired: { readonly reason: unknown } | undefined
   #listener: ((reason: unknown) => void) | undefined
 
-  /** Serves any number of listeners. */
+  /** The signal, which allows any number of listeners. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = sharedAbortController()
@@ -15,17 +18,21 @@ export class LazySignal {
     return this.#controller.signal
   }
 
+  /** The abort reason in a wrapper, or `undefined` if the signal has not fired. */
   get fired(): { readonly reason: unknown } | undefined {
     return this.#fired
   }
 
-  /** For its owner: told before the listeners of {@link signal}; at once when it has fired already. */
+  /**
+   * Registers the owner's listener, which runs before those of {@link signal}, or immediately if it has
+   * already fired.
+   */
   listen(listener: (reason: unknown) => void): void {
     this.#listener = listener
     if (this.#fired !== undefined) listener(this.#fired.reason)
   }
 
-  /** The first time counts. */
+  /** Aborts the signal. Later calls are ignored. */
   abort(reason: unknown): void {
     if (this.#fired !== undefined) return
     this.#fired = { reason }

@@ -31,9 +31,13 @@ const retryMs = 5_000
 const readMax = 1_000
 
 export interface AcceptanceNoticesOptions {
+  /** The store to read from and write to. */
   readonly store: Store
+  /** The runtime environment, which provides the clock, timers, network and logger. */
   readonly world: World
+  /** The lease keeper that renews this process's leases. */
   readonly keeper: LeaseKeeper
+  /** The name under which operators see this process. */
   readonly program: string
 }
 

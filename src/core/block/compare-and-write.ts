@@ -6,6 +6,7 @@ export type { WriteOptions }
 
 /** Write options with a single fence. `althing/coordination` exports this type as `WriteOptions`. */
 export interface SingleFenceOptions extends WriteOptions {
+  /** A fence from a lock or leadership. The write fails with `stale-token` if it is no longer held. */
   readonly fence?: Fence
 }
 

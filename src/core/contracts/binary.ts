@@ -7,8 +7,9 @@ import { AlthingError } from './errors.ts'
 const copiedInLoopMax = 64
 
 /**
- * What a reader gives for the values of keys. Copies hold on to nothing else. Views of the input are made in a quarter of the time and take half the memory, but all of
- * the input stays in memory while one of them is in use: they are for what is read once, at a start. Pooled copies are for a store on disk, which keeps no value in memory for long.
+ * How a reader returns values. Copies are independent of the input. Views are faster and smaller, but keep
+ * the whole input in memory, so they suit data loaded once at startup. Pooled copies suit disk-backed stores,
+ * which hold values only briefly.
  */
 export type ValuesAre = 'copies' | 'views' | 'pooled'
 

@@ -2,11 +2,12 @@ import type { BlockAdmin } from './block-admin.ts'
 import type { CallOptions } from './store.ts'
 
 /**
- * The contract for large values: named, immutable sequences of bytes (the data model of S3). A write replaces a blob whole and at one moment, and every call sees all writes
- * that were acknowledged before it began.
+ * Storage for large values: named, immutable byte sequences, as in S3. A write replaces a blob atomically,
+ * and every call sees all writes acknowledged before it began.
  *
- * Every method rejects with an `AlthingError`, a mutating one with `outcome` set. An argument outside its bounds rejects with `invalid-argument` or `too-large` before
- * anything is changed. A blob may take any time, so `timeoutMs` (default 30,000) bounds each wait for the engine, not the call. `signal` ends the call, and the body of a `get`.
+ * Methods reject with an `AlthingError`, whose `outcome` is set for writes. Bad arguments fail with
+ * `invalid-argument` or `too-large` before anything changes. `timeoutMs` (default 30,000) limits each wait
+ * for the engine, not the whole transfer. `signal` cancels the call, including the body of a `get`.
  */
 export interface Blobs {
   /** The engine's guarantees and features. */

@@ -151,7 +151,9 @@ export type ErrorCode = keyof typeof errorCodes
 export type Outcome = 'none' | 'unknown'
 
 export interface AlthingErrorOptions {
+  /** For a failed write, whether it was not applied (`'none'`) or may have been (`'unknown'`). */
   readonly outcome?: Outcome
+  /** The underlying error. */
   readonly cause?: unknown
   /** Overrides the error code's default for whether a retry may succeed. */
   readonly retryable?: boolean

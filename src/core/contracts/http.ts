@@ -11,15 +11,18 @@ export interface HttpProxyHost {
 }
 
 export interface HttpProxyOptions {
-  /** `host:port`; port 0 takes a free one. */
+  /** The address to listen on, as `host:port`. Port 0 picks a free port. */
   readonly address: string
-  /** A request's body over this is refused with 413. Default 16 MiB. */
+  /** The maximum size of a request body in bytes. Larger requests get status 413. Default 16 MiB. */
   readonly requestBodyBytesMax?: number
   /** Request bodies up to this size are buffered so that they can be retried. Default 64 KiB. */
   readonly replayBytesMax?: number
-  /** Client connections at once; past it new ones are closed. Default 65,536. */
+  /** The maximum number of client connections. Further ones are closed. Default 65,536. */
   readonly clientConnectionsMax?: number
-  /** Connections to one instance for plain requests; past it requests wait for up to `replyTimeoutMs`. Default 4,096. */
+  /**
+   * The maximum number of connections to each instance for ordinary requests. Further requests wait for up to
+   * `replyTimeoutMs`. Default 4,096.
+   */
   readonly instanceConnectionsMax?: number
   /** The timeout for connecting to an instance, in milliseconds. Default 2,000. */
   readonly connectTimeoutMs?: number
@@ -34,7 +37,7 @@ export interface HttpProxyOptions {
    * to 20 seconds. Default 60,000.
    */
   readonly requestTimeoutMs?: number
-  /** Serves HTTPS: HTTP/2 for clients that know it, else HTTP/1.1. Default: plain HTTP/1.1. */
+  /** Enables HTTPS with HTTP/2 and HTTP/1.1. Default: unencrypted HTTP/1.1. */
   readonly tls?: ServerTls
 }
 
@@ -54,7 +57,7 @@ export type ServerCertificate =
 export interface HttpProxyServer {
   /** The bound address, as `host:port`. */
   readonly address: string
-  /** Instances that may still be called. Idle connections to all others are closed; busy ones when they are done. */
+  /** Keeps connections only to these instances. Others are closed as soon as they are idle. */
   retain(addresses: ReadonlySet<string>): void
   /**
    * Stops accepting connections, and waits for the requests and tunnels in flight. Those left after
@@ -76,9 +79,9 @@ export interface ProxyRequest {
   /** Path and query; starts with `/`, or is `*` with the method OPTIONS. */
   readonly target: string
   readonly headers: HttpHeaders
-  /** Address of the connection's other end, without port; `''` when it is gone already. */
+  /** The peer's IP address without the port, or `''` if it has already disconnected. */
   readonly remoteAddress: string
-  /** A WebSocket handshake: after status 101 the bytes of both sides are carried until one ends. */
+  /** True for a WebSocket handshake. After status 101, bytes are relayed both ways until one side closes. */
   readonly isUpgrade: boolean
   /** The client's connection is secured by TLS. */
   readonly isSecure?: boolean
@@ -105,6 +108,7 @@ export interface ProxyExchange {
   dropped?(which: 'first' | 'hedge', failure: AttemptFailure | undefined): void
   /** Called when the response headers arrive. The status is 101 for an established tunnel. */
   answered(status: number): void
+  /** Called exactly once, when the exchange ends. */
   ended(end: ExchangeEnd): void
 }
 
@@ -119,13 +123,19 @@ export type ProxyStep =
       readonly target?: string
       /** Overrides the proxy's `replyTimeoutMs` for this attempt. */
       readonly replyTimeoutMs?: number
-      /** Ends the attempt while no reply has begun: it has failed with `timeout`. */
+      /** When aborted before the response starts, fails the attempt with `timeout`. */
       readonly signal?: AbortSignal
-      /** {@link ProxyExchange.hedge} is asked when no reply has begun by then. */
+      /** Calls {@link ProxyExchange.hedge} if no response has started after this many milliseconds. */
       readonly hedgeAfterMs?: number | undefined
-      /** Set on the request to the instance, instead of the client's fields of the same (lower-case) name; `undefined` removes. */
+      /**
+       * Headers to set on the upstream request, by lowercase name. They replace the client's; `undefined`
+       * removes a header.
+       */
       readonly requestHeaders: Readonly<Record<string, string | undefined>>
-      /** Set on the reply to the client, instead of the instance's; `undefined` removes. `set-cookie` is added to the instance's cookies. */
+      /**
+       * Headers to set on the response. They replace the instance's, except that `set-cookie` is appended;
+       * `undefined` removes a header.
+       */
       readonly replyHeaders: Readonly<Record<string, string | undefined>>
     }
   | {

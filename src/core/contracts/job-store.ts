@@ -15,6 +15,7 @@ export interface JobStore {
    * that changes nothing writes nothing.
    */
   run(steps: readonly JobStep[], options?: CallOptions): Promise<readonly JobStepReply[]>
+  /** Reads jobs by id. The result has `undefined` for each missing job. */
   get(
     queue: string,
     ids: readonly string[],
@@ -26,7 +27,10 @@ export interface JobStore {
   status(queue: string, options?: CallOptions): Promise<QueueStatus>
   /** Lists the queue names in ascending order. */
   queues(options?: CallOptions): Promise<readonly string[]>
-  /** Starts with `watching`, and ends when the signal fires. Without `after` it starts now; `0-0` is the oldest event that is kept. */
+  /**
+   * Streams a queue's events, beginning with `watching`, until the signal fires. By default it reports only
+   * new events; `after: '0-0'` starts at the oldest retained one.
+   */
   events(queue: string, options: JobEventsOptions): AsyncIterable<JobEventBatch>
   /**
    * Subscribes to wake-up notices for workers, and returns a function that unsubscribes. Notices may be
@@ -35,6 +39,7 @@ export interface JobStore {
   listen(queue: string, hear: (notice: QueueNotice) => void): () => void
   /** A condition for the store's transactions: the queue has no job of this id, in any state. */
   isAbsent(queue: string, id: string): Compare
+  /** Closes this handle and releases its resources. */
   close(): Promise<void>
 }
 
@@ -47,7 +52,10 @@ export const storedStates = [
   'cancelled',
   'dead',
 ] as const
-/** A `delayed` job becomes `waiting` at the first claim after it is due. A `blocked` one stays so until it is changed. */
+/**
+ * A job's state in storage. A `delayed` job becomes `waiting` at the first claim after it is due. A `blocked`
+ * job stays blocked until it is changed.
+ */
 export type StoredState = (typeof storedStates)[number]
 export type EndedState = 'completed' | 'cancelled' | 'dead'
 
@@ -59,15 +67,18 @@ export interface StoredJob {
    * id.
    */
   readonly version: number
-  /** Its place in line: lower comes first. Only comparisons within a queue mean something. */
+  /** The job's position in its queue. Lower values run first. */
   readonly order: number
-  /** A 32-bit integer: higher comes first. */
+  /** The job's priority, a 32-bit integer. Higher values run first. */
   readonly priority: number
-  /** Jobs of one key share its limits. Empty: none. */
+  /** The key that groups jobs for per-key limits, or an empty string for none. */
   readonly key: string
   /** The number of times the job has been claimed. */
   readonly attempts: number
-  /** When it is due (`delayed`), was claimed (`active`) or ended; otherwise 0. */
+  /**
+   * The time at which the job is due (`delayed`), was claimed (`active`) or finished. It is 0 in other
+   * states.
+   */
   readonly atMs: number
   /** The worker that runs the job, or an empty string if it is not active. */
   readonly worker: string
@@ -110,20 +121,24 @@ export interface JobStep {
   readonly orKeysIn?: KeyRange | undefined
 }
 
-/** A step that is refused has changed nothing, and does not affect the others. The checks go in this order: `keys`, `job`, `compare`. */
+/**
+ * The result of a step. A rejected step changes nothing and does not affect other steps. Checks run in the
+ * order `keys`, `job`, `compare`.
+ */
 export type JobStepReply =
   | { readonly refused?: undefined; readonly replies: readonly JobReply[] }
   | { readonly refused: 'keys' | 'job' | 'compare' }
-  /** Such as `no-space`, `too-large` or `lease-not-found`. */
+  /** The step failed with an error such as `no-space`, `too-large` or `lease-not-found`. */
   | { readonly refused: 'error'; readonly error: Error }
 
 export type JobCommand = { readonly queue: string } & (
   | { readonly type: 'add'; readonly jobs: readonly JobToAdd[] }
-  /** Names a job at most once. */
+  /** Changes jobs. Each job may appear only once. */
   | { readonly type: 'change'; readonly changes: readonly JobChange[] }
   /**
-   * Makes due jobs `waiting`, earliest first, even while the queue is paused. Then gives the worker up to `most` jobs, within the limits: fewer also where they are large
-   * or many. The highest priority comes first. Within it keys take turns, with the jobs without a key as one more; within a key the lowest order comes first.
+   * Moves due jobs to `waiting`, earliest first, even if the queue is paused. Then claims up to `most` jobs,
+   * subject to the queue's limits and the reply size. Higher priorities go first. Within a priority, keys are
+   * served round-robin, and jobs without a key form one group. Within a key, the lowest `order` goes first.
    */
   | { readonly type: 'claim'; readonly worker: string; readonly most: number }
   /** Removes, oldest first and without events, up to `most` jobs that are not among the newest `keep`, or that ended at least `ageMs` ago. */
@@ -135,16 +150,16 @@ export type JobCommand = { readonly queue: string } & (
       readonly ageMs?: number
     }
   | ({ readonly type: 'configure' } & QueueChange)
-  /** An event of the queue itself. */
+  /** Publishes an event about the queue rather than a job. */
   | { readonly type: 'emit'; readonly event: string }
-  /** Forgets a queue that has no jobs: its settings, totals and numbering. */
+  /** Deletes an empty queue's settings, totals and id counter. */
   | { readonly type: 'drop' }
 )
 
 export type JobReply =
-  /** `undefined` where the id was taken. */
+  /** The ids of the added jobs, with `undefined` for each id that was already in use. */
   | { readonly type: 'add'; readonly ids: readonly (string | undefined)[] }
-  /** The new versions: 0 for a removed job, `undefined` where the job was not as expected. */
+  /** Each job's new version: 0 if it was removed, or `undefined` if its precondition failed. */
   | { readonly type: 'change'; readonly versions: readonly (number | undefined)[] }
   | ClaimReply
   | { readonly type: 'trim'; readonly ids: readonly string[] }
@@ -169,16 +184,19 @@ interface JobFields {
   readonly priority?: number
   readonly attempts?: number
   readonly note?: string
-  /** With the state `delayed`: it is due after this time. */
+  /** For a `delayed` job, the number of milliseconds until it is due. */
   readonly delayMs?: number
-  /** With `delayed`, in place of `delayMs`: the moment when it is due. With an ended state: when it ended, by default now. */
+  /**
+   * For a `delayed` job, its due time, as an alternative to `delayMs`. For a finished job, its end time,
+   * which defaults to now.
+   */
   readonly atMs?: number
   /**
    * The job's position in the queue. The `when-due` values are for delayed jobs. By default, a new job goes
    * to the back and an updated job keeps its position.
    */
   readonly place?: 'front' | 'back' | 'front-when-due' | 'back-when-due'
-  /** The text of its event. A change that keeps the state has an event only with this. */
+  /** The text of the event to publish. Without it, only a change of state publishes an event. */
   readonly event?: string
 }
 
@@ -190,7 +208,10 @@ export interface JobToAdd extends JobFields {
   /** The initial state. Default `waiting`. */
   readonly state?: Exclude<StoredState, 'active'>
   readonly uniqueForMs?: number
-  /** It takes the place of a dead job of its id, or of a completed or cancelled one that is no longer unique. */
+  /**
+   * Replaces an existing job with this id if it is dead, or is completed or cancelled and past its
+   * deduplication period.
+   */
   readonly replacesEnded?: boolean
 }
 
@@ -210,10 +231,13 @@ export interface Rate {
 }
 
 export interface QueueLimits {
-  /** Active jobs at a time. */
+  /** The maximum number of active jobs. */
   readonly concurrency?: number | undefined
   readonly rate?: Rate | undefined
-  /** With a concurrency of 1, a key also waits while one of its jobs is delayed with attempts above 0. */
+  /**
+   * Limits for jobs that share a key. With a concurrency of 1, a key is also blocked while one of its jobs
+   * awaits a retry.
+   */
   readonly perKey?:
     | { readonly concurrency?: number | undefined; readonly rate?: Rate | undefined }
     | undefined
@@ -229,7 +253,7 @@ export interface QueueChange {
   readonly holdMs?: number
   /** Sets these entries; `null` removes one. */
   readonly meta?: Readonly<Record<string, string | null>>
-  /** Raises the last number that was given as an id. */
+  /** Raises the counter from which job ids are generated to this value. */
   readonly lastNumber?: number
   /** Raises the queue's fencing token counter, on engines whose tokens are not store revisions. */
   readonly lastToken?: number
@@ -240,7 +264,7 @@ export interface QueueStatus {
   readonly counts: Readonly<Record<StoredState, number>>
   /** Waiting jobs whose priority is not 0. */
   readonly prioritized: number
-  /** Jobs with attempts above 0. */
+  /** The number of waiting and delayed jobs that have already been attempted. */
   readonly retrying: { readonly waiting: number; readonly delayed: number }
   /** The lifetime totals of jobs added, jobs completed and attempts failed. */
   readonly totals: { readonly added: number; readonly completed: number; readonly failed: number }
@@ -248,7 +272,7 @@ export interface QueueStatus {
   readonly workers: Readonly<Record<string, number>>
   readonly limits: QueueLimits
   readonly isPaused: boolean
-  /** How long a hold or the queue's own rate still prevents claims. */
+  /** The milliseconds until a hold or the queue's rate limit allows claims again. */
   readonly heldForMs: number
   readonly meta: Readonly<Record<string, string>>
   readonly lastNumber: number
@@ -256,7 +280,10 @@ export interface QueueStatus {
   readonly lastToken: number
 }
 
-/** Waiting jobs come by priority, then order; delayed ones by time, then order; blocked and active ones by order; ended ones by time, then as they ended. */
+/**
+ * A query that lists jobs. Waiting jobs are sorted by priority and position, delayed jobs by due time and
+ * position, blocked and active jobs by position, and finished jobs by end time.
+ */
 export interface JobQuery {
   readonly state: StoredState
   /** The maximum page size. A page of large jobs may be shorter. */
@@ -285,11 +312,12 @@ export type QueueNotice = 'work' | 'taken'
 export interface JobEventsOptions {
   /** Starts after the event at this position. Default: only new events. */
   readonly after?: string | undefined
+  /** Stops the stream of events when aborted. */
   readonly signal?: AbortSignal | undefined
 }
 
 export type JobEventBatch =
-  /** `missed`: the engine, which keeps a bounded history, has forgotten events before this position. */
+  /** `watching` starts the stream. `missed` means that events before this position are no longer retained. */
   | { readonly kind: 'watching' | 'missed'; readonly position: string }
   | { readonly kind: 'events'; readonly events: readonly StoredJobEvent[] }
 

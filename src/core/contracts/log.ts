@@ -1,11 +1,13 @@
 import type { CallOptions } from './store.ts'
 
 /**
- * The log contract: topics of numbered partitions, each an ordered list of records (the data model of Kafka). Narrow on purpose: producers, consumer groups
- * and transactions are written once, above it. The rules are the same on every engine except where {@link LogCapabilities} says otherwise.
+ * The low-level log: topics with numbered partitions, each an ordered list of records, as in Kafka.
+ * Producers, consumer groups and transactions are built on top of it. {@link LogCapabilities} lists the
+ * differences between engines.
  *
- * Every method rejects with an `AlthingError`; a mutating one with `outcome` set. An argument outside its bounds rejects with `invalid-argument` or `too-large` before
- * anything is changed, and a topic or partition that does not exist with `not-found`. Calls take `signal` and `timeoutMs` as those of a store do.
+ * Methods reject with an `AlthingError`, whose `outcome` is set for writes. Bad arguments fail with
+ * `invalid-argument` or `too-large` before anything changes, and a missing topic or partition with
+ * `not-found`. Calls accept `signal` and `timeoutMs`.
  */
 export interface Log {
   /** The engine's guarantees and features. */
@@ -17,13 +19,15 @@ export interface Log {
   create(topic: TopicSettings, options?: CallOptions): Promise<void>
   /** All topics, in the order of their names. */
   topics(options?: CallOptions): Promise<readonly TopicSettings[]>
-  /** Deletes the topic with its records. A new one of its name begins at offset 0. */
+  /** Deletes a topic and its records. A new topic with the same name starts at offset 0. */
   remove(topic: string, options?: CallOptions): Promise<void>
   /** Adds the records to the end of the partition, all or none, at consecutive offsets. */
   append(to: Partition, request: AppendRequest, options?: CallOptions): Promise<AppendReply>
   /**
-   * Records from an offset on, in order. Only committed ones: none at or above the high watermark, none of an aborted transaction, and none from the first open
-   * transaction on. `compacted` when the offset is before the start (`details.start`), and `future-revision` when it is past the high watermark.
+   * Reads committed records in order, starting at an offset. It skips aborted transactions, and stops at the
+   * high watermark or the first open transaction.
+   * @throws `compacted` if the offset is before `details.start`, or `future-revision` if it is past the high
+   * watermark.
    */
   read(from: Partition, request: ReadRequest, options?: CallOptions): Promise<ReadReply>
   /** Returns a partition's offsets and open transactions. */
@@ -33,13 +37,14 @@ export interface Log {
   /** Deletes the records before `offset`, which becomes the start. An offset before the start changes nothing; one past the high watermark is `future-revision`. */
   trim(of: Partition, offset: number, options?: CallOptions): Promise<void>
   /**
-   * Writes a marker: the records that the producer appended to this partition in that transaction become readable, or never will. Later appends of the transaction are refused
-   * (`stale-token`). The first marker counts, and a second changes nothing. Present where `capabilities.transactions` is `'markers'`.
+   * Commits or aborts a producer's transaction in this partition by writing a marker. Later appends in that
+   * transaction fail with `stale-token`, and later markers are ignored. Available if
+   * `capabilities.transactions` is `'markers'`.
    */
   endTransaction?(of: Partition, marker: TransactionMarker, options?: CallOptions): Promise<void>
-  /** Present where `capabilities.transactions` is `'native'`. */
+  /** The engine's own transactions. Available if `capabilities.transactions` is `'native'`. */
   readonly native?: NativeTransactions
-  /** Present where other clients and tools manage the topics too. */
+  /** Extra operations for engines whose topics are also managed by other clients and tools. */
   readonly shared?: SharedTopics
   /** Closes the client. Calls in flight reject with `closed`. Idempotent. */
   close(): Promise<void>
@@ -52,17 +57,23 @@ export interface LogCapabilities {
    * servers sync their disks later.
    */
   readonly durability: 'memory' | 'buffered' | 'disk' | 'quorum-disk'
-  /** An append that is repeated with the same {@link ProducerStamp} is stored once. Without `fencing`, only when the same log repeats it. */
+  /**
+   * True if appends with the same {@link ProducerStamp} are deduplicated. Without `fencing`, this covers only
+   * retries through the same `Log` object.
+   */
   readonly idempotence: boolean
   /** Appends of a producer's older epoch or sequence are refused. */
   readonly fencing: boolean
-  /** `'markers'`: {@link Log.endTransaction}, decided in a store. `'native'`: the engine's own, {@link Log.native}. */
+  /**
+   * How transactions work: `'markers'` uses {@link Log.endTransaction} with the decision kept in a store, and
+   * `'native'` uses {@link Log.native}.
+   */
   readonly transactions: 'markers' | 'native' | 'none'
-  /** {@link TopicSettings.compact} is possible. */
+  /** Whether the engine supports {@link TopicSettings.compact}. */
   readonly compaction: boolean
-  /** {@link TopicSettings.retentionBytes} is possible. */
+  /** Whether the engine supports {@link TopicSettings.retentionBytes}. */
   readonly retentionBySize: boolean
-  /** {@link AppendRequest.original} is possible. */
+  /** Whether the engine supports {@link AppendRequest.original}. */
   readonly restoresOffsets: boolean
   /** Two topics may have names that differ only in `.` and `_` (default true). Where not, creating the second is a `conflict`. */
   readonly similarNames?: boolean
@@ -70,12 +81,14 @@ export interface LogCapabilities {
 
 /** A topic's configuration. Settings that the engine does not support fail with `missing-guarantee`. */
 export interface TopicSettings {
-  /** 1 to 200 of `A-Z`, `a-z`, `0-9`, `.`, `_` and `-`, the first a letter or digit. */
+  /** The topic's name: 1 to 200 ASCII letters, digits, `.`, `_` or `-`, starting with a letter or digit. */
   readonly name: string
   readonly partitions: number
-  /** Records older than this are deleted, some time later. Default: never. */
+  /** Records older than this many milliseconds are eventually deleted. Default: no limit. */
   readonly retentionMs?: number
-  /** The oldest records of a partition that holds more than this are deleted, some time later. Default: never. */
+  /**
+   * When a partition exceeds this many bytes, its oldest records are eventually deleted. Default: no limit.
+   */
   readonly retentionBytes?: number
   /**
    * Enables log compaction, which eventually keeps only the latest record of each key. Every record then
@@ -134,7 +147,10 @@ export interface AppendRequest {
    * `unknown`.
    */
   readonly producer?: ProducerStamp
-  /** The number of the producer's transaction that the records belong to: from 1, and growing. While it is open here, the producer's other appends are refused (`conflict`). */
+  /**
+   * The producer's transaction number, increasing from 1. While the transaction is open in this partition,
+   * the producer's other appends fail with `conflict`.
+   */
   readonly transaction?: number
   /** For a restore: the offset and time that the first record had. `conflict` when the partition is past that offset. */
   readonly original?: { readonly offset: number; readonly timeMs: number }
@@ -195,7 +211,10 @@ export interface TransactionMarker {
 
 /** For an engine that is shared with other applications. Their operators may add partitions, and a login may see only some topics. */
 export interface SharedTopics {
-  /** How long producers repeat an append by default. It outlasts a failover. */
+  /**
+   * The default time for which producers retry an append, in milliseconds. It is long enough to cover a
+   * failover.
+   */
   readonly appendTimeoutMs: number
   /**
    * Returns one topic's settings, without needing permissions on other topics. Settings that the user may not
@@ -204,7 +223,10 @@ export interface SharedTopics {
   topic(name: string, options?: CallOptions): Promise<TopicSettings | undefined>
   /** How many partitions each topic has now; 0 for a missing one. */
   partitions(names: readonly string[], options?: CallOptions): Promise<ReadonlyMap<string, number>>
-  /** Shows a group's offset in the engine's own tools, soon and without a guarantee. `undefined` removes it. */
+  /**
+   * Publishes a group's offset to the engine's own tools, asynchronously and on a best-effort basis.
+   * `undefined` removes it.
+   */
   showOffset(group: string, of: Partition, offset: number | undefined): void
 }
 
@@ -219,12 +241,16 @@ export interface NativeTransactions {
 export interface NativeWriter {
   /** The group's offset as of the last transaction; absent when there was none. */
   readonly committed?: number
-  /** Appends and moves the group's offset to `next`, all or nothing. `stale-token` when another writer has taken over. One at a time. */
+  /**
+   * Atomically appends records and advances the group's offset to `next`. Calls must not overlap.
+   * @throws `stale-token` if another writer has taken over.
+   */
   commit(
     appends: readonly (Partition & { readonly records: readonly NewRecord[] })[],
     next: number,
     options?: CallOptions,
   ): Promise<void>
+  /** Closes this handle and releases its resources. */
   close(): Promise<void>
 }
 

@@ -8,7 +8,9 @@ export interface PlainKeys {
   readonly partitions: number
   /** The server may drop any key before its time. */
   readonly mayEvict: boolean
+  /** Returns the partition to which a string hashes. */
   partitionOf(text: string): number
+  /** Reads a key. Returns `undefined` if it does not exist. */
   get(partition: number, key: string, options?: CallOptions): Promise<PlainValue | undefined>
   /**
    * Applies the steps atomically, or returns `undefined` if a condition fails. Conditions come first. With
@@ -21,25 +23,26 @@ export interface PlainKeys {
   ): Promise<PlainReply | undefined>
   /** The members of a set that expire first. */
   members(partition: number, key: string, limit: number, options?: CallOptions): Promise<readonly string[]>
+  /** Returns whether the set at `key` contains `member`. */
   hasMember(partition: number, key: string, member: string, options?: CallOptions): Promise<boolean>
   /** Takes from a token bucket that the server's clock refills. A retry may take twice. */
   take(key: string, request: TokenRequest, options?: CallOptions): Promise<TakenTokens>
   /** Walks the whole server, and yields each key that exists throughout at least once. */
   scan(prefix: string, options?: CallOptions): AsyncIterable<PlainPage>
-  /** The newest notice and token of each partition. */
+  /** Returns the latest notification revision and fencing token of each partition. */
   heads(options?: CallOptions): Promise<readonly { readonly noticed: number; readonly token: number }[]>
-  /** Listens until the connection breaks. Returns what stops it. */
+  /** Subscribes to notifications until the connection breaks. Returns a function that unsubscribes. */
   listen(events: { listening(): void; heard(notices: PlainNotices): void; broken(): void }): () => void
 }
 
 export interface PlainValue {
-  /** Grows with each write of the partition. */
+  /** The value's revision. Revisions increase with each write to the partition. */
   readonly revision: number
   readonly value: string
 }
 
 export type PlainStep =
-  /** A condition. Revision 0: the key is absent. */
+  /** Requires the key to have this revision. Revision 0 requires it not to exist. */
   | { readonly op: 'expect'; readonly key: string; readonly revision: number }
   | { readonly op: 'expectMember' | 'removeMember'; readonly key: string; readonly value: string }
   /** A `put` with an infinite `ttlMs` never expires. */
@@ -60,7 +63,9 @@ export interface PlainPage {
 
 export interface PlainNotices {
   readonly partition: number
-  /** The revision of the notice before these. A listener that has not heard it has a gap. */
+  /**
+   * The revision of the previous notification. A listener that did not receive it has missed notifications.
+   */
   readonly after: number
   readonly notices: readonly PlainValue[]
 }

@@ -13,6 +13,7 @@ export const convergentReplications = ['quorum', 'multi-primary'] as const
 export const replications = [...orderedReplications, ...convergentReplications] as const
 export type Replication = (typeof replications)[number]
 
+/** Returns whether this replication mode lets replicas diverge temporarily and converge later. */
 export function isConvergent(replication: Replication): boolean {
   return (convergentReplications as readonly string[]).includes(replication)
 }
@@ -29,7 +30,7 @@ export const conflictPolicies = ['last-writer-wins', 'keep-siblings'] as const
 export type ConflictPolicy = (typeof conflictPolicies)[number]
 
 export interface ShardSettings {
-  /** 1 to 40 of `a-z`, `0-9`, `.`, `_` and `-`. */
+  /** The store's name: 1 to 40 lowercase ASCII letters, digits, `.`, `_` or `-`. */
   readonly name: string
   readonly by: Division
   readonly replication: Replication
@@ -57,7 +58,7 @@ export interface ShardSettings {
 
 export interface NewShards extends Partial<ShardSettings> {
   readonly name: string
-  /** Shards to begin with. Default 4; with `by: 'range'` one more than there are `boundaries`. */
+  /** The initial number of shards. Default 4, or the number of `boundaries` plus one with `by: 'range'`. */
   readonly count?: number
   /** `by: 'range'` only: the keys at which the second and later shards begin. */
   readonly boundaries?: readonly string[]
@@ -68,7 +69,7 @@ export const fixedSettings = ['by', 'replication', 'replicas', 'conflicts', 'min
 /** The fields of {@link NewShards}, except `name`. */
 export const newShardsFields = [...fixedSettings, ...tunableSettings, 'count', 'boundaries'] as const
 
-/** The settings that can be changed later. `leaderRegion: ''` takes it away. */
+/** The settings that can be changed after creation. `leaderRegion: ''` clears the preferred region. */
 export type ShardTuning = Partial<Pick<ShardSettings, (typeof tunableSettings)[number]>>
 
 /** Staleness statistics for the weak reads that a replica has sampled since it started. */
@@ -126,7 +127,9 @@ export interface ShardStatus {
   readonly bytes: number
   /** The total call rate of all the shard's replicas. */
   readonly callsPerSecond: number
-  /** It serves more than `splitCallsPerSecond`, or more than twice the mean of the others. */
+  /**
+   * True if the shard's call rate exceeds `splitCallsPerSecond`, or twice the average of the other shards.
+   */
   readonly isHot: boolean
   /** True while the shard's replicas are moving to other nodes. */
   readonly isMoving: boolean
@@ -181,7 +184,7 @@ export interface ShardAdmin {
   split(name: string, shard: number, options?: SplitOptions): Promise<number>
   /** Adds a shard to a `consistent-hash` store, and returns its id. It takes keys from all other shards. */
   grow(name: string, options?: CallOptions): Promise<number>
-  /** `into` takes all keys of `shard`, which is then removed. */
+  /** Moves all keys of `shard` to the shard `into`, then removes `shard`. */
   merge(name: string, shard: number, into: number, options?: CallOptions): Promise<void>
   /** `by: 'directory'` only: the keys that begin with this first segment go to `shard`. */
   assign(name: string, directory: string, shard: number, options?: CallOptions): Promise<void>
@@ -189,5 +192,6 @@ export interface ShardAdmin {
   move(name: string, shard: number, nodes: readonly number[], options?: CallOptions): Promise<void>
   /** Deletes a sharded store and all its keys. */
   remove(name: string, options?: CallOptions): Promise<void>
+  /** Closes this handle and releases its resources. */
   close(): Promise<void>
 }

@@ -17,7 +17,10 @@ export interface SqlJobs {
     queue: string,
     jobs: readonly (JobToAdd & { readonly id: string })[],
   ): Promise<readonly boolean[]>
-  /** Rejects with `stale-token` and aborts the transaction if the delivery has ended. If it ends later, the commit fails. */
+  /**
+   * Finishes a job within your SQL transaction. If the delivery has already ended, it aborts the transaction
+   * and rejects with `stale-token`. If the delivery ends later, the commit fails.
+   */
   end(transaction: SqlTransaction, queue: string, change: SqlJobEnd): Promise<StagedEnd>
 }
 

@@ -20,7 +20,7 @@ export interface OperationDetails {
   readonly name: string
   /** The resource that the operation acts on, such as a lock name or a key. */
   readonly subject?: string | undefined
-  /** Default `'internal'`. */
+  /** The kind of span that represents the operation. Default `'internal'`. */
   readonly kind?: OperationKind
   /** The parent span in another process. */
   readonly remote?: TraceContext | undefined
@@ -31,7 +31,7 @@ export interface OperationDetails {
   readonly attributes?: Readonly<Record<string, AttributeValue>>
   /** Backdates the start by this many milliseconds, for example to include a job's wait. */
   readonly earlierMs?: number
-  /** Head sampling has chosen this request. Default: as `remote` says. */
+  /** Whether head sampling selected this request. Default: the decision in `remote`. */
   readonly isSampled?: boolean
 }
 

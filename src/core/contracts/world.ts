@@ -54,9 +54,9 @@ export interface Timer {
 }
 
 export interface Random {
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number from 0 (inclusive) to 1 (exclusive). */
   float(): number
-  /** Uniform among the integers `min..max`, both included. */
+  /** Returns a uniformly distributed integer from `min` to `max`, inclusive. */
   integer(min: number, max: number): number
   /** Returns random bytes. Outside the simulator, they are cryptographically secure. */
   bytes(length: number): Uint8Array
@@ -78,7 +78,10 @@ export interface Network {
     accept: (connection: Connection) => void,
     options?: ListenOptions,
   ): Promise<Listener>
-  /** Rejects with `unavailable` (`details.isRefused` when the machine answers that nobody listens there), `timeout` or `aborted`. */
+  /**
+   * Connects to `host:port`.
+   * @throws `unavailable` (with `details.isRefused` if the connection was refused), `timeout` or `aborted`.
+   */
   connect(address: string, options?: ConnectOptions): Promise<Connection>
 }
 
@@ -139,9 +142,9 @@ export interface Listener {
  */
 export interface Connection {
   readonly remoteAddress: string
-  /** This end's address. Absent: unknown. */
+  /** The local address of the connection, if known. */
   readonly localAddress?: string | undefined
-  /** Both ends are on one machine. Absent: unknown. */
+  /** Whether both ends are on the same machine, if known. */
   readonly isLocal?: boolean
   /** The peer's identity. Absent on an unsecured network. */
   readonly identity?: ConnectionIdentity
@@ -149,18 +152,23 @@ export interface Connection {
   readonly queuedBytes: number
   /** Grows while a large frame arrives, which tells a slow connection from a dead one. Absent: unknown. */
   readonly receivedBytes?: number
+  /** Sets the handler for the connection's frames and events. */
   handle(handler: ConnectionHandler): void
-  /** Queues one frame. Frames sent in one turn of the loop leave in one write. The bytes are not changed afterwards by the caller. Does nothing after close. */
+  /**
+   * Queues a frame. Frames sent in one event loop tick are written together. Do not modify the bytes
+   * afterwards. It does nothing once the connection is closed.
+   */
   send(frame: Uint8Array): void
   /** Closes the connection, and calls the handler's `closed`. Idempotent. */
   close(): void
 }
 
 export interface ConnectionHandler {
+  /** Called for each frame received. */
   frame(frame: Uint8Array): void
   /** Called once when the connection closes. `error` is absent after a clean close. */
   closed(error?: Error): void
-  /** `queuedBytes` has fallen to zero after it had grown over 64 KiB. */
+  /** Called when `queuedBytes` returns to zero after exceeding 64 KiB. */
   drained?(): void
 }
 
@@ -218,6 +226,7 @@ export interface Probes {
 }
 
 export interface ProbeOptions {
+  /** The probe's timeout in milliseconds. */
   readonly timeoutMs: number
   /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
@@ -247,7 +256,7 @@ export interface CommandResult {
 /** The maximum number of bytes kept of a probe's response or output. */
 export const probeTextBytesMax = 4_096
 
-/** 16 MiB: a frame announced as larger closes the connection before a byte of it is stored. */
+/** The maximum frame size, 16 MiB. A larger frame closes the connection before any of it is buffered. */
 export const maxFrameBytes = 16 * 1024 * 1024
 
 /** Files. Paths are relative to the world's data folder; separators are `/`. Every failure rejects with the system's error as `cause`. */
@@ -256,13 +265,16 @@ export interface Disk {
   readonly pinsOpenFiles?: boolean
   /** Opens for reading and writing. Without `create` a missing file rejects with `not-found`; with `create` it is made when missing. */
   open(path: string, options?: { readonly create?: boolean }): Promise<DiskFile>
-  /** The whole file; rejects with `not-found`. */
+  /** Reads a whole file. Rejects with `not-found` if it does not exist. */
   read(path: string): Promise<Uint8Array>
   /** Names (no paths) of the entries of a folder, sorted; empty when the folder does not exist. */
   list(directory: string): Promise<string[]>
   /** Makes the folder and its parents. */
   makeDirectory(path: string): Promise<void>
-  /** Atomic; replaces `to`, so close that first. Durable only after {@link Disk.syncDirectory} of the folder. */
+  /**
+   * Atomically renames a file, replacing `to`, which must be closed. The change is durable only after
+   * {@link Disk.syncDirectory}.
+   */
   rename(from: string, to: string): Promise<void>
   /** Removes a file, or a folder that is empty. Does nothing when it is missing. Durable only after {@link Disk.syncDirectory}. */
   remove(path: string): Promise<void>
@@ -271,8 +283,8 @@ export interface Disk {
   /** Makes creations, renames and removals in the folder durable (fsync of the folder). */
   syncDirectory(path: string): Promise<void>
   /**
-   * Takes sole possession of a folder for the life of this process; rejects with `conflict`, naming the holder, when another
-   * live process has it. The operating system (or the simulator) frees it when the process dies.
+   * Locks a directory exclusively until the lock is released or the process exits.
+   * @throws `conflict`, naming the holder, if another live process has locked it.
    */
   lock(directory: string): Promise<{ release(): Promise<void> }>
   /**
@@ -296,10 +308,17 @@ export interface StorageEngine {
    * `from <= epoch < end` may be in use. Call it when all writes are settled. An engine without this member ignores epochs.
    */
   drop?(prefix: string, from: number, end: number): Promise<boolean>
-  /** All or nothing. A crash may lose it until {@link settle}. A record without a value is deleted. One write at a time. */
+  /**
+   * Writes records atomically; a record without a value is deleted. They are durable only after
+   * {@link settle}. Calls must not overlap.
+   */
   write(records: readonly EngineRecord[]): Promise<void>
-  /** Makes all writes durable, and moves them out of the engine's own log, whose damage it might take for a torn tail. */
+  /**
+   * Makes all writes durable and flushes them out of the engine's write-ahead log, where corruption could be
+   * mistaken for an incomplete final write.
+   */
   settle(): Promise<void>
+  /** Closes this handle and releases its resources. */
   close(): Promise<void>
 }
 
@@ -315,17 +334,19 @@ export interface EngineView {
 export type FoundRecords = readonly (Uint8Array | undefined)[]
 
 export interface DiskFile {
+  /** Returns the file's size in bytes. */
   size(): Promise<number>
   /** Reads `length` bytes at `offset`. It returns fewer only at the end of the file. */
   read(offset: number, length: number): Promise<Uint8Array>
   /** Writes all of `chunks`, one after the other, from `offset`. Not durable before `sync`. A rejected write may have been done in part. */
   write(offset: number, chunks: readonly Uint8Array[]): Promise<void>
-  /** `write` and `sync` as one call (the real world has a cheaper way to do both at once). */
+  /** Writes and syncs in one call, which can be cheaper than `write` followed by `sync`. */
   writeDurably(offset: number, chunks: readonly Uint8Array[]): Promise<void>
   /** Makes the content written so far, and the size, durable (fdatasync). After a rejection nothing can be said about the writes before it. */
   sync(): Promise<void>
   /** Sets the size; new bytes are zero. */
   truncate(size: number): Promise<void>
+  /** Closes the file. */
   close(): Promise<void>
 }
 
@@ -354,7 +375,9 @@ export interface Thread extends Channel {
 
 /** Messages are structured-cloneable and arrive in order; `SharedArrayBuffer`s in them are shared. */
 export interface Channel {
+  /** Sends a message to the other thread. */
   post(message: unknown): void
+  /** Sets the handler for messages from the other thread. */
   onMessage(handler: (message: unknown) => void): void
 }
 
@@ -362,5 +385,6 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 /** A structured logger. `message` is a constant string, and variable data goes in `fields`. */
 export interface Logger {
+  /** Writes a log entry with optional structured fields. */
   log(level: LogLevel, message: string, fields?: Readonly<Record<string, unknown>>): void
 }

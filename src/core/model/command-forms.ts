@@ -1,20 +1,20 @@
 import type { BinaryReader, BinaryWriter } from '../contracts/binary.ts'
 
-/** What a field can hold. */
+/** The value type of each kind of command field. */
 interface FieldValues {
   readonly uint: number
   readonly uints: readonly number[]
   readonly text: string
 }
 
-/** In the order in which they are written. */
+/** A command's fields, in serialization order. */
 export type Fields = Readonly<Record<string, keyof FieldValues>>
 export type ValuesOf<Of extends Fields> = { readonly [Name in keyof Of]: FieldValues[Of[Name]] }
 
 interface CommandForm {
-  /** In the log, and of the reply in a snapshot, which keeps those of sessions. */
+  /** The type codes of the command in the log, and of its cached reply in a snapshot. */
   readonly codes: readonly [command: number, reply: number]
-  /** The oldest format of the log that has the command (default 1): members that read only that one can read it. */
+  /** The oldest log format that supports the command. Default 1. */
   readonly format?: 2
   readonly fields: Fields
   readonly reply: Fields
@@ -22,10 +22,9 @@ interface CommandForm {
 type CommandForms = Readonly<Record<string, CommandForm>>
 
 /**
- * The commands of the store besides `txn`, which has a form of its own. The codecs of log, snapshots and wire follow from this: a new command is an entry here, what
- * {@link StoreModel} does for it, and who may send it. Codes and the order of fields are for ever.
- *
- * These are of clients, each with a `SessionStamp`. Their numbers are at least 1.
+ * The encodings of client commands other than `txn`, from which the log, snapshot and wire codecs are
+ * derived. Each command carries a `SessionStamp`, and its numbers are at least 1. Codes and field order must
+ * never change. A new command needs an entry here, a handler in {@link StoreModel}, and an access rule.
  */
 export const mutationForms = {
   grantLease: { codes: [3, 2], fields: { ttlMs: 'uint' }, reply: { lease: 'uint', ttlMs: 'uint' } },
@@ -34,15 +33,26 @@ export const mutationForms = {
   closeSession: { codes: [6, 7], fields: {}, reply: {} },
 } as const satisfies CommandForms
 
-/** These have no stamp: repeated, they do no harm. Only the cluster itself sends them, but for `openSession`. */
+/**
+ * The encodings of idempotent commands, which need no session stamp. Except for `openSession`, only the
+ * cluster sends them.
+ */
 export const unstampedForms = {
-  /** Its id is the reply. `ownerKey` (random, chosen by the client) makes a repeated opening return the same session. */
+  /**
+   * Opens a session and replies with its id. A retry with the same random `ownerKey` returns the same
+   * session.
+   */
   openSession: { codes: [0, 6], fields: { ownerKey: 'text' }, reply: { session: 'uint' } },
-  /** Leases whose time has run out by the clock of the node that measures. Those that are gone already are passed over. */
+  /** Expires leases whose TTL has elapsed on the timekeeping node. Missing leases are skipped. */
   expireLeases: { codes: [1, 4], fields: { leases: 'uints' }, reply: { revision: 'uint', expired: 'uints' } },
-  /** Sets the quota; 0: the default of the node that leads. It decides no reply of the model: the leader keeps it (`docs/decisions/0014-size-follows-from-the-state.md`). */
+  /**
+   * Sets the quota; 0 selects the leader's default. The leader enforces it, so it does not affect the model's
+   * replies (`docs/decisions/0014-size-follows-from-the-state.md`).
+   */
   setQuota: { codes: [7, 8], format: 2, fields: { bytes: 'uint' }, reply: { quotaBytes: 'uint' } },
-  /** Changes nothing. The reply is the `StateHash` at this place of the log, the same on every replica. */
+  /**
+   * Replies with the `StateHash` at this log position, which must match on all replicas. It changes nothing.
+   */
   checkpoint: {
     codes: [8, 9],
     format: 2,

@@ -9,9 +9,9 @@ import { eventKey, eventRevision, isEarlier, isInRange, type KeySpan, overlap } 
 /** The changes of one revision, at most one to a key. */
 export interface RevisionChanges {
   readonly revision: number
-  /** Ordered by key. */
+  /** The revision's events, sorted by key. */
   readonly events: readonly WatchEvent[]
-  /** Further deletes. */
+  /** Bulk deletions whose keys are not listed in `events`. */
   readonly removals?: readonly Removal[]
 }
 
@@ -30,13 +30,13 @@ export interface HistoryPage extends KeySpan {
   readonly lastRevision: number
   readonly created: number
   readonly deleted: number
-  /** Of the events that are not compacted. */
+  /** The size in bytes of the page's events that have not been compacted. */
   readonly bytes: number
 }
 
 export interface StoredHistory {
   readonly pages: readonly HistoryPage[]
-  /** Throws `UnreadableKeys`. */
+  /** Reads a page's events from disk. Throws `UnreadableKeys` on failure. */
   read(page: HistoryPage): readonly WatchEvent[]
 }
 
@@ -59,18 +59,22 @@ export class History {
   /** Pages may still have events up to here. */
   #compactRevision = 0
 
+  /** The revision up to which history has been compacted. */
   get compactRevision(): number {
     return this.#compactRevision
   }
 
+  /** The part of the history that is on disk. */
   get stored(): StoredHistory {
     return this.#stored
   }
 
+  /** The size of the history in bytes. */
   get bytes(): number {
     return this.#storedBytes + this.recordBytes
   }
 
+  /** The size of the in-memory records in bytes. */
   get recordBytes(): number {
     let bytes = this.#bytesTotal - this.#droppedBytes
     for (const { removals = [] } of this.#large)
@@ -78,17 +82,18 @@ export class History {
     return bytes
   }
 
-  /** The newest revision that has no record, if there are pages. */
+  /** The newest revision that has moved from memory to disk, if any pages exist. */
   get movedRevision(): number | undefined {
     const last = this.#stored.pages.at(-1)
     return last && Math.min(last.lastRevision, (this.#records[0]?.revision ?? Infinity) - 1)
   }
 
+  /** Whether part of the history must be read from disk. */
   get needsDisk(): boolean {
     return this.#stored.pages.length + this.#large.length > 0
   }
 
-  /** Takes `events` over. */
+  /** Appends a revision, taking ownership of the `events` array. */
   append(revision: number, events: WatchEvent[], removals?: readonly Removal[]): RevisionChanges {
     let bytesTotal = this.#bytesTotal
     for (const event of events) bytesTotal += eventBytes(event.previous)
@@ -100,7 +105,7 @@ export class History {
     return record
   }
 
-  /** For a history that is being read in, and has no clones yet. */
+  /** Appends one event while the history is being loaded. It must not have been cloned yet. */
   appendEvent(event: WatchEvent): void {
     const last = this.#records.at(-1)
     if (last?.revision !== eventRevision(event)) return void this.append(eventRevision(event), [event])
@@ -108,7 +113,7 @@ export class History {
     last.bytesTotal += eventBytes(event.previous)
   }
 
-  /** In constant time. Later changes of one do not reach the other. */
+  /** Returns an independent copy in constant time. */
   clone(): History {
     const copy = new History()
     copy.#compactRevision = this.#compactRevision
@@ -144,7 +149,7 @@ export class History {
     this.#large = this.#large.filter((record) => record.revision > revision)
   }
 
-  /** The same records with other pages before them. */
+  /** Returns a history with the same in-memory records and different disk pages. */
   after(compactRevision: number, stored = nothingStored): History {
     const copy = this.clone()
     copy.#compactRevision = compactRevision
@@ -152,11 +157,12 @@ export class History {
     return copy
   }
 
+  /** Returns the in-memory records for a range of revisions. */
   records(from = 0, to = Infinity): readonly RevisionChanges[] {
     return this.#records.slice(this.#placeOf(from), this.#placeOf(to + 1))
   }
 
-  /** Those that may have events of these keys and revisions. */
+  /** Yields the disk pages that may contain events for these keys and revisions. */
   *pages(span: KeySpan, from: number, to = Infinity): Generator<HistoryPage> {
     const { pages } = this.#stored
     for (let i = firstWhere(pages.length, (at) => (pages[at] as HistoryPage).lastRevision >= from); ; i++) {
@@ -166,7 +172,9 @@ export class History {
     }
   }
 
-  /** The history must not change meanwhile: iterate over a clone. */
+  /**
+   * Yields the events for these keys and revisions. Iterate over a clone if the history may change meanwhile.
+   */
   *events(span: KeySpan, from: number, to: number, wantsPrevious = true): Generator<WatchEvent> {
     const isWanted = (event: WatchEvent): boolean => isInRange(eventKey(event), span.key, span.end)
     for (const page of this.pages(span, from, to))

@@ -17,7 +17,7 @@ import type { VersionMap, VersionReader } from './version-map.ts'
 
 export { eventKey, eventRevision, isInRange, keyValueBytes, rangeEnd } from './key-span.ts'
 
-/** A view that no later change reaches. */
+/** An immutable snapshot of the key space. */
 export interface FrozenKeySpace {
   readonly revision: number
   readonly compactRevision: number

@@ -1,7 +1,7 @@
 import type { ByteString } from '../base/bytes.ts'
 import type { KeyRange, KeyValue, WatchEvent } from '../contracts/store.ts'
 
-/** A range whose end is spelled out. */
+/** A key range with an explicit end. */
 export interface KeySpan {
   readonly key: ByteString
   readonly end: ByteString | null

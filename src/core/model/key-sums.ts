@@ -4,7 +4,7 @@ import type { Removal } from './removal.ts'
 import { StateDigest } from './state-digest.ts'
 import { versionBytes } from './store-size.ts'
 
-/** What is known of a set of current versions without looking at each. */
+/** The running size and digest of the current key versions. */
 export class KeySums {
   #bytes: number
   readonly #digest: StateDigest
@@ -16,49 +16,57 @@ export class KeySums {
     this.#digest = new StateDigest(lanes)
   }
 
+  /** Whether all deferred removals have been accounted for. */
   get isSettled(): boolean {
     return this.#owed.length === 0
   }
 
-  /** An estimate, unless settled. */
+  /** The total size in bytes. It is an estimate while deferred removals are pending. */
   get bytes(): number {
     let bytes = this.#bytes
     for (const removal of this.#owed) bytes -= removal.bytes
     return Math.max(0, bytes)
   }
 
-  /** Settles at once, however long that takes. */
+  /** The digest. Reading it synchronously processes all deferred removals, which may be slow. */
   get digest(): StateDigest {
     runToEnd(this.settle())
     return this.#digest
   }
 
+  /** Returns an independent copy. */
   clone(): KeySums {
     const copy = new KeySums(this.#bytes, this.#digest.lanes)
     copy.#owed = [...this.#owed]
     return copy
   }
 
+  /** Adds a key version to the totals. */
   add(kv: KeyValue): void {
     this.#bytes += versionBytes(kv)
     this.#digest.addVersion(kv)
   }
 
+  /** Subtracts a key version from the totals. */
   remove(kv: KeyValue): void {
     this.#bytes -= versionBytes(kv)
     this.#digest.removeVersion(kv)
   }
 
-  /** For a model that needs no digest. */
+  /** Adjusts only the size, for a model that needs no digest. */
   addBytes(bytes: number): void {
     this.#bytes += bytes
   }
 
+  /** Defers subtracting a bulk deletion until {@link settle} runs. */
   removeLater(removal: Removal): void {
     this.#owed.push(removal)
   }
 
-  /** In steps of about a millisecond. Several callers, also on clones, share the work. */
+  /**
+   * Processes deferred removals in steps of about a millisecond. Concurrent callers and clones share the
+   * work.
+   */
   *settle(): Generator<void, void, undefined> {
     for (let first = this.#owed[0]; first !== undefined; first = this.#owed[0]) {
       if (first.sumUp()) {

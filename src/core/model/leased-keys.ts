@@ -10,15 +10,18 @@ export class LeasedKeys {
   /** Most leases have one key, and need no tree. A lease without keys has no entry. */
   readonly #keys = new Map<LeaseId, ByteString | KeyTree>()
 
+  /** The leases that have keys attached. */
   get leases(): ReadonlyMap<LeaseId, unknown> {
     return this.#keys
   }
 
+  /** Returns the number of keys attached to a lease. */
   count(lease: LeaseId): number {
     const keys = this.#keys.get(lease)
     return typeof keys === 'string' ? 1 : (keys?.size ?? 0)
   }
 
+  /** Returns the keys attached to a lease, in order. */
   of(lease: LeaseId): ByteString[] {
     const keys = this.#keys.get(lease)
     return typeof keys === 'string' ? [keys] : (keys?.keys('', null) ?? [])
@@ -31,7 +34,7 @@ export class LeasedKeys {
     return keys
   }
 
-  /** A key's lease has changed; 0 stands for none. */
+  /** Moves a key from one lease to another. Lease 0 means no lease. */
   move(key: ByteString, from: LeaseId, to: LeaseId): void {
     if (from === to) return
     const left = this.#keys.get(from)
@@ -44,7 +47,7 @@ export class LeasedKeys {
     this.#keys.set(to, tree ?? key)
   }
 
-  /** The keys of a span were deleted. */
+  /** Detaches all keys in a deleted range from their leases. */
   clear({ key: from, end }: KeySpan): void {
     for (const [lease, keys] of this.#keys) {
       if (typeof keys === 'string' ? isInRange(keys, from, end) : keys.count(from, end) === keys.size)
@@ -53,7 +56,7 @@ export class LeasedKeys {
     }
   }
 
-  /** Takes time in proportion to the leases, not to their keys. */
+  /** Returns an independent copy, in time proportional to the number of leases. */
   clone(): LeasedKeys {
     const copy = new LeasedKeys()
     for (const [lease, keys] of this.#keys)
@@ -61,7 +64,7 @@ export class LeasedKeys {
     return copy
   }
 
-  /** Iterate over a clone. */
+  /** Yields each key with its lease. Iterate over a clone if the keys may change meanwhile. */
   *entries(): Generator<readonly [ByteString, LeaseId]> {
     for (const [lease, keys] of this.#keys) {
       if (typeof keys === 'string') yield [keys, lease]

@@ -9,11 +9,11 @@ export interface FrozenLeases {
   readonly ttls: BTree<LeaseId, number>
 }
 
-/** The leases and the keys that hang on each. Time is no matter of the model: it is told when a lease has ended. */
+/** The leases and their attached keys. It has no clock: leases expire by explicit command. */
 export class LeaseTable {
   #nextLease: LeaseId
   readonly #ttls: BTree<LeaseId, number>
-  /** Follows from the keys, so it is no part of a snapshot. */
+  /** The index of keys by lease. It is derived from the keys, so snapshots omit it. */
   readonly keys: LeasedKeys
   readonly #digest: StateDigest
 
@@ -25,23 +25,27 @@ export class LeaseTable {
     this.#digest = digest
   }
 
+  /** The next lease id to assign. It is greater than every id used so far. */
   get nextLease(): LeaseId {
     return this.#nextLease
   }
 
-  /** Of the leases and their times to live. */
+  /** The digest of the lease ids and their TTLs. */
   get digest(): StateDigest {
     return this.#digest
   }
 
+  /** The number of leases. */
   get size(): number {
     return this.#ttls.size
   }
 
+  /** Returns whether the lease exists. */
   has(lease: LeaseId): boolean {
     return this.#ttls.has(lease)
   }
 
+  /** Creates a lease and returns its id. */
   grant(ttlMs: number): LeaseId {
     const lease = this.#nextLease++
     this.#ttls.set(lease, ttlMs)
@@ -57,22 +61,23 @@ export class LeaseTable {
     return this.keys.take(lease)
   }
 
-  /** A key's lease has changed; 0 stands for none. */
+  /** Moves a key from one lease to another. Lease 0 means no lease. */
   move(key: ByteString, from: LeaseId, to: LeaseId): void {
     this.keys.move(key, from, to)
   }
 
+  /** Returns a lease's status, or `undefined` if it does not exist. */
   get(lease: LeaseId): LeaseStatus | undefined {
     const ttlMs = this.#ttls.get(lease)
     return ttlMs === undefined ? undefined : { lease, ttlMs, keys: this.keys.of(lease) }
   }
 
-  /** In the order of their ids, without their keys. */
+  /** Yields each lease's id and TTL, sorted by id. */
   *ttls(): Generator<{ readonly lease: LeaseId; readonly ttlMs: number }, void, undefined> {
     for (const [lease, ttlMs] of this.#ttls.entries()) yield { lease, ttlMs }
   }
 
-  /** In the order of their ids: those after `after`, until `hasRoom` says no. */
+  /** Lists the leases with ids above `after`, in order, until `hasRoom` returns false. */
   list(after = 0, hasRoom: (status: LeaseStatus) => boolean = () => true): LeaseStatus[] {
     const statuses: LeaseStatus[] = []
     this.#ttls.scan(after + 1, null, (ttlMs, lease) => {
@@ -84,10 +89,12 @@ export class LeaseTable {
     return statuses
   }
 
+  /** Returns an independent copy. */
   clone(keys = this.keys.clone()): LeaseTable {
     return new LeaseTable(this.freeze(), new StateDigest(this.#digest.lanes), keys)
   }
 
+  /** Returns an immutable snapshot of the leases. */
   freeze(): FrozenLeases {
     return { nextLease: this.#nextLease, ttls: this.#ttls.clone() }
   }

@@ -11,7 +11,7 @@ const stepBytes = 64 * 1024
 /** Many keys on disk that one revision has deleted without reading them. They are read on demand, from a view of the store before the delete. */
 export class Removal {
   readonly size: number
-  /** Whole once {@link sumUp} has returned true. */
+  /** The digest of the deleted versions. It is complete once {@link sumUp} returns true. */
   readonly digest = new StateDigest()
   readonly #before: LayeredVersions
   readonly #span: KeySpan
@@ -29,22 +29,24 @@ export class Removal {
     this.size = this.count(span)
   }
 
-  /** Of the versions. An estimate, until {@link sumUp} has returned true. */
+  /** The size of the deleted versions in bytes. It is an estimate until {@link sumUp} returns true. */
   get bytes(): number {
     return this.#summed.bytes + (this.size - this.#summed.count) * this.#bytesEach
   }
 
+  /** Counts the deleted keys in a range. */
   count(within: KeySpan): number {
     const span = overlap(this.#span, within)
     return span === undefined ? 0 : (this.#keys ?? this.#before).count(span.key, span.end)
   }
 
+  /** Iterates over the deleted versions in a range. */
   versions(within: KeySpan, isDescending = false): Iterable<KeyValue> {
     const span = overlap(this.#span, within)
     return span === undefined ? [] : this.#before.walk(span, isDescending, this.#keys)
   }
 
-  /** Without `wantsPrevious` it reads only names. */
+  /** Yields the delete events in a range. Values are read only if `wantsPrevious` is set. */
   *events(within: KeySpan, modRevision: number, wantsPrevious: boolean): Generator<WatchEvent> {
     const span = overlap(this.#span, within)
     if (span === undefined) return
@@ -55,7 +57,7 @@ export class Removal {
       for (const key of walkKeys(this.#keys ?? this.#before, span)) yield { type: 'delete', key, modRevision }
   }
 
-  /** Reads some more versions for the sums. Returns whether all are read. */
+  /** Adds the next batch of versions to the size and digest. Returns true when all have been read. */
   sumUp(): boolean {
     const summed = this.#summed
     if (summed.count === this.size) return true

@@ -5,15 +5,15 @@ import type { StoreModelLimits } from './limits.ts'
 import { StateDigest, textDigest } from './state-digest.ts'
 import type { SessionStamp, StoreReply } from './types.ts'
 
-/** Once frozen it is never changed again: the table changes a copy. */
+/** A client session, used to deduplicate commands. It is copied on write once it belongs to a snapshot. */
 export interface Session {
   readonly id: number
   readonly ownerKey: string
-  /** Commands of sessions are counted: the number of the last one of this session. */
+  /** The value of the global command counter when this session was last used. */
   lastUse: number
-  /** No reply with a sequence up to here is kept or given. */
+  /** The highest acknowledged sequence number. Replies up to it are discarded. */
   acknowledged: number
-  /** By sequence; all sequences are > `acknowledged`. */
+  /** The unacknowledged replies, by sequence number. */
   readonly replies: Map<number, StoreReply>
   replyBytes: number
 }

@@ -27,7 +27,7 @@ import type { VersionHolder, VersionMap } from './version-map.ts'
 /** More than the largest record, a reply of 8 MiB, can take. */
 const recordBytesMax = 64 * 1024 * 1024
 
-/** The state that a snapshot holds, with what follows from it. */
+/** The state in a snapshot, together with the data derived from it. */
 export interface SnapshotContent extends StoreState {
   readonly keySums: KeySums
   readonly leaseTable: LeaseTable
@@ -37,8 +37,8 @@ export interface SnapshotContent extends StoreState {
 const recordsPerStep = 256
 
 /**
- * Reads a snapshot and checks all of it, in small steps, so that a large one never stops the loop: whoever runs the generators decides when each goes on.
- * Throws `corrupt`.
+ * Reads and validates a snapshot in small steps that the caller schedules, so that it does not block the
+ * event loop. Throws `corrupt` if the snapshot is damaged.
  */
 export class SnapshotReader implements VersionHolder {
   readonly #builder = new StateBuilder()
@@ -46,6 +46,7 @@ export class SnapshotReader implements VersionHolder {
   #rest: Buffer = Buffer.alloc(0)
   #records = 0
 
+  /** The current version of each key. */
   get versions(): VersionMap {
     return this.#builder.current
   }
@@ -54,14 +55,20 @@ export class SnapshotReader implements VersionHolder {
     this.#builder.current = versions
   }
 
+  /** The size of the current versions in bytes, as counted for the quota. */
   get versionBytes(): number {
     return this.#builder.keySums.bytes
   }
 
+  /**
+   * The peak size of the versions while loading. It can exceed `versionBytes` if the snapshot's history has
+   * deletions.
+   */
   get peakBytes(): number {
     return Math.max(this.versionBytes, this.#builder.baseBytes)
   }
 
+  /** The events since the last compaction. */
   get history(): History {
     return this.#builder.history
   }
@@ -70,7 +77,10 @@ export class SnapshotReader implements VersionHolder {
     if (this.#builder.checksum !== crc32(before, this.#checksum)) throw corrupt('has a checksum mismatch')
   }
 
-  /** Chunks in their order, each to its end before the next. They must not change later: the values are views of them. */
+  /**
+   * Reads the next chunk. Finish its generator before adding another. Do not modify the chunk afterwards,
+   * because values refer to its memory.
+   */
   *add(chunk: Uint8Array): Generator<void, void, undefined> {
     const bytes = this.#rest.length === 0 ? asBuffer(chunk) : Buffer.concat([this.#rest, chunk])
     const reader = new BinaryReader(bytes, 'a record of a snapshot', 'views')

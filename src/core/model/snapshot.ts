@@ -23,7 +23,7 @@ export interface StoreState {
   readonly keys: FrozenKeySpace
   readonly leases: FrozenLeases
   readonly sessions: FrozenSessions
-  /** 0: not set. */
+  /** The configured quota in bytes, or 0 if none is set. */
   readonly quotaBytes: number
 }
 

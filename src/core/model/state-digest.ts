@@ -2,9 +2,9 @@ import { mixBits } from '../base/mix-bits.ts'
 import type { KeyValue, LeaseId } from '../contracts/store.ts'
 
 /**
- * A 64-bit digest of a set that changes, kept up to date: the sum of the hashes of its members (Bellare and Micciancio, 1997, "incremental hashing", with
- * a sum in place of their group), in two lanes of 32 bits that are hashed with different constants. The order in which members came and went does not show, so the digest
- * depends on the state alone. It finds accidents (a bug, a flipped bit), not forgeries: the hash is not cryptographic.
+ * An incremental 64-bit digest of a set: the sum of its members' hashes, in two 32-bit lanes (after Bellare
+ * and Micciancio, 1997). It does not depend on the order of changes. It detects accidental corruption, but is
+ * not cryptographic.
  */
 export class StateDigest {
   #high: number
@@ -15,28 +15,32 @@ export class StateDigest {
     this.#low = low | 0
   }
 
+  /** Adds a key version to the digest. */
   addVersion(kv: KeyValue): void {
     hashVersion(kv)
     this.#high = (this.#high + highLane) | 0
     this.#low = (this.#low + lowLane) | 0
   }
 
+  /** Removes a key version from the digest. */
   removeVersion(kv: KeyValue): void {
     hashVersion(kv)
     this.#high = (this.#high - highLane) | 0
     this.#low = (this.#low - lowLane) | 0
   }
 
+  /** Subtracts another digest from this one. */
   removeAll(other: StateDigest): void {
     this.#high = (this.#high - other.#high) | 0
     this.#low = (this.#low - other.#low) | 0
   }
 
-  /** `sign`: 1 when the lease is granted, -1 when it ends. */
+  /** Adds a lease to the digest (`sign` 1), or removes it (`sign` -1). */
   countLease(lease: LeaseId, ttlMs: number, sign: 1 | -1): void {
     this.countNumbers(leaseSeed, [lease, ttlMs], sign)
   }
 
+  /** Adds a tuple of numbers to the digest (`sign` 1), or removes it (`sign` -1). */
   countNumbers(seed: number, numbers: readonly number[], sign: 1 | -1 = 1): void {
     begin(seed)
     for (const value of numbers) mixNumber(value)
@@ -45,12 +49,12 @@ export class StateDigest {
     this.#low = (this.#low + sign * lowLane) | 0
   }
 
-  /** The digest as two numbers from 0 to 2^32-1, to go into the text of another. */
+  /** The digest as two unsigned 32-bit integers. */
   get lanes(): readonly [high: number, low: number] {
     return [this.#high >>> 0, this.#low >>> 0]
   }
 
-  /** 16 hexadecimal digits, of this digest and the numbers given. */
+  /** Hashes this digest with the given numbers, and returns 16 hexadecimal digits. */
   text(numbers: readonly number[]): string {
     begin(textSeed)
     mix(this.#high)

@@ -48,7 +48,7 @@ import type { VersionHolder, VersionMap } from './version-map.ts'
 const ownerKeyLengthMax = 256
 const hashedPerStep = 4_096
 
-/** A command's reply, and what it changed; `undefined` when that is nothing a watcher or a timer of leases needs to know. */
+/** A command's reply and its change. The change is `undefined` if it affects no watch or lease timer. */
 export interface Applied {
   readonly reply: StoreReply
   readonly change: StoreChange | undefined
@@ -73,10 +73,12 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     this.#sessions = new SessionTable(limits)
   }
 
+  /** The store's current revision. */
   get revision(): number {
     return this.#keys.revision
   }
 
+  /** The revision up to which history has been compacted. */
   get compactRevision(): number {
     return this.#keys.compactRevision
   }
@@ -93,11 +95,12 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     }
   }
 
-  /** What counts against the quota; see `store-size.ts`. */
+  /** The number of bytes that count towards the quota. */
   get bytes(): number {
     return this.#keys.bytes + this.#leases.size * leaseBytes
   }
 
+  /** The current version of each key. */
   get versions(): VersionMap {
     return this.#keys.versions
   }
@@ -106,47 +109,55 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     this.#keys.versions = versions
   }
 
+  /** The size of the current versions in bytes, as counted for the quota. */
   get versionBytes(): number {
     return this.#keys.sums.bytes
   }
 
+  /** The running size and digest of the current versions. */
   get sums(): KeySums {
     return this.#keys.sums
   }
 
+  /** The events since the last compaction. */
   get history(): History {
     return this.#keys.history
   }
 
+  /** The index of keys by lease. It is derived from the keys, so snapshots omit it. */
   get leased(): LeasedKeys {
     return this.#leases.keys
   }
 
-  /** See `KeySpace`. It decides no reply, so replicas may differ in it. */
+  /** The size threshold for lazy bulk deletions. It affects no reply, so it may differ between replicas. */
   set largeDeleteBytes(bytes: number) {
     this.#keys.largeDeleteBytes = bytes
   }
 
+  /** The number of leases. */
   get leaseCount(): number {
     return this.#leases.size
   }
 
-  /** No lease has had this id, or a greater one. */
+  /** The next lease id to assign. It is greater than every id used so far. */
   get nextLease(): LeaseId {
     return this.#leases.nextLease
   }
 
-  /** As set by the command `setQuota`; 0 when it is not set. */
+  /** The configured quota in bytes, or 0 if none is set. */
   get quotaBytes(): number {
     return this.#quotaBytes
   }
 
-  /** The values of the command become the model's own: nobody may change them afterwards (`decodeCommand` makes copies). */
+  /**
+   * Applies a command and returns its reply. The model takes ownership of the command's values, so do not
+   * modify them afterwards.
+   */
   apply(command: StoreCommand): StoreReply {
     return this.applyWithChange(command).reply
   }
 
-  /** As {@link apply}, for a shell that serves watches and measures leases. */
+  /** Like {@link apply}, but also returns the change, for watches and lease timers. */
   applyWithChange(command: StoreCommand): Applied {
     if (command.type === 'openSession') return this.#openSession(command.ownerKey)
     if (command.type === 'expireLeases') return this.#expireLeases(command.leases)
@@ -161,29 +172,30 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return applied
   }
 
-  /** For the node's own use: the key is not validated. */
+  /** Reads a key without validating it. It is meant for the node's own use. */
   get(key: string): KeyValue | undefined {
     return this.#keys.get(key)
   }
 
-  /** For the node's own use: the range is not validated, and the result has no bound. */
+  /** Reads a whole range, without validation or a size limit. It is meant for the node's own use. */
   keysIn(range: KeyRange): readonly KeyValue[] {
     return this.#keys.keysIn(range)
   }
 
-  /** For the node's own use: the first `limit` keys of a range, whatever their size. */
+  /** Reads the first `limit` keys of a range, regardless of size. It is meant for the node's own use. */
   scan(from: string, end: string | null, limit: number, isDescending = false): readonly KeyValue[] {
     return this.#keys.scan(from, end, limit, isDescending)
   }
 
+  /** Reads a key or a range of keys. */
   range(request: RangeRequest): RangeReply {
     validateRange(request)
     return this.#keys.range(request)
   }
 
   /**
-   * The reply to a transaction without `put` and `delete` on the state as it is now: what the same transaction would be answered from the log. Throws what
-   * it would be refused with, and `invalid-argument` when it writes.
+   * Evaluates a read-only transaction on the current state, with the same result or error as through the log.
+   * Throws `invalid-argument` if it writes.
    */
   readTxn(txn: TxnMutation): TxnReply {
     validateMutation(txn)
@@ -196,38 +208,42 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return this.#sessions.hasReply(stamp)
   }
 
+  /** Returns a lease's status, or `undefined` if it does not exist. */
   lease(lease: LeaseId): LeaseStatus | undefined {
     return this.#leases.get(lease)
   }
 
-  /** In the order of their ids: all, or those after `after` until `hasRoom` says no. */
+  /** Lists the leases with ids above `after`, in order, until `hasRoom` returns false. */
   leases(after = 0, hasRoom?: (status: LeaseStatus) => boolean): readonly LeaseStatus[] {
     return this.#leases.list(after, hasRoom)
   }
 
-  /** The same without the keys: what a clock of leases needs. */
+  /** Yields each lease's id and TTL, sorted by id. */
   leaseTtls(): Iterable<{ readonly lease: LeaseId; readonly ttlMs: number }> {
     return this.#leases.ttls()
   }
 
+  /** Returns whether the lease exists. */
   hasLease(lease: LeaseId): boolean {
     return this.#leases.has(lease)
   }
 
+  /** Returns the number of keys attached to a lease. */
   leaseKeyCount(lease: LeaseId): number {
     return this.#leases.keys.count(lease)
   }
 
+  /** Returns a range's events from revision `from` to `to` inclusive, grouped by revision. */
   eventsBetween(range: KeyRange, from: number, to: number): readonly StoreChange[] {
     return this.#keys.eventsBetween(range, from, to)
   }
 
-  /** The chunks may be iterated over once, at any later time; each has at most 256 KiB. */
+  /** Returns a snapshot in chunks of up to 256 KiB. They can be iterated once, at any later time. */
   snapshot(): Iterable<Uint8Array> {
     return writeSnapshot(this.freeze())
   }
 
-  /** The state as it is now, in constant time: no later change reaches it. */
+  /** Returns an immutable view of the current state in constant time. */
   freeze(): StoreState {
     return {
       keys: this.#keys.freeze(),
@@ -237,7 +253,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     }
   }
 
-  /** A model that goes on from this state by itself. It shares the versions. */
+  /** Returns an independent model that starts from this state and shares its key versions. */
   fork(): StoreModel {
     const copy = new StoreModel(this.#limits)
     copy.largeDeleteBytes = this.#keys.largeDeleteBytes
@@ -245,22 +261,24 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return copy
   }
 
+  /** Replaces the state with a snapshot. Throws `corrupt` if the snapshot is damaged. */
   restore(chunks: Iterable<Uint8Array>): void {
     runToEnd(this.restoring(chunks))
   }
 
-  /** As {@link restore}, in steps of some milliseconds. The state is the old one until the last step. */
+  /** Like {@link restore}, but in steps of a few milliseconds. The state changes only in the last step. */
   *restoring(chunks: Iterable<Uint8Array>): Generator<void, void, undefined> {
     const reader = new SnapshotReader()
     for (const chunk of chunks) yield* reader.add(chunk)
     yield* this.adopting(reader)
   }
 
-  /** Takes the state of a snapshot that was read elsewhere, chunk by chunk. In steps, as {@link restoring}. */
+  /** Replaces the state with the snapshot that `reader` has read, in steps like {@link restoring}. */
   *adopting(reader: SnapshotReader): Generator<void, void, undefined> {
     this.adopt(yield* reader.finish())
   }
 
+  /** Replaces the state with a decoded snapshot. */
   adopt(content: SnapshotContent): void {
     const keys = new KeySpace(content.keys, content.keySums)
     this.#sessions = new SessionTable(this.#limits, content.sessions)
@@ -270,14 +288,17 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     this.#quotaBytes = content.quotaBytes
   }
 
-  /** The digests are kept up to date with each change: asking costs no more than a look at each session, while the {@link sums} are settled. */
+  /**
+   * Returns the state hash from incrementally maintained digests. If {@link sums} is settled, its cost
+   * depends only on the number of sessions.
+   */
   stateHash(): StateHash {
     return hashOf(this.#keys.revision, this.#keys.digest, this.#leases, this.#sessions.hash())
   }
 
   /**
-   * The same computed anew from every key and lease, as they were when the first step was made; whatever differs from {@link stateHash} of that moment shows
-   * that memory or program is broken. In steps of some milliseconds, while changes go on.
+   * Recomputes the state hash from every key and lease as of the first step, while writes continue. A
+   * mismatch with {@link stateHash} at that moment indicates memory corruption or a bug.
    */
   *recomputeStateHash(keysPerStep = hashedPerStep): Generator<void, StateHash, undefined> {
     const { revision, current } = this.#keys.freeze()
@@ -297,7 +318,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return hashOf(revision, keyDigest, { digest: leaseDigest, nextLease: leases.nextLease }, sessionsHash)
   }
 
-  /** Takes time in proportion to the whole state. */
+  /** Hashes the entire state, in time proportional to its size. */
   hash(): string {
     return hashChunks(this.snapshot())
   }
@@ -434,9 +455,9 @@ export interface StoreStats {
   readonly sessions: number
   /** Revisions after the last compaction, whose events are kept. */
   readonly revisionsKept: number
-  /** What counts against the quota; see `store-size.ts`. */
+  /** The number of bytes that count towards the quota. */
   readonly bytes: number
-  /** The part of it that compaction can free. */
+  /** The number of bytes that compaction can free. */
   readonly historyBytes: number
 }
 

@@ -24,9 +24,15 @@ export type StoreCommand = (SessionStamp & StoreMutation) | FormedCommand<typeof
 /** What every replica that has applied the same entries must agree on. */
 export interface StateHash {
   readonly revision: number
-  /** Of the keys (with revisions, versions, leases), the leases and the revision; not of the history: when it was compacted does not show. 16 hexadecimal digits. */
+  /**
+   * A hash of the keys, their metadata, the leases and the revision, as 16 hexadecimal digits. Compaction
+   * does not affect it.
+   */
   readonly hash: string
-  /** Of the sessions: owner, last use, acknowledged, number and bytes of the replies kept. */
+  /**
+   * A hash of each session's owner, last use, acknowledged sequence, and the count and size of its cached
+   * replies.
+   */
   readonly sessionsHash: string
 }
 
@@ -39,11 +45,11 @@ type FormedReply<Forms extends Readonly<Record<string, { readonly reply: Fields 
 }[keyof Forms]
 
 export interface SessionStamp {
-  /** 0: no session, and no protection against a repeated application. */
+  /** The session id, or 0 for a command that is not deduplicated. */
   readonly session: number
-  /** Grows by one with each command of the session; commands may arrive in another order. */
+  /** The command's sequence number within its session. Commands may arrive out of order. */
   readonly sequence: number
-  /** Every reply with a sequence up to here has reached the client: the model may forget it, and answers no repeat of it. */
+  /** The sequence number up to which the client has received all replies, so the model can discard them. */
   readonly acknowledged: number
 }
 
@@ -53,22 +59,28 @@ export type StoreMutation =
       readonly compare: readonly Compare[]
       readonly then: readonly Operation[]
       readonly else: readonly Operation[]
-      /** Made and checked by a leader; see `bulk-txn.ts`. */
+      /** Marks a bulk transaction, which the leader has built and validated. */
       readonly isBulk?: true
-      /** Present, if only empty, in a wide transaction; see `wide-txn.ts`. */
+      /**
+       * The counter-based key numberings of a wide transaction. Its presence, even if empty, marks the
+       * transaction as wide.
+       */
       readonly numberings?: readonly Numbering[]
     }
   | FormedCommand<typeof mutationForms>
 
-/** A refused command changes nothing and is a reply like any other: the same on every replica, and kept for repeats. */
+/**
+ * The reply to a command. A rejected command changes nothing; its error is the same on every replica and is
+ * cached for retries.
+ */
 export type StoreReply =
   | { readonly ok: true; readonly type: 'txn'; readonly reply: TxnReply }
   | FormedReply<typeof mutationForms & typeof unstampedForms>
   | { readonly ok: false; readonly error: ErrorJson }
 
-/** What one applied command changed: the raw material of watches, and of the timers of leases. */
+/** The changes made by one command, which drive watches and lease timers. */
 export interface StoreChange {
-  /** The store's revision afterwards. */
+  /** The store's revision after the command. */
   readonly revision: number
   /** Events of this one revision, ordered by key; empty when no key changed. Each `put` and `delete` carries `previous` when there was one. */
   readonly events: readonly WatchEvent[]
@@ -86,7 +98,9 @@ export interface StoreReader {
   readonly compactRevision: number
   readonly versions: VersionMap
   readonly history: History
+  /** Reads a key or a range of keys. */
   range(request: RangeRequest): RangeReply
+  /** Lists all leases. */
   leases(): readonly LeaseStatus[]
   /**
    * Events of the revisions `from..to` (both included) in a range, grouped by revision. Throws `compacted` when `from` is below what is kept

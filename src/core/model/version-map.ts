@@ -5,29 +5,45 @@ import type { KeyValue } from '../contracts/store.ts'
 /** The newest version of each key, in key order. `BTree` is the one in memory and describes the members. `LayeredVersions` reads from disk. */
 export interface VersionMap {
   readonly size: number
+  /** Reads a key. Returns `undefined` if it does not exist. */
   get(key: ByteString): KeyValue | undefined
+  /** Loads keys from disk ahead of their use. */
   prefetch?(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined
+  /** Sets a key and returns its previous value, if any. */
   set(key: ByteString, kv: KeyValue): KeyValue | undefined
+  /** Deletes a key and returns its previous value, if any. */
   delete(key: ByteString): KeyValue | undefined
+  /** Returns an independent copy. */
   clone(): VersionMap
+  /** Counts the keys with `from <= key < end`. */
   count(from: ByteString, end: ByteString | null): number
+  /** Returns up to `limit` keys with `from <= key < end`. */
   keys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[]
+  /**
+   * Visits the entries with `from <= key < end` in ascending order, until `visit` returns false. `visit` must
+   * not modify the map.
+   */
   scan(from: ByteString, end: ByteString | null, visit: VersionVisitor): void
+  /** Like {@link scan}, but in descending order. */
   scanBackwards(from: ByteString, end: ByteString | null, visit: VersionVisitor): void
+  /** Iterates over all versions in key order. */
   values(): Iterable<KeyValue>
 }
 
 export type VersionReader = Pick<VersionMap, 'get' | 'count' | 'scan' | 'scanBackwards'>
 
-/** Returns whether the scan goes on. */
+/** Called for each key in a scan. Return false to stop. */
 export type VersionVisitor = (kv: KeyValue, key: ByteString) => boolean
 
 /** A model, or a snapshot that is being read, whose versions can move between memory and disk. */
 export interface VersionHolder {
-  /** May be replaced by a map with the same content. */
+  /** The current version of each key. It may be replaced by a map with the same content. */
   versions: VersionMap
-  /** Of the versions, by the formula of `store-size.ts`. */
+  /** The size of the current versions in bytes, as counted for the quota. */
   readonly versionBytes: number
-  /** More, where a snapshot's history has deleted versions. */
+  /**
+   * The peak size of the versions while loading. It can exceed `versionBytes` if the snapshot's history has
+   * deletions.
+   */
   readonly peakBytes?: number
 }

@@ -25,13 +25,16 @@ export interface Counter {
   readonly at?: number
 }
 
-/** A transaction is planned on some count. If the counter has moved on since, its put and the numbered keys move by as much. */
+/**
+ * Describes keys that a transaction numbers from a counter. If the counter has advanced since planning, its
+ * new value and those keys shift by the same amount.
+ */
 export interface Numbering {
-  /** The place in `then` of the put of the counter. */
+  /** The index in `then` of the operation that writes the counter. */
   readonly put: number
-  /** The count that the transaction was planned on. */
+  /** The counter's value when the transaction was planned. */
   readonly from: number
-  /** Places of the entries whose keys are numbered. The number is the key's last ten digits. */
+  /** The indexes of the conditions whose keys are numbered. The number is the key's last ten digits. */
   readonly compare: readonly number[]
   readonly then: readonly number[]
 }

@@ -13,6 +13,7 @@ export interface StandardSchema<Output = unknown> {
 }
 
 interface JsonSchemaOptions {
+  /** The JSON Schema dialect to generate, such as `'draft-2020-12'`. */
   readonly target: string
   /** Options specific to the schema library. */
   readonly libraryOptions?: Record<string, unknown>

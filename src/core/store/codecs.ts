@@ -3,7 +3,7 @@ import { parseExactJson } from '../base/exact-json.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { storedJson } from '../contracts/values.ts'
 
-/** Turns values into bytes and back. */
+/** Encodes values as bytes, and decodes them again. */
 export interface Codec<Value> {
   /** Encodes a value for storage. */
   encode(value: Value): Uint8Array

@@ -5,7 +5,10 @@ import type { StoreSession } from '../contracts/store.ts'
 const tokenForm = /^1(?:~[\w.:]{1,40}-[0-9a-z]{1,11})*$/
 const tokenCharsMax = 16_384
 
-/** What one user has written and seen. Pass it with each call, and carry its {@link Session.token} from one request to the next. */
+/**
+ * Tracks one user's reads and writes for session consistency. Pass it with each call, and carry its
+ * {@link Session.token} between requests.
+ */
 export class Session implements StoreSession {
   readonly #counters = new Map<string, number>()
 
@@ -34,18 +37,22 @@ export class Session implements StoreSession {
     for (const [name, value] of counters) this.raise(name, value)
   }
 
+  /** Returns the named position, or 0 if there is none. */
   get(name: string): number {
     return this.#counters.get(name) ?? 0
   }
 
+  /** Raises the named position to `value`, unless it is already higher. */
   raise(name: string, value: number): void {
     if (value > this.get(name)) this.#counters.set(name, value)
   }
 
+  /** Removes the named position from the session. */
   forget(name: string): void {
     this.#counters.delete(name)
   }
 
+  /** Lists the names of the positions that the session tracks. */
   names(): Iterable<string> {
     return this.#counters.keys()
   }

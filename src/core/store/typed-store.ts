@@ -101,7 +101,7 @@ export type Change<Value> =
       readonly revision: number
       readonly previous?: Item<Value>
     }
-  /** The changes since `fromRevision` are compacted away: `items` is all there is, as of `revision`. */
+  /** Changes since `fromRevision` were compacted. Replace your state with `items`, read at `revision`. */
   | {
       readonly type: 'resync'
       readonly items: readonly Item<Value>[]
@@ -429,7 +429,10 @@ export class TypedStore<Value = unknown> {
   }
 }
 
-/** A transaction being put together. Nothing happens before {@link commit}. It is a `TxnRequest`, so every call that takes one takes this too. */
+/**
+ * A builder for an atomic transaction. Nothing runs until {@link commit}. You can also pass it wherever a
+ * `TxnRequest` is accepted.
+ */
 export class Transaction<Value> {
   readonly #store: Store
   readonly #codec: Codec<Value>

@@ -11,11 +11,13 @@ import { bodyFields, Visit, type WebReply, type WebRequest } from '../visit.ts'
 export interface HonoContext {
   readonly req: {
     readonly raw: Request
+    /** Returns a request header. */
     header(name: string): string | undefined
     readonly routePath?: string
   }
   readonly res?: { readonly status: number; readonly headers: Headers }
   readonly env: unknown
+  /** Sets a response header. */
   header(name: string, value?: string, options?: { append?: boolean }): void
 }
 

@@ -29,7 +29,7 @@ export interface IdempotencyOptions<Native> {
   readonly fingerprint?: (request: Native) => unknown
   /** Rejects mutating requests without an `Idempotency-Key` with 400. Default false. */
   readonly required?: boolean
-  /** How long an answer is kept. Default `'1d'`. */
+  /** How long a response is stored for replay. Default `'1d'`. */
   readonly keepFor?: Duration
   /** How long a duplicate waits for the first request before it gets 409. Default 0. */
   readonly waitTimeout?: Duration

@@ -17,7 +17,9 @@ export interface ParsedRequest {
 
 interface FastifyReply {
   readonly raw: ServerResponse
+  /** Takes over the raw response, so that Fastify does not send it. */
   hijack(): unknown
+  /** Returns the response headers set so far. */
   getHeaders(): object
 }
 
@@ -67,7 +69,9 @@ export function createNodeIdempotency<Native extends ParsedRequest = ParsedReque
 }
 
 interface NestContext {
+  /** Returns the type of the execution context, such as `'http'`. */
   getType(): string
+  /** Gives access to the HTTP request and response. */
   switchToHttp(): { getRequest(): unknown; getResponse(): unknown }
 }
 

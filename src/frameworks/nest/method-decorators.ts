@@ -39,7 +39,10 @@ export function InjectCache(name: string): PropertyDecorator & ParameterDecorato
   return Inject(cacheToken(name))
 }
 
-/** Runs the method under a lock. A function for the name gets the method's arguments. Without the lock, it throws an `HttpException`: 409 if another holds it. */
+/**
+ * Runs the method while holding a lock. If `name` is a function, it receives the method's arguments.
+ * @throws `HttpException` if the lock cannot be acquired, with status 409 if someone else holds it.
+ */
 export function Locked<Given extends readonly unknown[]>(
   name: string | ((...given: Given) => string | Promise<string>),
   rules: LockRules = {},

@@ -22,6 +22,7 @@ export interface NestModule {
 }
 
 export interface AlthingModuleAsyncOptions {
+  /** The modules that export the providers listed in `inject`. */
   readonly imports?: readonly unknown[]
   /** The providers that `useFactory` gets. */
   readonly inject?: readonly unknown[]

@@ -36,7 +36,7 @@ export const httpCacheDefaults = {
 export interface HttpCache {
   /** The cache's counters in this process. */
   readonly statistics: PageStatistics
-  /** `app.use(cache.middleware)`, before the handlers whose responses are to be kept. */
+  /** The middleware. Register it with `app.use(cache.middleware)` before the routes to cache. */
   readonly middleware: NodeMiddleware
   /** Wraps a handler so that it runs only on cache misses: `serve({ fetch: cache.fetch(app.fetch) })`. */
   fetch<Rest extends readonly unknown[]>(

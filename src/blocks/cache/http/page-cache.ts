@@ -28,7 +28,7 @@ export interface PageStatistics {
   readonly hits: number
   /** Hits that served an expired response. */
   readonly staleHits: number
-  /** Requests to the handler. */
+  /** The number of requests that reached the handler. */
   readonly loads: number
 }
 

@@ -35,9 +35,9 @@ export interface MemoryCache<V> {
 }
 
 export interface EntryOptions {
-  /** How long the entry may be returned, instead of the cache's `ttlMs`. */
+  /** This entry's TTL in milliseconds. Default: the cache's `ttlMs`. */
   readonly ttlMs?: number | undefined
-  /** After how long without use the entry ends, instead of the cache's `idleMs`. */
+  /** The entry expires after this many milliseconds without use. Default: the cache's `idleMs`. */
   readonly idleMs?: number | undefined
   /** The entry's weight. It overrides the cache's `weigh` function. */
   readonly weight?: number | undefined
@@ -61,15 +61,18 @@ export interface MemoryCacheOptions<V> {
    * clock.
    */
   readonly world: Pick<World, 'clock' | 'random'> & Partial<Pick<World, 'timers'>>
-  /** Which entry goes when the cache is full: the least recently used (`lru`, default), a rarely used one (`lfu`), or the oldest (`fifo`). */
+  /**
+   * The eviction policy: least recently used (`lru`), least frequently used (`lfu`) or oldest first (`fifo`).
+   * Default `lru`.
+   */
   readonly policy?: CachePolicy | undefined
   /** The maximum number of entries in memory. Default 1,000. */
   readonly entriesMax?: number | undefined
   /** The maximum total weight of all entries, as measured by `weigh`. Default: no limit. */
   readonly weightMax?: number | undefined
-  /** How long an entry may be returned after it was set. Default 300,000 (5 minutes); `Infinity`: for ever. */
+  /** The TTL of entries in milliseconds, or `Infinity` for no expiry. Default 300,000 (5 minutes). */
   readonly ttlMs?: number | undefined
-  /** After how long without `get` or `set` an entry ends. Default: never. */
+  /** An entry expires after this many milliseconds without `get` or `set`. Default: never. */
   readonly idleMs?: number | undefined
   /**
    * Returns an entry's weight as an integer, such as its size in bytes; 0 counts as 1. Default: 1 for every

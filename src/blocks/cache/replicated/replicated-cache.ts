@@ -248,7 +248,7 @@ export class ReplicatedCache<V, Read = V> {
     return isThere
   }
 
-  /** Keys with a value, in no order. */
+  /** Iterates over the cached keys in no particular order. */
   *keys(): IterableIterator<string> {
     for (const key of this.#replica.keys()) if (this.#has(key)) yield key
   }

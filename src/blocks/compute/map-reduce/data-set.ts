@@ -14,6 +14,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
   readonly #run: JobRun
   readonly #files: JobRunParts['files']
 
+  /** Runs a map-reduce job and returns its result as a data set. */
   static async compute<K extends Key, Value>(
     parts: JobRunParts,
     name: string,

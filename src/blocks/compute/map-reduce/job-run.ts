@@ -36,7 +36,7 @@ export interface MapReduceOptions extends Omit<TaskOptions, 'near' | 'keepFor'> 
   readonly input?: JobInput
   /** Several inputs, as for a join. Use instead of `input`. */
   readonly inputs?: readonly JobInput[]
-  /** JSON for `map` and `reduce`, up to 64 KiB. */
+  /** JSON parameters passed to `map` and `reduce`, up to 64 KiB. */
   readonly params?: unknown
   /** The number of reduce tasks. Default: half the number of map tasks, at most 64. */
   readonly partitions?: number
@@ -56,6 +56,7 @@ export interface MapReduceOptions extends Omit<TaskOptions, 'near' | 'keepFor'> 
 
 export interface JobRunParts extends PresenceParts {
   readonly openMachine: OpenMachine
+  /** Returns the file service that the job uses. */
   files(): FileService
   /** The service's open resources, each with the function that closes it. */
   readonly held: Map<object, () => unknown>

@@ -16,9 +16,9 @@ export interface MachineOptions extends ResourceOptions {
   readonly isolation?: 'process' | 'thread'
   /** Map-reduce jobs may read files below these folders. Default: the current folder. */
   readonly folders?: readonly string[]
-  /** Where intermediate data go. Default: the system's folder for temporary files. */
+  /** The directory for intermediate data. Default: the system's temporary directory. */
   readonly scratch?: string
-  /** Ends the wait for the module and the store while the worker joins. */
+  /** Cancels the worker's startup while it waits for the module or the store. */
   readonly signal?: AbortSignal
 }
 
@@ -27,7 +27,7 @@ export type OpenMachine = (options: MachineOptions) => Promise<Machine>
 export interface Machine {
   readonly name: string
   readonly capacity: Resources
-  /** The names of its tasks and map-reduce jobs. */
+  /** The names of the tasks and map-reduce jobs that this machine can run. */
   readonly functions: readonly string[]
   /** The network over which intermediate map-reduce data is exchanged. */
   readonly network: Network
@@ -40,15 +40,16 @@ export interface Machine {
    * killed.
    */
   run(call: TaskCall, services: TaskServices, signal: AbortSignal): Promise<TaskOutcome>
+  /** Closes this handle and releases its resources. */
   close(): Promise<void>
 }
 
 export const graceMs = 2_000
 
 export interface InputFiles {
-  /** The file, or all files below the folder. */
+  /** Lists the file at `path`, or all files under it if it is a directory. */
   list(path: string): Promise<readonly { readonly path: string; readonly bytes: number }[]>
-  /** The file from `offset` on, in pieces. */
+  /** Streams a file in chunks, starting at the byte `offset`. */
   read(path: string, offset: number): AsyncIterable<Uint8Array>
   /** Decompresses a gzip stream. If absent, as in the simulator, files are decompressed whole in memory. */
   readonly gunzip?: (pieces: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
@@ -70,7 +71,7 @@ export interface TaskCall {
 }
 
 export type TaskOutcome =
-  /** `result` is JSON. */
+  /** The task succeeded, and `result` is its return value as JSON. */
   | {
       readonly result: Uint8Array
       readonly writes: readonly Operation[]
@@ -88,6 +89,7 @@ export interface ShelfFile {
 
 /** The worker functions that a running task can call, even from a child process. */
 export interface TaskServices {
+  /** Saves a checkpoint from which a later attempt can resume. */
   save(state: Uint8Array): Promise<void>
   /** Appends a chunk to the attempt's own file. */
   shelve(chunk: Uint8Array, isKept: boolean): Promise<ShelfFile>

@@ -120,7 +120,7 @@ export class ComputeWorker {
     await this.close()
   }
 
-  /** Stops its tasks. They start again elsewhere, without losing an attempt. */
+  /** Closes the worker and stops its tasks. They restart on other workers without using up an attempt. */
   async close(): Promise<void> {
     this.#leave()
     await settledWithin(this.#parts.world, this.#stopAll('its worker is closing'), 2 * graceMs)

@@ -12,10 +12,13 @@ import {
 } from './elector-types.ts'
 
 export interface LockElectorOptions {
+  /** The service that runs the election, usually `althing.elections`. */
   readonly elections: ElectionService
   /** The election's name. */
   readonly election: string
+  /** The name under which others see this node as the leader. */
   readonly node: string
+  /** The TTL of the candidate's lease. A dead leader is replaced within about this time. Default `'10s'`. */
   readonly ttl?: Duration
 }
 

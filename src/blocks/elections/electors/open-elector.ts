@@ -20,6 +20,7 @@ import { MachineElector } from './machine-elector.ts'
 import { SavedState } from './saved-state.ts'
 
 export interface MemberElectorOptions {
+  /** The election algorithm. All members must use the same one. */
   readonly algorithm: 'bully' | 'ring' | 'raft'
   /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: World

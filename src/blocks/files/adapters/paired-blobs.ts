@@ -27,6 +27,7 @@ export interface BlobPlace extends ClientSecurity {
 
 /** Blob storage that is separate from the store's own engine. */
 export interface PairedBlobs {
+  /** Opens the blob storage that is paired with the store. */
   openBlobs(): Promise<Blobs>
   /** Closes the connection. Close everything that was opened from it first. */
   close(): Promise<void>

@@ -50,6 +50,7 @@ export class NodeHttpProxyHost implements HttpProxyHost {
     this.#logger = logger
   }
 
+  /** Starts an HTTP proxy server whose requests are routed by `handler`. */
   async listen(options: HttpProxyOptions, handler: ProxyHandler): Promise<HttpProxyServer> {
     const { address, tls, ...given } = options
     const { host, port } = parseAddress(address, 'listen')

@@ -21,7 +21,7 @@ export interface ClientIdentity {
   readonly isVerified?: boolean
   /** The contents of the client's sticky-session cookie, if it sent a valid one. */
   readonly cookie?: StickyClaim | undefined
-  /** The client's own address, as far as it can be trusted. `''` when it is not known. */
+  /** The client's IP address, taking only trusted proxies into account, or `''` if unknown. */
   readonly address: string
 }
 

@@ -12,15 +12,15 @@ import { cookieNamed } from '../header-fields.ts'
 export interface TokenOptions {
   /** The content of a key file: a JWK set (JSON), or one public key (PEM). For tokens signed with RS256 or ES256. */
   readonly keys?: string
-  /** For tokens signed with HS256, at least 16 bytes each. */
+  /** The secrets that verify HS256 tokens, each at least 16 bytes long. */
   readonly secrets?: readonly string[]
   /** The claim that names the user. Default `sub`. */
   readonly claim?: string
   /** The cookie to read the token from if there is no `Authorization: Bearer` header. Default: none. */
   readonly cookie?: string
-  /** Only tokens with this `iss`. Default: any. */
+  /** Accepts only tokens with this `iss` claim. Default: any issuer. */
   readonly issuer?: string
-  /** Only tokens with this `aud`. Default: any. */
+  /** Accepts only tokens with this `aud` claim. Default: any audience. */
   readonly audience?: string
 }
 

@@ -4,11 +4,15 @@ import { checkResource, checkStamp, refusedStamp } from './stamp-check.ts'
 
 /** A PostgreSQL connection, such as a `pg` `Client` or one checked out of a `Pool`. */
 export interface PostgresQuery {
+  /** Runs an SQL statement with the given parameter values. */
   query(text: string, values?: unknown[]): Promise<{ readonly rowCount: number | null }>
 }
 
 export interface PostgresGuardOptions {
-  /** Where tokens are kept, with its schema if it has one: letters, digits, `_` and one dot. Default `'althing_fences'`. */
+  /**
+   * The table that stores fencing tokens, as `table` or `schema.table`. Names may contain letters, digits and
+   * `_`. Default `'althing_fences'`.
+   */
   readonly table?: string
 }
 

@@ -32,7 +32,7 @@ export interface BridgeEnd {
    * Resolves after `signal` has fired and all calls of `take` have ended.
    */
   receive(take: Take, options: BridgeReceiveOptions): Promise<void>
-  /** Makes one attempt. Resolves when the message is stored there and would survive a crash. */
+  /** Sends a message without retrying. Resolves once the broker has stored it durably. */
   send(message: BridgedMessage): Promise<void>
   /** Closes the connections, and fails the calls in flight. Idempotent. */
   close(): Promise<void>
@@ -40,7 +40,10 @@ export interface BridgeEnd {
 
 /** Where messages come from or go to. Write one to connect another broker. */
 export interface BridgePlace {
-  /** Rejects with a retryable error while the broker cannot be reached. `role` says which option of the bridge this is. */
+  /**
+   * Connects to the broker as the bridge's source (`'from'`) or destination (`'to'`). Rejects with a
+   * retryable error if the broker is unreachable.
+   */
   connect(world: World, role: 'from' | 'to'): Promise<BridgeEnd>
 }
 

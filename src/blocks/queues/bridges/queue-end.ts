@@ -12,9 +12,11 @@ import {
   type Take,
 } from './bridge-end.ts'
 
-/** A queue of any payload. */
+/** The queue methods that a bridge needs, for any payload type. */
 export interface BridgedQueue {
+  /** Adds a job to the queue. */
   add(data: never, options: JobOptions): Promise<unknown>
+  /** Starts a worker that passes each job to `handler`. */
   process(handler: Handler<unknown>, options: ProcessOptions): { drain(): Promise<void> }
 }
 

@@ -77,15 +77,17 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.closed = detached(() => this.#run())
   }
 
+  /** A signal that fires when the worker closes. */
   get closing(): AbortSignal {
     return this.#closing.signal
   }
 
+  /** The number of jobs that are running. */
   get active(): number {
     return this.#running.size
   }
 
-  /** 0 pauses the worker. */
+  /** Sets how many jobs may run at once. Zero pauses the worker. */
   setConcurrency(slots: number): void {
     this.#concurrency = slots
     this.#startReady()
@@ -93,24 +95,29 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.#wake()
   }
 
-  /** Resolves when every job that has begun is over. */
+  /** Resolves when all running jobs have finished. */
   async idle(): Promise<void> {
     while (this.#begun.size > 0) await new Promise<void>((resolve) => void this.#onIdle.push(resolve))
   }
 
+  /** Stops taking new jobs and waits for the running ones to finish. */
   async drain(): Promise<void> {
     this.setConcurrency(0)
     await this.idle()
     await this.close()
   }
 
-  /** Running jobs are lost. Those that have not begun go back with their attempt. */
+  /**
+   * Stops the worker and abandons running jobs. Prefetched jobs return to the queue without using up an
+   * attempt.
+   */
   async close(): Promise<void> {
     this.#closing.abort(refusal('closed', 'the worker was closed'))
     this.#loseAll(this.closing.reason)
     await this.closed
   }
 
+  /** Returns the claim to include in the next batch, if any. */
   nextClaim(addsJobs: boolean): JobCommand | undefined {
     const member = this.#member
     const isHeldBack = this.#isBackingOff || this.#unstoredEnds > 0 || this.#room <= 0
@@ -122,6 +129,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     return { queue: this.link.queue, type: 'claim', worker: member.name, most: this.#asked }
   }
 
+  /** Receives the result of a claim. */
   claimed(reply: ClaimReply): void {
     this.#keepSetsYoung(reply.jobs.length)
     for (const job of reply.jobs) {
@@ -143,6 +151,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     else queueMicrotask(start)
   }
 
+  /** Receives the error of a failed claim. */
   claimFailed(error: unknown): void {
     if (!isAlthingError(error) || error.outcome !== 'none') this.#doubt()
     if (isAlthingError(error, 'closed')) return
@@ -151,6 +160,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     queueMicrotask(() => this.#options.onError?.(error))
   }
 
+  /** Releases the claim's concurrency slot. */
   free(claim: Claim): void {
     if (!this.#running.delete(claim)) return
     if (this.#member !== undefined) this.#member.isActive = true
@@ -158,6 +168,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.#startReady()
   }
 
+  /** Retries the write while the store is full, and starts no jobs in the meantime. */
   async untilRoom(claim: Claim, write: () => Promise<boolean>): Promise<boolean> {
     const { world, keys } = this.link
     const fields = { queue: keys.name, job: nameOfSegment(claim.job.id) }

@@ -7,25 +7,28 @@ import { retry } from '../../../core/contracts/waiting.ts'
 import type { JobUpdate, QueueLink } from '../queue-link.ts'
 
 /**
- * Gives the update for a job, and runs again on the job as stored whenever a job was not as expected.
- * The change must carry `ifDelivery`, and `ifVersion` too if it depends on the note or the body.
+ * Computes a job's update. It is called again with the stored job after a conflict. The change must set
+ * `ifDelivery`, and also `ifVersion` if it depends on the note or body.
  */
 export type Decide = (job: StoredJob) => JobUpdate | Promise<JobUpdate>
 
 export interface ClaimOwner {
   readonly link: QueueLink
   readonly closing: AbortSignal
-  /** The claim needs its slot no more. */
+  /** Releases the claim's concurrency slot. */
   free(claim: Claim): void
-  /** Repeats the write while the store is full, and starts no job meanwhile. */
+  /** Retries the write while the store is full, and starts no jobs in the meantime. */
   untilRoom(claim: Claim, write: () => Promise<boolean>): Promise<boolean>
 }
 
 const endTimeoutMs = 60_000
 
-/** One delivery of a job to this process. Its writes take turns, and reject with `stale-token` once the delivery is over. */
+/**
+ * One delivery of a job to this process. Its writes run in order, and reject with `stale-token` after the
+ * delivery ends.
+ */
 export class Claim {
-  /** As this process last saw it. */
+  /** The job as this process last saw it. */
   job: ClaimedJob
   readonly isRated: boolean
   /** Fires when the job was taken away, or the worker has lost its lease or was closed. */
@@ -41,14 +44,17 @@ export class Claim {
     this.isRated = isRated
   }
 
-  /** Changes the job and keeps it active. False: a condition of `txn` did not hold. */
+  /** Updates the job and keeps it active. Returns false if a condition of `txn` fails. */
   change(decide: Decide): Promise<boolean> {
     const changed = this.#changing?.then(() => this.#write(decide)) ?? this.#write(decide)
     this.#changing = changed.catch(() => {})
     return changed
   }
 
-  /** Ends the delivery, through outages and a full store. Its slot is free at once, so the next claim shares the call. False as for {@link change}. */
+  /**
+   * Ends the delivery, retrying while the store is unavailable or full. Its slot is released immediately, so
+   * the next claim can share the request. Returns false if a condition of `txn` fails.
+   */
   async end(decide: Decide): Promise<boolean> {
     if (this.#changing !== undefined) await this.#changing
     const written = this.#write(decide)

@@ -20,7 +20,7 @@ import type { QueueLink } from '../queue-link.ts'
 import { interopKey } from './layout-state.ts'
 import { type JobContent, putOldEnd } from './old-end.ts'
 
-/** What the old layout has of one id. */
+/** The records that the 0.1.0 storage layout holds for one job id. */
 export interface OldEntry {
   readonly id: string
   readonly open: KeyValue | undefined
@@ -70,18 +70,22 @@ export class OldRecords {
     this.#reads = new SharedReads(link.store, link.world)
   }
 
+  /** Returns the store key of a record. */
   key(path: string): string {
     return this.link.keys.prefix + path
   }
 
+  /** Returns the key range that holds records of this kind. */
   range(kind: string): KeySpan {
     return prefixRange(this.key(`${kind}/`))
   }
 
+  /** Reads all records of one kind. */
   async all(kind: string, keysOnly = false): Promise<readonly KeyValue[]> {
     return (await readWholeRange(this.link.store, { ...this.range(kind), keysOnly })).kvs
   }
 
+  /** Reads the records of these jobs. */
   async read(ids: readonly string[], knownRevision = 0): Promise<OldEntry[]> {
     const { kvs, revision } = await readWholeRange(this.link.store, this.range('active'))
     const assignments = new Map(kvs.map((kv) => [lastSegment(kv.key), kv]))
@@ -102,6 +106,7 @@ export class OldRecords {
     return entries.map((entry) => again[torn.indexOf(entry)] ?? entry)
   }
 
+  /** Returns conditions that hold only if the entry has not changed. */
   unchanged({ id, open, tries, ended }: OldEntry): Compare[] {
     const [key, other] =
       open === undefined ? [ended?.key ?? this.key(`done/${id}`), ended] : [this.key(`tries/${id}`), tries]

@@ -51,6 +51,7 @@ export class UpgradingJobs implements SqlJobStore {
     this.#linkTo = linkTo
   }
 
+  /** The maximum number of jobs in one atomic step. */
   get atomicJobsMax(): number {
     return this.#jobs.atomicJobsMax
   }
@@ -128,6 +129,7 @@ export class UpgradingJobs implements SqlJobStore {
     this.#current.delete(queue)
   }
 
+  /** Returns whether the queue is known to use the current storage layout. */
   isInNewLayout(queue: string): boolean {
     return this.#current.has(queue)
   }
@@ -239,6 +241,7 @@ export class UpgradingJobs implements SqlJobStore {
     return false
   }
 
+  /** Returns access to the queue's records in the 0.1.0 layout. */
   oldRecords(queue: string): OldRecords {
     return new OldRecords(this.#linkTo(queue))
   }

@@ -22,6 +22,7 @@ import { ServiceClient, type ServiceRequest } from './service-client.ts'
 export const callRequirements: Requirements = { recipe: 'calls', needs: discoveryRequirements.needs }
 
 export interface CallServiceOptions extends ConfigServiceOptions {
+  /** The HTTP client that sends requests to service instances. */
   readonly http: HttpClient
   /** Has the policies of the calls: `calls.SERVICE`. */
   readonly resilience: ResilienceService

@@ -33,7 +33,7 @@ export interface BreakerChange {
   readonly by: 'instance' | 'cluster'
   /** True if only this instance fails to reach the dependency. */
   readonly isAlone: boolean
-  /** The programs that saw failure. */
+  /** The processes that reported failures. */
   readonly programs?: readonly string[]
 }
 

@@ -24,10 +24,15 @@ import {
  * The subset of the WebSocket API that sessions use. The sockets of `ws`, Deno, Bun and browsers provide it.
  */
 export interface PlainSocket {
+  /** Sends a text message. */
   send(text: string): void
+  /** Closes the WebSocket, with an optional close code and reason. */
   close(code?: number, reason?: string): void
+  /** Adds a listener that is called when the connection opens or fails. */
   addEventListener(type: 'open' | 'error', listener: () => void): void
+  /** Adds a listener for incoming messages. */
   addEventListener(type: 'message', listener: (event: { readonly data: unknown }) => void): void
+  /** Adds a listener that is called when the connection closes. */
   addEventListener(
     type: 'close',
     listener: (event: { readonly code: number; readonly reason: string }) => void,
@@ -169,7 +174,7 @@ export class SessionSocket extends EventTarget {
     this.#pump()
   }
 
-  /** Ends the session, once the worker has all that was sent. Idempotent. */
+  /** Closes the session once the worker has received all sent messages. It is safe to call more than once. */
   close(): void {
     if (this.#readyState >= 2) return
     this.#readyState = 2

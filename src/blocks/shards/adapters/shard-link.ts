@@ -12,7 +12,10 @@ import { type PlacedMap, type ShardPlace, shardVerbs, shardMethod } from '../ser
 import type { ReserveShare } from '../../../core/contracts/store-reserve.ts'
 
 export interface ShardCall extends CallOptions {
-  /** A `change` may be sent again and again; a `change-once` is not sent again once it may have been applied. */
+  /**
+   * Determines retries: a `change` is safe to resend, but a `change-once` is not resent if it may have been
+   * applied.
+   */
   readonly kind: 'read' | 'change' | 'change-once'
   readonly to: 'leader' | 'nearest'
   /** Under overload, `new` work fails at once and `finishing` work goes first. Other requests are sent again. */
@@ -49,11 +52,15 @@ export class ShardLink {
     this.timeoutMs = timeoutMs
   }
 
+  /** Whether the link has been closed. */
   get isClosed(): boolean {
     return this.#pool.isClosed
   }
 
-  /** The map of a store: of `version` or later, or else the newest. Rejects with `not-found`. */
+  /**
+   * Returns a store's shard map at `version` or later, falling back to the newest. Rejects with `not-found`
+   * if the store does not exist.
+   */
   async map(name: string, version: number, options: CallOptions = {}): Promise<PlacedMap> {
     const placed = JSON.parse(String(await this.#read([shardVerbs.map, name, version], options))) as PlacedMap
     this.learn(placed.places)
@@ -68,10 +75,12 @@ export class ShardLink {
     )
   }
 
+  /** Returns whether the shard's location is cached. */
   knows(shard: number): boolean {
     return this.#shards.has(shard)
   }
 
+  /** Lists the settings of all sharded stores. */
   async list(options: CallOptions = {}): Promise<readonly ShardSettings[]> {
     return JSON.parse(String(await this.#read([shardVerbs.list], options))) as ShardSettings[]
   }
@@ -89,6 +98,7 @@ export class ShardLink {
     )
   }
 
+  /** Caches the locations of these shards. */
   learn(places: readonly ShardPlace[]): void {
     for (const { id, copies } of places) {
       const addresses = copies.map(({ address }) => address)
@@ -127,6 +137,7 @@ export class ShardLink {
     }
   }
 
+  /** Closes this handle and releases its resources. */
   close(): void {
     this.#pool.close()
   }

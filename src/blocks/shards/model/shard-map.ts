@@ -13,7 +13,7 @@ export interface MappedShard {
   readonly spans: Spans
   /** The ID of the last transfer that changed `spans`, or 0. Shards use it to reject stale routing. */
   readonly epoch: number
-  /** No key has come to it from another shard after this revision. */
+  /** The revision after which no keys have moved into this shard. */
   readonly since: number
 }
 

@@ -20,7 +20,10 @@ export interface TraceOptions {
   readonly instance?: string
   /** The fraction of traces to keep regardless of outcome, from 0 to 1. Default: 0.1. */
   readonly share?: number
-  /** `'tail'`, the default, records every request, and also keeps failed and slow ones. `'head'` records only the share, and costs far less. */
+  /**
+   * The sampling strategy. `'tail'` (default) records every request, and keeps failed and slow ones in
+   * addition to the sample. `'head'` records only sampled requests, which is much cheaper.
+   */
   readonly sampling?: 'head' | 'tail'
   /** URL of a back end that takes OpenTelemetry's protocol (OTLP over HTTP). Default: `$ALTHING_OTLP` or `$OTEL_EXPORTER_OTLP_ENDPOINT`, else none. */
   readonly to?: string

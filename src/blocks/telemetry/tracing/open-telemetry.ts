@@ -18,32 +18,46 @@ interface OtelSpanContext {
 }
 
 interface OtelSpan {
+  /** Returns the span's trace id, span id and trace state. */
   spanContext(): OtelSpanContext & { readonly traceState?: { serialize(): string } }
+  /** Sets attributes on the span. */
   setAttributes(attributes: Readonly<Record<string, AttributeValue>>): unknown
+  /** Renames the span. */
   updateName(name: string): unknown
+  /** Sets the span's status. */
   setStatus(status: { readonly code: number; readonly message?: string }): unknown
+  /** Ends the span. */
   end(): void
 }
 
 interface OtelCounter {
+  /** Increments the counter. */
   add(by: number, attributes: Readonly<Record<string, AttributeValue>>): void
 }
 
 interface SpanOptions {
+  /** The span's OpenTelemetry `SpanKind`. */
   kind?: number
+  /** When the span started, in milliseconds since the Unix epoch. */
   startTime?: number
+  /** Related spans, which may belong to other traces. */
   links?: { context: OtelSpanContext }[]
 }
 
 /** The subset of `@opentelemetry/api` that Althing uses. */
 export interface OpenTelemetryApi {
   readonly trace: {
+    /** Returns the tracer with this name. */
     getTracer(name: string): { startSpan(name: string, options?: SpanOptions, context?: never): OtelSpan }
+    /** Returns a copy of the context with the span set as active. */
     setSpan(context: never, span: never): unknown
+    /** Returns a copy of the context that carries the span context. */
     setSpanContext(context: never, span: never): unknown
+    /** Returns the span context that a context carries, if any. */
     getSpanContext(context: never): OtelSpanContext | undefined
   }
   readonly context: { active(): unknown; with(context: never, work: () => unknown): unknown }
+  /** Parses a W3C `tracestate` header. */
   createTraceState?(text: string): unknown
   readonly metrics?: { getMeter(name: string): { createCounter(name: string): OtelCounter } }
 }

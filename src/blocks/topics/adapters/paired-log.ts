@@ -27,6 +27,7 @@ export interface LogPlace extends ClientSecurity {
 
 /** Topic storage that is separate from the store's own engine. */
 export interface PairedLog {
+  /** Opens the log that is paired with the store. */
   openLog(): Promise<Log>
   /** Closes the connection. Close everything that was opened from it first. */
   close(): Promise<void>

@@ -55,7 +55,9 @@ export class StoreChanges {
     this.add({ then: [deleteKey(keyFrom(name))] })
   }
 
-  /** Takes a `store.transaction()`, or conditions and writes such as those of `queue.writes()`. */
+  /**
+   * Includes a `store.transaction()`, or the result of a call such as `queue.writes()`, in the same commit.
+   */
   add(writes: EndWrites): void {
     const { compare, then } = endTxn(this.#world, writes)
     this.#compare.push(...compare)

@@ -18,6 +18,7 @@ export interface ChoreographedStep<Input> extends Omit<StepOptions, 'compensate'
 
 /** A step as `choreography` takes it: the compensation also gets `stepKey`. */
 export interface OwnStep<Input> extends ChoreographedStep<Input> {
+  /** Undoes the step when the saga rolls back. */
   compensate?(input: Input, context: CompensationContext & { readonly results: StepResults }): unknown
 }
 

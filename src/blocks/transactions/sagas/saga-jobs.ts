@@ -33,7 +33,10 @@ export interface SagaJob {
   readonly attempt: number
   readonly fence: Fence
   readonly signal: AbortSignal
-  /** Set by a pass that has failed and left no trace. The next delivery must then have a higher `attempt`. */
+  /**
+   * Set when an execution failed without recording anything. The next delivery must then have a higher
+   * `attempt`.
+   */
   mustCount?: boolean
 }
 
@@ -51,15 +54,15 @@ export interface Write {
   readonly then: readonly Operation[]
 }
 
-/** What sagas need of queues. The test kit has its own, which skips time. */
+/** The queue operations that sagas use. The test kit provides an implementation that skips time. */
 export interface SagaJobs {
   /** Generates an id that sorts after all earlier ones. */
   newId(): string
-  /** Commits the write together with a job. False: a condition did not hold. */
+  /** Commits the write atomically with a wake-up job. Returns false if a condition fails. */
   write(write: Write, wake: Wake, options?: WriteOptions): Promise<boolean>
   /** Removes a job that has not begun. */
   remove(queue: string, id: string): Promise<unknown>
-  /** Takes an active job from its worker. It comes again shortly. */
+  /** Interrupts an active job, which is redelivered shortly afterwards. */
   interrupt(queue: string, id: string): Promise<unknown>
   /** Starts a worker. A job is redelivered if its handler rejects. */
   work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void
@@ -67,7 +70,9 @@ export interface SagaJobs {
   awaiting?<End>(path: string, end: Promise<End>): Promise<End>
   /** Wraps each commit of a saga's history. */
   committing?<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome>
+  /** Stops taking new jobs and waits for the running ones to finish. */
   drain(): Promise<void>
+  /** Closes this handle and releases its resources. */
   close(): Promise<void>
 }
 

@@ -69,7 +69,7 @@ export interface Effort {
 export const stepKinds = ['step', 'sleep', 'wait', 'child'] as const
 
 export interface StepRecord extends Effort {
-  /** Unique in its saga: a name that is used again gets `#2`, `#3` and so on. */
+  /** The step's name, unique within its saga. Repeated names get the suffixes `#2`, `#3` and so on. */
   readonly name: string
   readonly kind: (typeof stepKinds)[number]
   /** The step's position in start order. */
@@ -82,10 +82,10 @@ export interface StepRecord extends Effort {
   isLost?: boolean
   /** True if the step calls a participant of a distributed transaction. */
   isBranch?: boolean
-  /** Its idempotency key, if it ran before a restart. */
+  /** The step's idempotency key, if it ran before a restart. */
   key?: string
   child?: { readonly path: string; readonly mail: string; state: 'new' | 'started' | 'cancelled' | 'ended' }
-  /** JSON text, so that the saga's code cannot change it afterwards. */
+  /** The step's result, serialized as JSON so that the saga's code cannot mutate it. */
   result?: string
   /** The attempts to compensate the step, if it has a compensation. */
   undo?: Effort
@@ -152,11 +152,11 @@ export interface SagaRecord {
     readonly isMismatch?: boolean
   }
   result?: string
-  /** The keys of the locks that it has asked for. */
+  /** The keys of the locks that the saga has requested. */
   locks?: readonly string[]
   /** The queue whose jobs run this saga. */
   queue: string
-  /** The delayed job that will wake it. */
+  /** The id of the delayed job that will resume the saga. */
   timer?: string
   timerMs?: number
   /** The job that last wrote this record. Absent if it suspended the saga. */

@@ -34,7 +34,7 @@ export interface RunningStep extends StepContext {
 
 /** The context passed to a step's `compensate` function. */
 export interface CompensationContext extends StepContext {
-  /** The `key` that the step had, to find the effect that is to be undone. */
+  /** The idempotency `key` of the original step. Use it to find the effect to undo. */
   readonly stepKey: string
 }
 
@@ -80,10 +80,11 @@ export interface ChildOptions<Result> {
 /** A handle from `transactions.saga`, `choreography` or `coordinator`. */
 export interface ChildSaga<Input, Result> {
   readonly name: string
+  /** Starts the saga and waits for its result. */
   run(input: Input): Promise<Result>
 }
 
-/** The member of a race that came first. */
+/** The result of a race: the branch that finished first. */
 export type Winner<Members> = {
   [Name in keyof Members]: { readonly name: Name; readonly value: Awaited<Members[Name]> }
 }[keyof Members]

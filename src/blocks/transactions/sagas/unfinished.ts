@@ -11,7 +11,7 @@ export interface Unfinished {
     readonly failing: number
     readonly parked: number
   }[]
-  /** Parked ones first, then those with a failing step, then the oldest. */
+  /** The unfinished transactions: parked ones first, then those with a failing step, then the oldest. */
   readonly transactions: readonly SagaStatus[]
 }
 

@@ -6,7 +6,7 @@ import type { SqlTable, TableOptions } from './sql-table.ts'
 export interface InboxOptions extends TableOptions {
   /** How long a message is remembered. Default `'7d'`. */
   readonly keepFor?: Duration
-  /** Consumers of different names each handle a message once. Default `'default'`. */
+  /** The consumer's name. Messages are deduplicated separately for each name. Default `'default'`. */
   readonly consumer?: string
 }
 

@@ -34,7 +34,7 @@ export interface OutboxSink {
 export interface RelayOptions {
   /** Where messages are sent. Default: the queue named by each message's `topic`. */
   readonly to?: OutboxSink
-  /** Failed sends before a message is parked. Default 5. */
+  /** How many sends may fail before a message is parked (set aside until `retry()`). Default 5. */
   readonly attempts?: number
   /** The polling interval while the table is empty. Default `'100ms'`. */
   readonly every?: Duration

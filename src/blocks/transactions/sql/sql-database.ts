@@ -32,6 +32,7 @@ export interface SqlDatabase<Connection> {
 
 /** A connection from the `pg` package. */
 export interface PostgresConnection {
+  /** Runs an SQL statement with the given parameter values. */
   query(
     sql: string,
     values?: unknown[],
@@ -43,21 +44,29 @@ export interface PostgresConnection {
 }
 
 interface PooledPostgres extends PostgresConnection {
+  /** Returns the connection to the pool, or destroys it if `isBroken` is true. */
   release(isBroken?: boolean): void
+  /** Adds a listener for connection errors. */
   on(event: 'error', listener: () => void): unknown
+  /** Removes a listener for connection errors. */
   off(event: 'error', listener: () => void): unknown
 }
 
 /** A connection from the `mysql2/promise` package. */
 export interface MysqlConnection {
+  /** Runs an SQL statement with the given parameter values. */
   query(sql: string, values?: SqlValue[]): Promise<readonly unknown[]>
+  /** Runs an SQL statement as a prepared statement. */
   execute(sql: string, values?: SqlValue[]): Promise<readonly unknown[]>
 }
 
 /** A database from `node:sqlite` or a compatible driver. */
 export interface SqliteConnection {
+  /** Compiles an SQL statement. */
   prepare(sql: string): {
+    /** Runs the statement and returns all rows. */
     all(...values: SqlValue[]): unknown[]
+    /** Runs the statement and reports how many rows it changed. */
     run(...values: SqlValue[]): { readonly changes: number | bigint }
   }
 }
@@ -100,6 +109,7 @@ export function postgres(pool: { connect(): Promise<PooledPostgres> }): SqlDatab
 
 /** Adapts a `mysql2/promise` pool for outboxes, inboxes, participants and SQL steps. */
 export function mysql(pool: {
+  /** Takes a connection from the pool. */
   getConnection(): Promise<MysqlConnection & { release(): void; destroy(): void }>
 }): SqlDatabase<MysqlConnection> {
   if (typeof pool?.getConnection !== 'function' || 'promise' in pool)

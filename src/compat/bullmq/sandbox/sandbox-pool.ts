@@ -11,7 +11,9 @@ import { Calls, jobMethods } from './messages.ts'
 export interface SandboxSettings {
   /** Runs a processor file in worker threads instead of child processes. Default false. */
   readonly useWorkerThreads?: boolean
+  /** Options passed to `child_process.fork` when the processor is a file. */
   readonly workerForkOptions?: ForkOptions
+  /** Options passed to each worker thread when `useWorkerThreads` is set. */
   readonly workerThreadsOptions?: WorkerOptions
 }
 

@@ -27,19 +27,22 @@ export class BullKeys {
     this.#prefix = `/althing/bullmq/${keySegment('queue', queue)}/`
   }
 
+  /** Returns the store key of a record. */
   of(kind: Kind, ...names: readonly string[]): ByteString {
     return `${this.#prefix}${kind}/${names.map(encodeURIComponent).join('/')}`
   }
 
+  /** Returns the key range that holds records of this kind. */
   range(kind: Kind, ...names: readonly string[]): KeySpan {
     return prefixRange(this.of(kind, ...names, ''))
   }
 
-  /** Includes every kind that belongs to a job. */
+  /** The key range that covers all per-job records. */
   get ofJobs(): KeySpan {
     return { key: this.of('children'), end: this.range('results').end }
   }
 
+  /** The range that covers all of these keys. */
   get all(): KeySpan {
     return prefixRange(this.#prefix)
   }

@@ -20,7 +20,7 @@ const readMax = 500
 export class Edit {
   readonly link: QueueLink
   readonly nowMs: number
-  /** The versions that the commit has given. */
+  /** The new version of each job after the commit. */
   readonly versions = new Map<Entry, number>()
   readonly #known = new Map<string, Entry | undefined>()
   readonly #entries: Entry[] = []
@@ -34,11 +34,12 @@ export class Edit {
     this.nowMs = Math.floor(link.world.clock.wallMs())
   }
 
+  /** Whether the edit has nothing to commit. */
   get isEmpty(): boolean {
     return this.#commands.length + this.#writes.size === 0 && this.#entries.every(({ change }) => !change)
   }
 
-  /** Adds a new job, or spares the read of a stored one. Returns the entry that the edit uses for it. */
+  /** Adds a new or already loaded job to the edit, and returns the entry that the edit uses for it. */
   include(entry: Entry): Entry {
     const known = this.#known.get(nameOf(entry))
     if (entry.stored === undefined && (known?.state === 'removed' || known?.isBare)) entry.replace(known)
@@ -48,6 +49,7 @@ export class Edit {
     return entry
   }
 
+  /** Reads a job. Returns `undefined` if it does not exist. */
   async job(place: JobPlace): Promise<Entry | undefined> {
     if (!this.#known.has(nameOf(place))) await this.load([place])
     const entry = this.#known.get(nameOf(place))
@@ -66,7 +68,7 @@ export class Edit {
       }
   }
 
-  /** An empty value reads as `null`. */
+  /** Reads a key within the edit. An empty value is returned as `null`. */
   async read<T>(key: string): Promise<T | undefined> {
     if (!this.#values.has(key)) {
       const [kv] = (await this.link.store.range({ key })).kvs
@@ -76,38 +78,44 @@ export class Edit {
     return this.#values.get(key) as T | undefined
   }
 
-  /** `undefined` deletes the key. */
+  /** Stages a write to a key. Passing `undefined` deletes it. */
   write(key: string, value: unknown): void {
     this.#values.set(key, value)
     this.apply(value === undefined ? deleteKey(key) : putJson(key, value))
   }
 
+  /** Returns whether the edit deletes this key. */
   deletes(key: string): boolean {
     return this.#writes.get(key)?.op === 'delete'
   }
 
+  /** Stages the deletion of a key range. */
   clear(range: KeySpan): void {
     for (const key of this.#writes.keys()) if (key.startsWith(range.key)) this.#writes.delete(key)
     this.apply({ op: 'delete', ...range })
   }
 
+  /** Stages a store operation. */
   apply(operation: Operation): void {
     this.#writes.set(operation.key, operation)
   }
 
+  /** Adds a condition that must hold at commit. */
   require(compare: Compare): void {
     this.#compare.push(compare)
   }
 
+  /** Stages a job command. */
   command(command: JobCommand): void {
     this.#commands.push(command)
   }
 
+  /** Stages a BullMQ event to publish with the commit. */
   tell(queue: string, ...event: BullEvent): void {
     this.command({ queue: keySegment('queue', queue), type: 'emit', event: eventText([event]) })
   }
 
-  /** False: it has lost a race, and changed nothing. */
+  /** Commits the edit. Returns false, and changes nothing, after a conflicting write. */
   async commit(): Promise<boolean> {
     if (this.isEmpty) return true
     const changed = this.#entries.filter(

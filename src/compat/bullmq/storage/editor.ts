@@ -7,16 +7,17 @@ import type { QueueLink } from '../../../blocks/queues/queue-link.ts'
 import { Edit } from './edit.ts'
 import { Entry } from './entry.ts'
 
-/** May run more than once, and so changes nothing but the edit. */
+/** The body of an edit. It may be retried, so it must have no side effects outside the edit. */
 export type Work<T> = (edit: Edit) => T | Promise<T>
 
 export interface EditOptions {
-  /** Edits of one lane take turns and share commits, so they do not race for the same job or key. */
+  /** Edits with the same lane run in order and share commits, which avoids conflicts over a job or key. */
   readonly lane?: string | undefined
-  /** The job that it changes. Two edits of one job never share a commit. */
+  /** The id of the job being edited. Two edits of one job never share a commit. */
   readonly id?: string
-  /** Spares the read of this job, and is kept up to date. */
+  /** The worker's claim on the job. Its cached copy saves a read, and is updated by the edit. */
   readonly claim?: Claim | undefined
+  /** Called immediately before each attempt to commit. */
   readonly beforeCommit?: (() => void) | undefined
 }
 
@@ -39,6 +40,7 @@ export class Editor {
     this.#link = link
   }
 
+  /** Runs `work` and commits its changes, retrying after conflicts. */
   run<T>(work: Work<T>, options: EditOptions = {}): Promise<T> {
     return new Promise((resolve, reject) => {
       const caller = { work, options, resolve, reject }
@@ -49,7 +51,7 @@ export class Editor {
     })
   }
 
-  /** One edit for all items if the engine allows it, and otherwise several, in order. */
+  /** Edits all items in one commit if the engine's limits allow, or else in several, in order. */
   async runAll<Item, T>(
     items: readonly Item[],
     work: (edit: Edit, part: readonly Item[]) => Promise<T[]>,

@@ -26,16 +26,16 @@ export type JobState =
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
 
 export interface BullFields {
-  /** Absent in the old layout. */
+  /** The storage layout version. It is absent in the legacy layout. */
   readonly layout?: 2
   readonly opts: JobsOptions
   readonly parent?: (JobPlace & { readonly family?: string }) | undefined
   readonly scheduler?: string | undefined
   /** Added with `compatibility: '0.1'`. */
   readonly keepsPlace?: true | undefined
-  /** Of the old layout: its children are listed under `pending/`. */
+  /** Legacy layout only: true if the job has children listed under `pending/`. */
   readonly hasChildren?: true | undefined
-  /** Of the old layout: see `deferredFailure`. */
+  /** The legacy layout's equivalent of `deferredFailure`. */
   readonly failure?: string | undefined
 }
 
@@ -43,9 +43,9 @@ export interface BullHeader extends JobHeader {
   readonly bullmq?: BullFields
 }
 
-/** What a parent knows of its children. */
+/** A parent job's record of its children. */
 export interface Family {
-  /** Tells its children from those of an earlier job with its id. */
+  /** A unique name that distinguishes this job's children from those of an earlier job with the same id. */
   readonly name: string
   pending: number
   failed: number
@@ -60,19 +60,19 @@ export type ChildOutcome = 'processed' | 'ignored' | 'failed' | 'dropped'
 
 export interface BullNote extends Mutable<JobNote> {
   stacktrace?: string[] | undefined
-  /** Starts that used no attempt. */
+  /** The number of times the job started without using up an attempt. */
   extraStarts?: number | undefined
   stalls?: number
   delay?: number
   processedOn?: number | undefined
   processedBy?: string | undefined
-  /** The next worker fails it with this message. */
+  /** If set, the next worker fails the job with this message. */
   deferredFailure?: string | undefined
   /** The token that `getNextJob` was given, for the delivery with this number. */
   lock?: readonly [delivery: number, token: string] | undefined
   hasLogs?: true
   family?: Family
-  /** How its parent counts it. Absent: as pending. */
+  /** The outcome that the parent has recorded for this child. It is absent while the child is pending. */
   outcome?: ChildOutcome | undefined
 }
 
@@ -88,19 +88,20 @@ export function eventText(events: readonly BullEvent[]): string {
 /** A decoded job. Within an `Edit` it also collects the changes to store. */
 export class Entry implements JobPlace {
   readonly queue: string
-  /** Empty until the queue has numbered a new job. */
+  /** The job's id. It is empty until the queue assigns one. */
   id: string
-  /** Absent for a new job. */
+  /** The job as it was read from the store, or `undefined` for a new job. */
   stored: StoredJob | undefined
   header: BullHeader
-  /** As JSON. */
+  /** The job's data as JSON. */
   data: string
   readonly note: BullNote
-  /** Absent while nothing is to be written. */
+  /** The pending change, or `undefined` if there is nothing to write. */
   change: Mutable<Omit<JobChange, 'id'>> | undefined
   readonly #events: BullEvent[] = []
   #hasNewBody = false
 
+  /** Decodes a stored job. */
   static of(queue: string, stored: StoredJob): Entry {
     const header = stored.body === '' ? { atMs: stored.atMs } : headerIn(stored.body)
     return new Entry({ queue, id: decodeURIComponent(stored.id) }, header, dataTextIn(stored.body), stored)
@@ -115,51 +116,60 @@ export class Entry implements JobPlace {
     this.note = stored === undefined ? {} : noteOf(stored)
   }
 
+  /** The store keys of the job's queue. */
   get keys(): BullKeys {
     return new BullKeys(this.queue)
   }
 
-  /** A job that a native queue added has defaults. */
+  /** The job's BullMQ fields. Jobs added through the native API get default values. */
   get bull(): BullFields {
     return this.header.bullmq ?? { layout: 2, opts: { attempts: this.header.attemptsMax ?? nativeAttempts } }
   }
 
+  /** The job's storage state, including any pending change. */
   get state(): StoredState | 'removed' {
     return this.change?.state ?? this.stored?.state ?? 'waiting'
   }
 
+  /** The job's state under its BullMQ name. */
   get bullState(): JobState | 'unknown' {
     return this.state === 'waiting' && this.priority !== 0 ? 'prioritized' : bullStates[this.state]
   }
 
+  /** Whether the job has finished. */
   get hasEnded(): boolean {
     return this.state === 'completed' || this.state === 'dead'
   }
 
-  /** A native queue keeps only the result of an ended job. Its id is free. */
+  /** True for a finished native job of which only the result remains. Its id can be reused. */
   get isBare(): boolean {
     return this.stored?.body === '' && !this.#hasNewBody
   }
 
-  /** As BullMQ counts: lower comes first. */
+  /** The job's BullMQ priority, where lower values run first. */
   get priority(): number {
     return 0 - (this.change?.priority ?? this.stored?.priority ?? 0)
   }
 
+  /** The job's attempt count. */
   get attempts(): number {
     return this.change?.attempts ?? this.stored?.attempts ?? 0
   }
 
+  /** The job's delay in milliseconds. */
   get delay(): number {
     return this.note.delay ?? Math.max(0, (this.header.notBeforeMs ?? 0) - this.header.atMs)
   }
 
-  /** Stores the note too. Without fields it only makes the edit depend on this job. */
+  /**
+   * Stages a change to the job's fields and note. Without fields, it only makes the edit depend on this job.
+   */
   set(fields?: Omit<JobChange, 'id'>): this {
     this.change = Object.assign(this.change ?? {}, fields)
     return this
   }
 
+  /** Stages new BullMQ fields and data for the job. */
   setBody(fields: Partial<BullFields>, data = this.data): void {
     this.header = { ...this.header, bullmq: { ...this.bull, ...fields } }
     this.data = data
@@ -179,18 +189,20 @@ export class Entry implements JobPlace {
     former.change = undefined
   }
 
+  /** Stages a BullMQ event to publish with the commit. */
   tell(...event: BullEvent): this {
     this.#events.push(event)
     return this.set()
   }
 
+  /** Moves the job to the waiting state, at the front of the queue if `isFirst` is true. */
   toWaiting(isFirst = this.bull.opts.lifo === true && this.priority === 0): this {
     this.tell('waiting', this.stored === undefined ? {} : { prev: this.bullState })
     const isReturning = this.stored?.state === 'active' && this.#keepsPlace
     return this.set({ state: 'waiting', place: isFirst ? 'front' : isReturning ? undefined : 'back' })
   }
 
-  /** Without `delayMs` it is due at `dueMs` by the engine's clock. */
+  /** Delays the job by `delayMs`, or, if that is omitted, until `dueMs` on the engine's clock. */
   toDelayed(dueMs: number, delayMs?: number): this {
     if (this.stored !== undefined) this.note.delay = delayMs ?? 0
     this.tell('delayed', { delay: dueMs })
@@ -203,12 +215,14 @@ export class Entry implements JobPlace {
     return this.bull.keepsPlace === true || this.bull.layout === undefined
   }
 
+  /** Returns the request that adds this job. */
   asAddition(): JobToAdd {
     const id = this.id === '' ? undefined : keySegment('jobId', this.id)
     const body = jobBody(this.header, this.data)
     return { id, body, note: noteText(this.note), event: eventText(this.#events), ...this.change } as JobToAdd
   }
 
+  /** Returns the request that applies the pending change to the stored job. */
   asChange({ id, version, state }: StoredJob): JobChange {
     const isKept = this.state !== 'removed'
     return {

@@ -16,11 +16,11 @@ export class Hold {
   readonly cancelling = new LazySignal()
   /** Resolves when the job has left this worker. */
   readonly over = createDeferred<void>()
-  /** Its processor has returned, so the next claim may share the call that ends the job. */
+  /** True once the processor has returned, so the next claim can be batched with the job's completion. */
   hasReturned = false
   /** This process has taken the job out of the state `active`. */
   hasMoved = false
-  /** Set where nothing renews the lock by itself. */
+  /** Called when the lock expires. It is set only for locks that are not renewed automatically. */
   onExpiry: (() => void) | undefined
   readonly #owner: ClaimOwner
   #expiry: Timer | undefined
@@ -34,12 +34,14 @@ export class Hold {
     if (this.hasReturned) this.#owner.free(this.claim)
   }
 
+  /** Extends the job's lock for `durationMs` milliseconds. */
   extend(durationMs: number): void {
     this.#expiry?.cancel()
     if (this.onExpiry !== undefined)
       this.#expiry = this.#owner.link.world.timers.after(durationMs, this.onExpiry)
   }
 
+  /** Releases this worker's hold on the job. */
   release(): void {
     this.#expiry?.cancel()
     this.over.resolve()

@@ -16,7 +16,7 @@ export type DependenciesOpts = {
   readonly [Kind in DependencyKind]?: { readonly cursor?: number; readonly count?: number }
 }
 
-/** A cursor of 0 means that no page follows. */
+/** A page of a job's children, grouped by outcome. A cursor of 0 marks the last page. */
 export interface Dependencies extends Partial<Record<(typeof cursors)[DependencyKind], number>> {
   processed?: Record<string, Any>
   unprocessed?: string[]

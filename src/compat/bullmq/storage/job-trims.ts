@@ -33,8 +33,8 @@ export class JobTrims {
   }
 
   /**
-   * For completed jobs, whose parents wait no more. Call it just before an end is sent, so that both share a commit.
-   * False: jobs may have keys, or more are left, so {@link keep} must follow.
+   * Trims completed jobs in the same commit as the next completion; call it just before that is sent. Returns
+   * false if {@link keep} must still run to remove further jobs or their keys.
    */
   keepWithEnd({ count: keep, age, limit = pageMax }: KeepJobs): Promise<boolean> {
     const { link, keys, world } = this.#data
@@ -66,6 +66,7 @@ export class JobTrims {
     return trimmed
   }
 
+  /** Removes finished jobs that exceed the count or age limit. */
   keep({ count = Infinity, age = Infinity, limit = pageMax }: KeepJobs): Promise<void> {
     const round = this.#next ?? { ends: 0, count, age, limit: 0 }
     round.ends += 1

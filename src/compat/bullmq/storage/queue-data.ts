@@ -41,7 +41,7 @@ export class QueueData {
   readonly holds = new Map<string, Hold>()
   #ready: Promise<this> | undefined
 
-  /** One that is forgotten here still works. */
+  /** Returns the shared handle for a queue. A handle evicted from the cache remains usable. */
   static of(althing: Althing, name: string): QueueData {
     const queues = known.get(althing) ?? new Map<string, QueueData>()
     const data = queues.get(name) ?? new QueueData(althing, name)
@@ -64,7 +64,10 @@ export class QueueData {
     this.keepsPlaces = keeps(this.world, 'bullmq-order')
   }
 
-  /** Converts the old layout first, once. Workers do it later if this process cannot write. */
+  /**
+   * Migrates the queue from the legacy layout on first use. If this process cannot write, a worker does so
+   * later.
+   */
   ready(): Promise<this> {
     this.#ready ??= detached(() => convertOldLayout(this)).then(
       () => this,
@@ -77,10 +80,12 @@ export class QueueData {
     return this.#ready
   }
 
+  /** Returns the current time in milliseconds since the Unix epoch. */
   get nowMs(): number {
     return Math.floor(this.world.clock.wallMs())
   }
 
+  /** Reads a job. Returns `undefined` if it does not exist. */
   async find(id: string | number): Promise<Entry | undefined> {
     const stored = await this.link.get(keySegment('jobId', String(id)))
     return stored === undefined || stored.state === 'cancelled' ? undefined : Entry.of(this.name, stored)
@@ -102,12 +107,16 @@ export class QueueData {
     return this.editor.run(editFound, { id, lane, beforeCommit, claim: this.holds.get(id)?.claim })
   }
 
-  /** Lets due jobs line up before the next change of this process. If it fails, the next claim does it. */
+  /**
+   * Moves due jobs to the waiting state before this process's next change. If that fails, the next claim
+   * moves them.
+   */
   promoteDueJobs(): void {
     const claim = { queue: this.link.queue, type: 'claim', worker: 'none', most: 0 } as const
     this.link.run({ commands: [claim] }).catch(() => {})
   }
 
+  /** Changes the queue's settings, and optionally publishes an event. */
   configure(change: QueueChange, event?: string): Promise<void> {
     const { queue } = this.link
     return this.editor.run((edit) => {
@@ -116,7 +125,10 @@ export class QueueData {
     })
   }
 
-  /** Like BullMQ, it takes whatever `JSON.stringify` takes. Throws `too-large`. */
+  /**
+   * Serializes a value with `JSON.stringify`, as BullMQ does. Throws `too-large` if it exceeds the size
+   * limit.
+   */
   json(what: 'data' | 'result', value: unknown): string {
     const text = resultJson(what, value)
     assertFits(what, Buffer.byteLength(text), limitsOf(this.link.store.capabilities))
