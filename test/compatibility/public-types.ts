@@ -112,6 +112,9 @@ export function reachable(declarations: Declarations): string {
   const wanted = new Map<ts.Statement, 'whole' | 'bare'>()
   const reach = (symbol: ts.Symbol, isBase: boolean): void => {
     for (const declaration of symbol.declarations ?? []) {
+      // `import * as` leads to all that the module exports.
+      if (ts.isSourceFile(declaration) && !program.isForeign(declaration))
+        for (const each of program.checker.getExportsOfModule(symbol)) reach(program.resolved(each), false)
       const statement = statementOf(declaration)
       if (statement === undefined || program.isForeign(statement.getSourceFile())) continue
       const isBare = ts.isClassDeclaration(statement) && !isBase && !exported.has(symbol)
