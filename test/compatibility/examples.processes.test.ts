@@ -41,7 +41,7 @@ test(`the examples of ${commit} still work`, { timeout: 600_000 }, async ({ skip
       (file) => tests.find((each) => runsExample(tree, each, file)) ?? 'test/documented-examples.test.ts',
     ),
   )
-  tree.link()
+  await tree.link()
   const outcomes = await runTests(newestRelease, tree, [...files])
   expect(breaksAmong(commit, outcomes)).toEqual([])
   expect(outcomes.filter(({ state }) => state === 'passed')).not.toEqual([])

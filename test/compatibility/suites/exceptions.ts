@@ -7,8 +7,8 @@ export type Exception = {
   readonly file: string
   /** A part of each test's name. */
   readonly tests: readonly string[]
-  /** The test would wait for minutes before it fails, so it is skipped. */
-  readonly hangs?: true
+  /** For a test that would hang, or whose failure would break the tests after it. */
+  readonly isSkipped?: true
 } & (
   | { /** The wrong result that the test expects. */ readonly corrects: string }
   | { /** The input that was refused, and works now. */ readonly accepts: string }
@@ -161,7 +161,7 @@ export const exceptions: readonly Exception[] = [
     file: 'rabbit-bridge.test.ts',
     tests: ['goes through an exchange, and waits', 'is closed although RabbitMQ hangs'],
     internal: 'The store keys of a queue.',
-    hangs: true,
+    isSkipped: true,
   },
   {
     releases: ['d5745e6', '9de544b'],
@@ -198,6 +198,19 @@ export const exceptions: readonly Exception[] = [
     file: 'linearizability.test.ts',
     tests: ['model mutex', 'model transactions'],
     internal: 'Needs a reference object for every built-in model, including newer ones.',
+  },
+  {
+    releases: ['9de544b'],
+    file: 's3-endpoint.test.ts',
+    tests: ['takes keys and metadata up to their limits'],
+    accepts: 'Any key of up to 1,024 bytes.',
+  },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 's3-endpoint.test.ts',
+    tests: ['aborts unfinished uploads when they are old'],
+    internal: 'A private symbol of the file service.',
+    isSkipped: true,
   },
 ]
 

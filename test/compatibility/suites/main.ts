@@ -50,7 +50,7 @@ for (const release of releaseHistory) {
   if (options.list) for (const file of files) print(`${commit} ${file}`)
   else if (files.length > 0) {
     print(`${commit}: running ${files.length} files, with output in ${join(folder, 'vitest.log')}`)
-    tree.link()
+    await tree.link()
     report(commit, await runTests(release, tree, files))
   }
 }

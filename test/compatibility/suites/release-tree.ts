@@ -1,7 +1,8 @@
-import { execFileSync } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
 import { globSync } from 'tinyglobby'
 import { packageFolder } from '../../processes/support/package-folder.ts'
 import { importPathsOf } from '../release.ts'
@@ -75,11 +76,13 @@ export class ReleaseTree {
   }
 
   /** Points every import of a public export, and the `althing` command, at the current build. */
-  link(): void {
+  async link(): Promise<void> {
     for (const file of this.files(['{apps,bench,docs,src,test}/**/*.ts'])) this.#linkImports(file)
     // Tests start their fixtures from `dist`.
     const compiler = join(packageFolder, 'node_modules/typescript/bin/tsc')
-    execFileSync(process.execPath, [compiler, '-p', 'tsconfig.build.json', '--noCheck'], { cwd: this.folder })
+    await promisify(execFile)(process.execPath, [compiler, '-p', 'tsconfig.build.json', '--noCheck'], {
+      cwd: this.folder,
+    })
     const current = importPathsOf(packageFolder)
     for (const [entry, path] of this.#entries) {
       const target = current[path]?.replace('.d.ts', '.js')

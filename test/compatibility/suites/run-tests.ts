@@ -16,8 +16,8 @@ export async function runTests(
   tree: ReleaseTree,
   files: readonly string[],
 ): Promise<Outcome[]> {
-  const skipped = exceptions.flatMap(({ releases, hangs, tests }) =>
-    hangs && releases.includes(commit) ? tests : [],
+  const skipped = exceptions.flatMap(({ releases, isSkipped, tests }) =>
+    isSkipped && releases.includes(commit) ? tests : [],
   )
   tree.write('selection.json', JSON.stringify({ files, skipped }))
   tree.write('vitest.config.ts', `export { default } from ${JSON.stringify(config)}`)
