@@ -184,7 +184,9 @@ export class Bully implements ElectionMachine<BullyMessage> {
       if (this.#phase === 'normal') this.#elect()
       return
     }
-    if (isOld || (this.#phase === 'halted' && from < this.#haltedBy)) return
+    // A node that is no candidate starts no election, so it must accept a leader that never saw its term.
+    const takesAny = !this.#isEligible && standing.leader === 0
+    if ((isOld && !takesAny) || (this.#phase === 'halted' && from < this.#haltedBy)) return
     this.#heartbeatMs = Number.POSITIVE_INFINITY
     standing.set('follower', from, term)
     this.#expectLeader()

@@ -198,7 +198,9 @@ export class RingElection implements ElectionMachine<RingMessage> {
     this.#pass(token)
     const isOld =
       token.term < standing.term || (token.term === standing.term && token.about < standing.leader)
-    if (isOld || token.about < this.#best) return
+    // A node that is no candidate starts no election, so it must accept a leader that never saw its term.
+    const takesAny = !this.#isEligible && standing.leader === 0
+    if ((isOld && !takesAny) || token.about < this.#best) return
     this.#best = 0
     this.#heartbeatMs = Number.POSITIVE_INFINITY
     standing.set('follower', token.about, token.term)

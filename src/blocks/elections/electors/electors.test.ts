@@ -127,6 +127,25 @@ test.each([
   expect([wasLost, two.leader?.node]).toEqual([true, campaignsAgain ? '1' : undefined])
 })
 
+test.each(['bully', 'ring'] as const)(
+  '%s: a former leader finds a leader of a lower term',
+  async (algorithm) => {
+    const bed = new Bed(algorithm, { stands: [1] })
+    const { simulation, electors } = bed
+    await simulation.runUntil(() => bed.hasAgreed([1, 2, 3]), { limitMs: 30_000 })
+    simulation.network.isolate('n3')
+    void electors
+      .get(3)
+      ?.campaign()
+      .then((term) => term.resign())
+    await simulation.runUntil(simulation.nowMs + 20_000)
+    simulation.network.breakConnections('n3')
+    simulation.network.heal()
+    await simulation.runUntil(simulation.nowMs + 20_000)
+    expect(bed.hasAgreed([1, 2, 3])).toBe(true)
+  },
+)
+
 describe.each(['bully', 'ring', 'raft', 'lock'] as const)('an election by %s', (algorithm) => {
   test('has one leader, whom all see; when it dies another leads, in another term', async () => {
     const bed = new Bed(algorithm)
