@@ -212,6 +212,12 @@ export const exceptions: readonly Exception[] = [
     internal: 'A private symbol of the file service.',
     isSkipped: true,
   },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'program-logs.test.ts',
+    tests: ['lines are found by the trace'],
+    internal: 'Starts a trace through a private function.',
+  },
 ]
 
 export function exceptionFor(commit: string, outcome: Outcome): Exception | undefined {
