@@ -3,7 +3,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Member } from '../../cluster/transport/peer-transport.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
-import { ownPlace, type Place } from './own-place.ts'
+import { ownPlace, type Place, refuseParentFolder } from './own-place.ts'
 import { keysForm, keysFrom, protocolForm } from './protocol-arguments.ts'
 import { nodeForm, runNodeServer } from './run-node.ts'
 
@@ -35,7 +35,7 @@ export function registerNodeCommand(program: Command): void {
   })
 }
 
-async function placeFrom(given: Typed<typeof placeForm> & { readonly data: string }): Promise<Place> {
+export async function placeFrom(given: Typed<typeof placeForm> & { readonly data: string }): Promise<Place> {
   const { id, advertise, joinFile, cluster, protocol, data } = given
   const members = given.members === undefined ? [] : parseMembers(given.members)
   if (advertise !== undefined) {
@@ -45,7 +45,9 @@ async function placeFrom(given: Typed<typeof placeForm> & { readonly data: strin
   if (id === undefined) throw invalidArgument('--id', id, "this node's number, unless you give --advertise")
   if (joinFile !== undefined)
     throw invalidArgument('--join-file', joinFile, 'given with --advertise, not --id')
-  return { id: wholeNumber('--id', id), clusterId: cluster, members, protocol }
+  const number = wholeNumber('--id', id)
+  await refuseParentFolder(data, number)
+  return { id: number, clusterId: cluster, members, protocol }
 }
 
 /** `1=host:port,2=host:port` */

@@ -6,7 +6,7 @@ import { encodeJoinToken } from '../../cluster/members/join-token.ts'
 import { storeDirectory } from '../../engines/open/data-folder.ts'
 import { writeIdentity } from '../../cluster/wal/identity.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
-import { parseMembers } from './node-command.ts'
+import { parseMembers, placeFrom } from './node-command.ts'
 import { ownPlace, type Place } from './own-place.ts'
 
 const members = parseMembers('1=a:7400,2=b:7400,3=c:7400')
@@ -28,9 +28,9 @@ const invite = (id: number): void =>
     `${encodeJoinToken({ clusterId: 'shop-2', id, secret: 'f'.repeat(32), members })}\n`,
   )
 
-async function keep(clusterId: string, nodeId: number): Promise<void> {
-  mkdirSync(join(data, storeDirectory))
-  await writeIdentity(createNodeWorld({ dataFolder: data }).disk, storeDirectory, { clusterId, nodeId })
+async function keep(clusterId: string, nodeId: number, dataFolder = data): Promise<void> {
+  mkdirSync(join(dataFolder, storeDirectory), { recursive: true })
+  await writeIdentity(createNodeWorld({ dataFolder }).disk, storeDirectory, { clusterId, nodeId })
 }
 
 test('an empty folder founds the cluster, but only at the address of a founder', async () => {
@@ -62,3 +62,17 @@ test('a damaged or unreadable token never founds a cluster', async () => {
   joinFile = data
   await expect(placeOf('c:7400')).rejects.toThrow(/--join-file/)
 })
+
+test.each([{ id: '2' }, { advertise: 'b:7400' }])(
+  'the parent of a restored folder founds no cluster: %o',
+  async (flags) => {
+    const start = (folder: string): Promise<Place> =>
+      placeFrom({ ...flags, members: '1=a:7400,2=b:7400', cluster: 'shop-2', protocol: 'raft', data: folder })
+    const restored = join(data, 'node-2')
+    await keep('shop-2', 2, restored)
+    await expect(start(data)).rejects.toThrow(`--data ${restored} --cluster shop-2`)
+    expect(await start(restored)).toMatchObject({ id: 2 })
+    await keep('shop-2', 2)
+    expect(await start(data)).toMatchObject({ id: 2 })
+  },
+)

@@ -4,6 +4,7 @@ import { parseAddress } from '../../core/contracts/address.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { decodeJoinToken, type JoinToken } from '../../cluster/members/join-token.ts'
 import { storeDirectory } from '../../engines/open/data-folder.ts'
+import { readNote } from '../../server/cluster-note.ts'
 import type { NodeServerOptions } from '../../server/node-server.ts'
 import { quietWorld } from '../../engines/open/open-engine.ts'
 import type { Member } from '../../cluster/transport/peer-transport.ts'
@@ -33,11 +34,30 @@ export async function ownPlace(options: PlaceOptions): Promise<Place> {
   const token = tokenIn(options.joinFile)
   if (token !== undefined && (kept === undefined || isSameMember(kept, token)))
     return invitedPlace(token, advertise)
-  if (kept === undefined)
-    return { id: memberAt(members, advertise).id, clusterId: options.cluster, members, protocol }
+  if (kept === undefined) {
+    const { id } = memberAt(members, advertise)
+    await refuseParentFolder(options.data, id)
+    return { id, clusterId: options.cluster, members, protocol }
+  }
   const self = { id: kept.nodeId, address: advertise }
   const others = members.filter(({ id, address }) => id !== self.id && address !== advertise)
   return { id: self.id, clusterId: kept.clusterId, members: [...others, self], protocol }
+}
+
+/**
+ * `restore --data X` writes `X/node-ID`. Nodes started on `X` would found an empty cluster without access control.
+ * Throws `invalid-argument`, unless a node or a local cluster has already used `X`.
+ */
+export async function refuseParentFolder(data: string, id: number): Promise<void> {
+  if (existsSync(join(data, storeDirectory))) return
+  const folder = join(data, `node-${id}`)
+  const kept = await identityIn(folder)
+  if (kept === undefined || readNote(data) !== undefined) return
+  throw invalidArgument(
+    '--data',
+    data,
+    `the node's own folder, not its parent: use --data ${folder} --cluster ${kept.clusterId}, or another folder to start empty`,
+  )
 }
 
 export function invitedPlace(token: JoinToken, address: string): Place {
