@@ -53,6 +53,8 @@ export interface Store {
   readonly hasRole?: boolean
   /** Names or IP addresses of the servers that this client dials. Blocks that open a port listen on the local address that leads there. */
   readonly serverHosts?: readonly string[] | undefined
+  /** Present if the store stops working when the application ends a pool or connection that it passed in. */
+  readonly borrowed?: BorrowedConnection | undefined
   /** Present if the engine can renew leases from a worker thread, unaffected by a blocked event loop. */
   readonly renewal?: RenewalSource
   /** Present if the engine can broadcast messages without storing them. */
@@ -455,4 +457,11 @@ export const storeLimits: StoreLimits = {
 /** Returns an engine's limits. */
 export function limitsOf(capabilities: StoreCapabilities): StoreLimits {
   return capabilities.limits ?? storeLimits
+}
+
+/** An application's pool or connection that a store uses. */
+export interface BorrowedConnection {
+  readonly connection: object
+  /** The names of the asynchronous methods that end it. */
+  readonly closers: readonly string[]
 }

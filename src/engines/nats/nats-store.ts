@@ -44,6 +44,7 @@ export interface LogStoreOptions extends Omit<StoreCopyOptions, 'world' | 'log'>
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
   readonly serverHosts?: readonly string[] | undefined
+  readonly borrowed?: Store['borrowed']
   /** The broadcast channel, which is closed with the store. */
   readonly broadcast?: Broadcast & { close(): void }
   readonly openLog?: () => Promise<Log>
@@ -72,6 +73,7 @@ export class NatsStore extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
   readonly serverHosts?: readonly string[] | undefined
+  readonly borrowed?: Store['borrowed']
   readonly broadcast?: Broadcast & { close(): void }
   readonly openLog?: () => Promise<Log>
   /** The in-process replica that holds the store's data. */
@@ -87,6 +89,7 @@ export class NatsStore extends CommandStore implements Store {
     this.capabilities = capabilities
     if (renewal !== undefined) this.renewal = renewal
     this.serverHosts = options.serverHosts
+    this.borrowed = options.borrowed
     if (broadcast !== undefined) this.broadcast = broadcast
     if (openLog !== undefined) this.openLog = openLog
     this.#world = world

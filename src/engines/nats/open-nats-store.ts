@@ -28,6 +28,7 @@ export async function connectNats(
     timeoutMs,
     capabilities,
     serverHosts: hostsOf([connection.getServer()]),
+    borrowed: ownsConnection ? undefined : { connection, closers: ['close', 'drain'] },
     broadcast: new NatsBroadcast({ world, connection, subject, capabilities, timeoutMs }),
     async openLog() {
       if (natsLog === undefined) return noAdapter('topics')

@@ -45,6 +45,7 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> {
   readonly epoch?: string
   readonly renewal?: RenewalSource
   readonly serverHosts?: readonly string[] | undefined
+  readonly borrowed?: Store['borrowed']
   readonly openLog?: () => Promise<Log>
   readonly openJobs?: () => Promise<JobStore>
 }
@@ -59,6 +60,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
   readonly serverHosts?: readonly string[] | undefined
+  readonly borrowed?: Store['borrowed']
   readonly openLog?: () => Promise<Log>
   readonly openJobs?: () => Promise<JobStore>
   readonly broadcast: ServerBroadcast<Call, Answer>
@@ -80,6 +82,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.capabilities = capabilities
     if (renewal !== undefined) this.renewal = renewal
     this.serverHosts = options.serverHosts
+    this.borrowed = options.borrowed
     if (openLog !== undefined) this.openLog = openLog
     if (options.openJobs !== undefined) this.openJobs = options.openJobs
     this.#calls = calls

@@ -94,8 +94,7 @@ async function openOn(
       await connection.timeline.adopt(client)
       return { capabilities: found, host: client.host }
     })
-    const { message, advice } = asynchronousStandby
-    if (!capabilities.linearizable) world.logger.log('warn', message, { advice })
+    if (!capabilities.linearizable) warnOfStandby(world)
     const calls = new Calls(world, connection, timeoutMs)
     const commands = new PostgresCommands(calls, place, connection.timeline)
     const renewal = 'config' in source ? await postgresRenewal({ source, place, timeoutMs, usesNames }) : {}
@@ -110,6 +109,7 @@ async function openOn(
       history,
       openJobs,
       serverHosts: host === undefined || host.startsWith('/') ? [] : [host],
+      borrowed: 'pool' in source ? { connection: pool, closers: ['end'] } : undefined,
       ...renewal,
     })
     // Later, the application's transactions may hold its whole pool while they wait to add a job. The first use of a queue reports any failure.
@@ -123,6 +123,11 @@ async function openOn(
     await release()
     throw error
   }
+}
+
+function warnOfStandby({ logger }: World): void {
+  const { message, advice } = asynchronousStandby
+  logger.log('warn', message, { advice })
 }
 
 async function prepareSchema(

@@ -2,6 +2,7 @@ import { errorText } from '../../core/base/error-text.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Althing } from '../../blocks/althing.ts'
+import { deferDisconnect } from './defer-disconnect.ts'
 import type { ServerDrain } from './server-drain.ts'
 
 export interface ShutdownReport {
@@ -62,7 +63,11 @@ export class ShutdownSteps {
     timer.cancel()
     this.#over.abort()
     for (const server of servers) server.cut()
+    const { borrowed } = althing.raw
+    // The last step reports a failure of `althing.close()`.
+    const restore = borrowed && deferDisconnect(borrowed, () => althing.close().catch(() => {}))
     await this.#close(close)
+    restore?.()
     await this.#close([{ name: 'althing.close()', run: () => althing.close() }])
     return { problems: [...this.#problems] }
   }

@@ -21,7 +21,7 @@ export interface ShutdownOptions {
   readonly drain?: readonly ({ drain(): unknown } | (() => unknown))[]
   /**
    * Resources to close, such as a database pool. They close in this order, after draining and before
-   * `althing`.
+   * `althing`. If a step ends the pool or connection that the store uses, `althing` closes just before that.
    */
   readonly close?: readonly ({ close(): unknown } | (() => unknown))[]
   /** How long to keep accepting requests, so that load balancers can notice the shutdown. Default 0. */
