@@ -16,7 +16,7 @@ import type { ThreadEntry } from './world.ts'
 export interface Store {
   /** The engine's guarantees and features. */
   readonly capabilities: StoreCapabilities
-  /** Reads keys at one revision. Linearizable unless asked otherwise. */
+  /** Reads a key or range at a single revision. Reads are linearizable by default. */
   range(request: RangeRequest, options?: ReadOptions): Promise<RangeReply>
   /**
    * Atomically evaluates the conditions, and applies `then` or `else`. It is linearizable. Only a read-only
@@ -38,16 +38,22 @@ export interface Store {
     leases: readonly LeaseId[],
     options?: CallOptions,
   ): Promise<readonly (LeaseGrant | AlthingError)[]>
-  /** Ends the lease and deletes its keys in one revision. `lease-not-found` when there is none. */
+  /**
+   * Revokes a lease and deletes its keys in one revision.
+   * @throws `lease-not-found` if the lease does not exist.
+   */
   revokeLease(lease: LeaseId, options?: CallOptions): Promise<{ readonly revision: number }>
   /**
    * Lists all leases with their keys, sorted by id. A very long list is read in pages, and is not a
    * consistent snapshot.
    */
   leases(options?: ReadOptions): Promise<readonly LeaseStatus[]>
-  /** Forgets versions older than `revision` (a version that is still current at it stays). Reads below then fail with `compacted`. */
+  /**
+   * Discards the history before `revision`, keeping versions that were still current then. Reads at earlier
+   * revisions then fail with `compacted`.
+   */
   compact(revision: number, options?: CallOptions): Promise<{ readonly compactRevision: number }>
-  /** Events of a range, in order. See {@link Watch}. Returns at once. */
+  /** Watches a key or range for changes, in revision order. Returns a {@link Watch} immediately. */
   watch(request: WatchRequest): Watch
   /** True if this client may be authenticated with a role that restricts its keys. */
   readonly hasRole?: boolean
@@ -85,7 +91,7 @@ export interface Siblings<Value> {
   readonly context: string
 }
 
-/** Messages to every client of the store that listens at the moment. Each hears one at most once; one that is lost on the way is not sent again. */
+/** Sends messages to all clients of the store that are currently listening, with at-most-once delivery. */
 export interface Broadcast {
   /**
    * Sends a message to all listeners, including the sender. Rejects with `too-large` if it exceeds the
@@ -127,17 +133,17 @@ export interface StoreCapabilities {
   readonly linearizable: boolean
   /** How durably a write is stored before it is acknowledged. */
   readonly durability: 'memory' | 'disk' | 'quorum-disk'
-  /** A lease never ends before its time because a node died or the leader changed. */
+  /** True if a node failure or leader change never makes a lease expire early. */
   readonly leaseSurvivesFailover: boolean
   /** Who measures the time of leases: the engine (`server`), or the caller's clock (`client`). */
   readonly timeAuthority: 'server' | 'client'
   /** How late a lease may expire while the engine is available, in milliseconds. */
   readonly leaseExpiryResolutionMs: number
-  /** Create and mod revisions only grow, over restarts too, and so serve as fencing tokens. */
+  /** True if revisions always increase, even across restarts, and can therefore serve as fencing tokens. */
   readonly fencing: boolean
-  /** Watches lose nothing, and resume from any revision not yet compacted. */
+  /** True if watches miss no events and can resume from any revision that has not been compacted. */
   readonly watchResume: boolean
-  /** A retry of the same call is applied once. */
+  /** True if a call that the client retries internally is applied only once. */
   readonly exactlyOnce: boolean
   /**
    * True if the keys are spread over shards. Revisions then order only operations that share a key or a
@@ -182,7 +188,10 @@ export interface Fence {
 
 /** Options for a write. */
 export interface WriteOptions extends CallOptions {
-  /** The store refuses the write (`stale-token`, nothing changed) once this lock, leadership, run or job has ended. Of several, all must hold. */
+  /**
+   * Rejects the write with `stale-token`, changing nothing, if this lock, leadership, cron run or job is no
+   * longer held. If you pass several fences, all must be valid.
+   */
   readonly fence?: Fence | readonly Fence[]
 }
 
@@ -204,8 +213,11 @@ export type Consistency = (typeof consistencies)[number]
 export interface StoreSession {
   /** Returns a counter's value, or 0 if it is unknown. */
   get(name: string): number
+  /** Raises the named position to `value`, unless it is already higher. */
   raise(name: string, value: number): void
+  /** Removes the named position from the session. */
   forget(name: string): void
+  /** Lists the names of the positions that the session tracks. */
   names(): Iterable<string>
 }
 
@@ -218,7 +230,10 @@ export interface ReplicaOptions extends CallOptions {
   readonly session?: StoreSession
   /** With `quorum` replication: the call goes to `n` copies, and waits for `r` (a read) or `w` (a write) of them. */
   readonly quorum?: { readonly n?: number; readonly r?: number; readonly w?: number }
-  /** With `keep-siblings`: the `context` of the {@link Siblings} that this write replaces. Others stay beside it. */
+  /**
+   * With `keep-siblings`, the `context` of the {@link Siblings} that this write replaces. Other concurrent
+   * versions are kept.
+   */
   readonly replaces?: string
 }
 
@@ -229,14 +244,17 @@ export interface ReadOptions extends ReplicaOptions {
    * strongest that the store supports.
    */
   readonly consistency?: Consistency
-  /** With `eventual`: the answer holds every write that was acknowledged more than this long before the call. Default: no bound. */
+  /**
+   * The maximum staleness of an `eventual` read, in milliseconds. The result includes every write
+   * acknowledged longer ago than this. Default: no limit.
+   */
   readonly maxStalenessMs?: number
 }
 
 export interface TxnOptions extends ReadOptions, WriteOptions {
   /**
-   * For a transaction that only reads, without `consistency`: any state at this revision or later will do. A cluster then needs no
-   * round of consensus. Other engines read linearizably.
+   * Lets a read-only transaction without `consistency` read any state at or after this revision, which saves
+   * a cluster a consensus round. Other engines read linearizably.
    */
   readonly minRevision?: number | undefined
 }
@@ -265,9 +283,9 @@ export interface RangeRequest extends KeyRange {
   readonly limit?: number
   /** The sort order of the keys. Default `'ascending'`. */
   readonly order?: 'ascending' | 'descending'
-  /** Values are left out (empty). */
+  /** Returns keys with empty values. Default false. */
   readonly keysOnly?: boolean
-  /** Only `count` is filled. */
+  /** Returns only the number of keys, in `count`. Default false. */
   readonly countOnly?: boolean
   /** Reads at this revision, or fails with `compacted` or `future-revision`. Default: the latest. */
   readonly revision?: number
@@ -326,8 +344,8 @@ export type Operation =
   | ({ readonly op: 'delete'; readonly previous?: boolean } & KeyRange)
 
 /**
- * A key may be written at most once in each branch (`invalid-argument`): so a transaction is a set of changes. Reads in a branch see the changes of
- * the operations before them.
+ * An atomic transaction. Each branch may write a key only once, or the call fails with `invalid-argument`.
+ * Reads see the earlier writes in their branch.
  */
 export interface TxnRequest {
   /** The conditions, which must all hold for `then` to run. */
@@ -380,7 +398,10 @@ export interface WatchRequest extends KeyRange {
   readonly fromRevision?: number
   /** Includes the previous value with each change. Default false. */
   readonly previous?: boolean
-  /** Report the newest revision too when nothing happens (`kind: 'progress'`), about every `progressMs`. Default: never. */
+  /**
+   * Makes an idle watch report the latest revision (`kind: 'progress'`) at about this interval, in
+   * milliseconds. Default: never.
+   */
   readonly progressMs?: number
   /** Ends the watch. */
   readonly signal?: AbortSignal
@@ -398,14 +419,14 @@ export type WatchEvent =
 export type WatchBatch =
   /** All events of one or more whole revisions, in revision order. Each event is delivered once. */
   | { readonly kind: 'events'; readonly revision: number; readonly events: readonly WatchEvent[] }
-  /** Set at `revision`: every event after it will be reported. Once, first. */
+  /** Sent once, first: the watch is established, and will report every event after `revision`. */
   | { readonly kind: 'created'; readonly revision: number }
   /** All events up to `revision` have been reported. */
   | { readonly kind: 'progress'; readonly revision: number }
   /**
-   * The events from `fromRevision` on were compacted away before they could be reported. `kvs` is the whole range at `revision`: what is not
-   * in it is gone. The watch goes on after `revision`. `reason` says why where the engine knows: `slow`, the consumer did not read in time what it was sent;
-   * `compacted`, the watch was set, or came back, at a revision that was gone already.
+   * Events from `fromRevision` onwards were compacted before delivery. Replace your state with `kvs`, the
+   * whole range at `revision`; the watch continues from there. If known, `reason` is `slow` (the consumer
+   * fell behind) or `compacted` (the watch started or resumed at a compacted revision).
    */
   | {
       readonly kind: 'resync'

@@ -15,7 +15,7 @@ export interface ShutdownOptions {
    * automatically.
    */
   readonly althing: Althing
-  /** Servers of `node:http`, `node:https` or `node:http2`. Default: none, as in a worker. */
+  /** The `node:http`, `node:https` or `node:http2` servers to drain on shutdown. Default: none. */
   readonly servers?: readonly HttpServer[]
   /** Your own background work to drain. It is drained after the requests, together with the jobs. */
   readonly drain?: readonly ({ drain(): unknown } | (() => unknown))[]
