@@ -41,12 +41,16 @@ import type { Abandon } from './log-writer.ts'
 import type { SharedLog } from './shared-log.ts'
 
 export interface LogStoreOptions extends Omit<StoreCopyOptions, 'world' | 'log'> {
+  /** The guarantees that the store provides. */
   readonly capabilities: StoreCapabilities
+  /** Lets a worker thread renew this store's leases. */
   readonly renewal?: RenewalSource
+  /** The hosts of the store's servers, if known. */
   readonly serverHosts?: readonly string[] | undefined
   readonly borrowed?: Store['borrowed']
   /** The broadcast channel, which is closed with the store. */
   readonly broadcast?: Broadcast & { close(): void }
+  /** Opens the log that stores topics. */
   readonly openLog?: () => Promise<Log>
   /** The timeout for calls that do not set their own, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number
@@ -56,25 +60,23 @@ export interface LogStoreOptions extends Omit<StoreCopyOptions, 'world' | 'log'>
 const farewellMs = 250
 
 /**
- * {@link Store} in NATS JetStream. One stream is the log: it holds commands in one order for all. Each process applies them to its own copy of the store, and so all copies are the same.
+ * A {@link Store} on NATS JetStream. The stream `ALTHING_name` is an ordered log of commands, which each
+ * process applies to its own replica. Snapshots in `ALTHING_name_SNAPSHOTS` allow the log to be truncated.
  *
- *     stream ALTHING_name              command | command | renewals | command ...
- *                                         ^                            |
- *     process                         LogWriter                    LogReader
- *                                         ^                            v
- *       txn, renewal ---------------------'              StoreCopy: keys, leases, history
- *       range: waits until the copy has come to the end, then reads it --^  '--> replies, watches
- *
- *     stream ALTHING_name_SNAPSHOTS    copies as they were, so that the log can be cut
- *
- * A change resolves when the process's own copy has applied it. A linearizable read first sends a message without content and waits until that comes back. A serializable one reads the copy at once.
+ * A write resolves once the local replica has applied it. A linearizable read first appends an empty message,
+ * and waits to receive it. A serializable read uses the replica immediately.
  */
 export class NatsStore extends CommandStore implements Store {
+  /** The guarantees that the store provides. */
   readonly capabilities: StoreCapabilities
+  /** Lets a worker thread renew this store's leases. */
   readonly renewal?: RenewalSource
+  /** The hosts of the store's servers, if known. */
   readonly serverHosts?: readonly string[] | undefined
   readonly borrowed?: Store['borrowed']
+  /** The channel for broadcasts to the store's clients. */
   readonly broadcast?: Broadcast & { close(): void }
+  /** Opens the log that stores topics. */
   readonly openLog?: () => Promise<Log>
   /** The in-process replica that holds the store's data. */
   readonly copy: StoreCopy
@@ -115,16 +117,19 @@ export class NatsStore extends CommandStore implements Store {
     }
   }
 
+  /** Reads a key or a range of keys. See {@link Store.range}. */
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
     validateRange(request)
     const reply = await this.#read(options, () => this.copy.model.range(request))
     return { ...reply, kvs: reply.kvs.map(ownKeyValue) }
   }
 
+  /** Runs an atomic transaction: `then` if all its conditions hold, and `else` otherwise. */
   override async txn(request: TxnRequest, options: ReadOptions = {}): Promise<TxnReply> {
     return ownTxnReply(await super.txn(request, options))
   }
 
+  /** Renews a lease for its full TTL. */
   async keepLeaseAlive(lease: LeaseId, options: CallOptions = {}): Promise<LeaseGrant> {
     validateLease(lease)
     const [result] = await this.keepLeasesAlive([lease], options)
@@ -132,6 +137,7 @@ export class NatsStore extends CommandStore implements Store {
     return result as LeaseGrant
   }
 
+  /** Renews several leases. Returns a grant or an error for each, in the same order. */
   async keepLeasesAlive(
     leases: readonly LeaseId[],
     options: CallOptions = {},
@@ -143,6 +149,7 @@ export class NatsStore extends CommandStore implements Store {
     return await this.#call(options, (done) => this.copy.renew(asked, done))
   }
 
+  /** Lists the active leases. */
   async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
     return await allLeases((request) =>
       this.#read(options, () => {
@@ -152,6 +159,7 @@ export class NatsStore extends CommandStore implements Store {
     )
   }
 
+  /** Watches a key or a range of keys for changes. */
   watch(request: WatchRequest): Watch {
     let watcher: Watcher | undefined
     let abandon: Abandon | undefined
@@ -190,6 +198,7 @@ export class NatsStore extends CommandStore implements Store {
     return stream
   }
 
+  /** Closes the store, and ends its watches. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
