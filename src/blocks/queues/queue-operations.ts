@@ -190,7 +190,7 @@ export const operations = {
     show: (_, { name }) => textLines([`${name} is resumed`]),
   }),
   replay: change({
-    summary: 'retry jobs from the dead-letter queue, with all their attempts',
+    summary: 'retry jobs from the dead-letter queue, with their attempts reset',
     input: {
       ...selection,
       data: z.string().optional().describe('new data as JSON, for the job of that id'),

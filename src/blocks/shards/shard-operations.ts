@@ -95,7 +95,7 @@ export const operations = {
       boundary: z
         .array(text(4_096))
         .optional()
-        .describe('for range partitioning, the first key of each shard after the first'),
+        .describe('for range partitioning, the keys at which the shards are split'),
       replication: oneOf(replications, 'replication mode'),
       replicas: copies('number of replicas of each shard'),
       minInSync: copies('for primary-backup and chain, the minimum in-sync replicas for a write'),

@@ -87,7 +87,7 @@ const history = z
 
 const filter = {
   name: which.name.optional(),
-  olderThan: durationField.optional().describe("the time since the saga started, such as '2h'"),
+  olderThan: durationField.optional().describe("the minimum age of a saga, such as '2h'"),
   newerThan: durationField.optional(),
   cursor: text(8_192).optional().describe('the cursor of the previous page'),
 }

@@ -73,7 +73,7 @@ function described(capabilities: StoreCapabilities): Finding[] {
       ? warning(
           'store',
           'acknowledged writes are in memory only',
-          'use a set-up that writes to disks, unless you can lose this data',
+          'use a set-up that writes to disks, unless you can afford to lose this data',
         )
       : ok(
           'store',
