@@ -449,6 +449,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
       expect(migration).toBeDefined()
       const connection = await world.network.connect('app:7400', none('ConnectOptions'))
       connection.close()
+      await (await world.network.listen('app:7401', () => {}, none('ListenOptions'))).close()
       await world.probes.tcp('app:7400', { timeoutMs: 1_000, ...none('ProbeOptions') })
       await to.close()
     })

@@ -71,7 +71,7 @@ test('a grant reaches no other name or block, and readers cannot write', () =>
     await counters.add('a/')
     await locks.acquire('jobs/7')
     await config.open('shop').ready
-    await discovery.watch('api')
+    await discovery.watch('api').ready
     await sleep(world, 30_000)
     expect(await denials()).toEqual([])
     for (const call of [

@@ -114,8 +114,10 @@ describe('the store in the simulator', () => {
   test.each(['paxos', 'zab', 'pbft'] as const)('keeps it in a cluster on %s', async (clusterProtocol) => {
     const shape = { snapshotEntries: 20, keepEntries: 0, backupMsMean: 3_000 }
     const [nodes] = clusterSizes(clusterProtocol)
+    // Few seeds of PBFT install a snapshot.
+    const seeds = clusterProtocol === 'pbft' ? 4 : effort(2, 3)
     const summary = (
-      await sweep(1, effort(2, 3), faultClasses, { clusterProtocol, nodes, seconds: 8, shape })
+      await sweep(1, seeds, faultClasses, { clusterProtocol, nodes, seconds: 8, shape })
     ).summary()
     expect(problems(summary)).toEqual([])
     for (const name of ['restarts', 'snapshotsInstalled', 'restores'])

@@ -60,8 +60,11 @@ export const peerProbes = {
     await compute.work({ tasks: { [self]: echo }, cpu: 4 })
     return async (round) => {
       const result = await compute.mapReduce(peer, { input: [round] })
-      const pairs = await result.toArray().finally(() => result.close())
-      passed(Object.fromEntries(pairs)[peer])
+      try {
+        passed(Object.fromEntries(await result.toArray())[peer])
+      } finally {
+        await result.close()
+      }
     }
   },
 
