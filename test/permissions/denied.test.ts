@@ -148,3 +148,37 @@ test('schedules, workers and actor hosts resume when their permissions return', 
     expect(await other.compute.result('1')).toBe(1)
     expect(await (await other.queues.open('a').add(1)).result()).toBe('sent')
   }))
+
+test('service watches, configurations and shared breakers resume when their permissions return', () =>
+  withGuardedNode(async ({ world, token, rootToken, allow, logged }) => {
+    await using other = await open(url, { world, token: rootToken })
+    await using third = await open(url, { world, token: rootToken })
+    await allow(noKeys)
+    await using althing = await open(url, { world, token })
+    for (const { ready } of [althing.discovery.watch('b'), althing.config.open('b')])
+      await expect(ready).rejects.toMatchObject({ code: 'permission-denied' })
+    await allow(all)
+    const watch = althing.discovery.watch('a')
+    const config = althing.config.open('a')
+    const policyOf = ({ resilience }: Althing) =>
+      resilience.policy('a', { breaker: { failures: 2, openFor: '20s', shared: true } })
+    const policy = policyOf(althing)
+    await sleep(world, 1_000)
+    await allow(noKeys)
+    await sleep(world, 2_000)
+    expect([watch.current.stale, config.stale]).toEqual([true, true])
+    expect(logged).toContainEqual(expect.stringMatching(/could not watch.*permission-denied/))
+    await allow(all)
+    await sleep(world, 6_000)
+    expect([watch.current.stale, config.stale]).toEqual([false, false])
+    await other.discovery.register({ service: 'a', address: '127.0.0.1:1' })
+    await other.config.set('a', { pool: 1 }, { author: 'ada' })
+    for (const each of [other, third].map(policyOf)) {
+      await each.run(nothing)
+      for (let i = 0; i < 5; i++) await each.run(() => Promise.reject(new Error('down'))).catch(nothing)
+    }
+    await sleep(world, 2_000)
+    expect(watch.current.instances).toHaveLength(1)
+    expect(config.current?.values).toEqual({ pool: 1 })
+    expect(policy.view.state).toBe('open')
+  }))

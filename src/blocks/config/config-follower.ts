@@ -179,6 +179,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       range: { key, end: `${key}\u0000` },
       signal: this.#closing.signal,
       progressMs: Math.ceil(staleAfterMs / 3),
+      survivesDenial: true,
+      onDenied: () => this.#silence.denied(scope),
       onHeard: () => this.#silence.heard(scope),
       onState: ({ revision, kvs }) => this.#take(scope, kvs.get(key), revision),
       onLastKnown: ({ revision, kvs }) => {

@@ -8,6 +8,7 @@ export class Silence {
   readonly #limitMs: number
   readonly #onChange: (isSilent: boolean) => void
   readonly #heardMs = new Map<Scope, number>()
+  readonly #denied = new Set<Scope>()
   #timer: Timer | undefined
   #isSilent = true
   #isStopped = false
@@ -31,9 +32,16 @@ export class Silence {
   heard(scope: Scope): void {
     if (this.#isStopped) return
     this.#heardMs.set(scope, this.#world.clock.monotonicMs())
-    if (this.lengthMs() > this.#limitMs) return
+    this.#denied.delete(scope)
+    if (this.#denied.size > 0 || this.lengthMs() > this.#limitMs) return
     this.#timer ??= this.#world.timers.after(this.#limitMs, () => this.#look())
     this.#become(false)
+  }
+
+  /** Silent from now until this scope is heard again. */
+  denied(scope: Scope): void {
+    this.#denied.add(scope)
+    this.#become(true)
   }
 
   stop(): void {

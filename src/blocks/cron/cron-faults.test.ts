@@ -1,4 +1,4 @@
-import { expect } from 'vitest'
+import { expect, test } from 'vitest'
 import { epochMs } from '../../testing/world/simulated-clock.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import {
@@ -10,7 +10,13 @@ import {
   type ProcessFault,
   stopped,
 } from '../../core/block/fault-game.test-support.ts'
-import { type App, sleep, TestBed, testInSimulator } from '../../core/block/test-bed.test-support.ts'
+import {
+  type App,
+  simulate,
+  sleep,
+  TestBed,
+  testInSimulator,
+} from '../../core/block/test-bed.test-support.ts'
 import { CronService } from './cron.ts'
 import type { CronDelivery, CronRun } from './cron-types.ts'
 
@@ -140,3 +146,77 @@ testInSimulator(
 testInSimulator(why, 'at most once: under the same faults no occurrence is run twice at all', async () => {
   await check(2, 'at-most-once')
 })
+
+/** A daily schedule that is next due in so many seconds. */
+function dueIn({ world }: App, seconds: number): string {
+  const at = new Date(world.clock.wallMs() + seconds * 1_000)
+  return `${at.getUTCSeconds()} ${at.getUTCMinutes()} ${at.getUTCHours()} * * *`
+}
+
+function withClockOff(app: App, offsetMs: number): CronService {
+  const own = app.world.clock
+  const clock = { monotonicMs: () => own.monotonicMs(), wallMs: () => own.wallMs() + offsetMs }
+  return new CronService({ ...app, world: { ...app.world, clock } })
+}
+
+test.for(['resume', 'slow resume', 'remove', 'new'])('a new instance runs no past occurrence: %s', (step) =>
+  simulate(async (app) => {
+    let runs = 0
+    const options = { name: 'a', schedule: dueIn(app, 5), run: () => void runs++ }
+    await using first = new CronService(app)
+    await first.schedule(options)
+    await sleep(app.world, 14_000)
+    await using second = withClockOff(app, step === 'slow resume' ? -12_000 : 0)
+    if (step === 'remove') await second.remove('a')
+    await second.schedule({ ...options, name: step === 'new' ? 'b' : 'a' })
+    if (step.endsWith('resume')) await second.pause('a').then(() => second.resume('a'))
+    await sleep(app.world, 40_000)
+    expect(runs).toBe(1)
+  }),
+)
+
+test.for([0, 3_000])('a new instance whose clock is %i ms ahead runs on time', (offsetMs) =>
+  simulate(async (app) => {
+    await using first = new CronService(app)
+    await first.schedule({ name: 'a', every: '1h', run: () => {} })
+    await sleep(app.world, 14_000)
+    await using second = withClockOff(app, offsetMs)
+    const lateMs: number[] = []
+    const run = ({ scheduledMs }: CronRun) => void lateMs.push(app.world.clock.wallMs() - scheduledMs)
+    await second.schedule({ name: 'b', schedule: dueIn(app, 5), run })
+    await sleep(app.world, 30_000)
+    expect(lateMs.map((ms) => Math.floor(ms / 500))).toEqual([0])
+  }),
+)
+
+test('resume resets a schedule that a wrong clock moved far ahead', () =>
+  simulate(async (app) => {
+    let runs = 0
+    const options = { name: 'a', every: everyMs, run: () => void runs++ }
+    const wrong = withClockOff(app, hourMs)
+    await wrong.schedule(options)
+    await wrong.close()
+    await using cron = new CronService(app)
+    await cron.schedule(options)
+    await cron.resume('a')
+    await sleep(app.world, 10_000)
+    expect(runs).toBeGreaterThan(3)
+  }))
+
+test('removing a schedule warns on the other instances only', () =>
+  simulate(async (app) => {
+    const logged: string[] = []
+    const instance = (name: string) => {
+      const log = (level: string, message: string) => void logged.push(`${level} ${name} ${message}`)
+      return new CronService({ ...app, world: { ...app.world, logger: { log } } })
+    }
+    await using first = instance('first')
+    await using second = instance('second')
+    for (const cron of [first, second]) await cron.schedule({ name: 'a', every: '1h', run: () => {} })
+    await sleep(app.world, 1_000)
+    await first.remove('a')
+    await sleep(app.world, 10_000)
+    expect(logged.filter((line) => line.startsWith('warn'))).toEqual([
+      expect.stringMatching(/^warn second a schedule was removed.*cron.schedule/),
+    ])
+  }))

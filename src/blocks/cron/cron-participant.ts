@@ -47,6 +47,9 @@ const rankDelayMs = 25
 const rankMax = 10
 /** Interrupted runs that one transaction records, so that it stays small. */
 const interruptsMax = 20
+const removedWarning =
+  'a schedule was removed, and this instance will not run it until it calls cron.schedule() again; ' +
+  'to change a schedule, register the new options without removing it'
 
 /**
  * One instance's part in one schedule: looks at the state whenever it changes and whenever an occurrence is due, and writes what follows from it, in
@@ -59,6 +62,7 @@ export class CronParticipant {
   readonly #runner: CronRunner
   #changed: Deferred<void> = createDeferred()
   #isInstalled = false
+  #isRemovedHere = false
   /** The state on which this instance has acted: nothing is to be done before it changes. */
   #actedOn = 0
   #lookedAt: number | undefined
@@ -112,6 +116,14 @@ export class CronParticipant {
   async close(): Promise<void> {
     this.#runner.tellToStop(refusal('closed', 'the cron service was closed'))
     await this.stop('the cron service was closed')
+  }
+
+  /** This instance is removing the schedule itself, and needs no warning. */
+  expectRemoval(removal: Promise<unknown>): void {
+    this.#isRemovedHere = true
+    removal.catch(() => {
+      this.#isRemovedHere = false
+    })
   }
 
   /** Fails a `schedule()` call that still waits. An installed schedule goes on. */
@@ -180,8 +192,10 @@ export class CronParticipant {
       const { kvs } = await store.range({ key, keysOnly: true }, { signal: this.#stopping.signal })
       if (kvs[0] === undefined || kvs[0].createRevision !== view.kvs?.get(key)?.createRevision) return false
     } else {
-      const change = new CronChange(seen?.state ?? newCronState(definition, nowMs))
-      if (seen !== undefined) change.redefine(definition, this.#timesOf(seen.state.definition), nowMs)
+      const startMs = this.#options.clock.startMs()
+      const change = new CronChange(seen?.state ?? newCronState(definition, startMs))
+      if (seen !== undefined)
+        change.redefine(definition, this.#timesOf(seen.state.definition), nowMs, startMs)
       if (!(await this.#write(change, seen?.modRevision ?? 0)).succeeded) return false
       // What has been seen until now may be a former schedule of that name, which is gone.
       this.#seen = undefined
@@ -195,7 +209,9 @@ export class CronParticipant {
   #plan(state: CronState | undefined, nowMs: number): Plan | undefined {
     if (state === undefined) {
       if (this.#seen === undefined) return undefined
-      const problem = `schedule "${this.#options.name}" was removed`
+      const { world, name } = this.#options
+      if (!this.#isRemovedHere) world.logger.log('warn', removedWarning, { name })
+      const problem = `schedule "${name}" was removed`
       this.fail(refusal('closed', problem))
       return undefined
     }

@@ -9,6 +9,9 @@ import type {
 } from './cron-types.ts'
 import { timeText } from './cron-times.ts'
 
+/** A schedule that is further ahead than this was moved there by a wrong clock. */
+const maxSkewMs = 60_000
+
 /** All that the store knows of a schedule but its history: one value under one key, so that each change is one comparison. */
 export interface CronState {
   readonly definition: CronDefinition
@@ -105,19 +108,20 @@ export class CronChange {
     if (this.#state.paused === undefined) this.#set({ paused: pause })
   }
 
-  /** Goes on with the first occurrence after `nowMs`, also where the clock had run ahead. */
+  /** Goes on with the first occurrence after `nowMs`. Goes back only where a clock had run far ahead. */
   resume(nowMs: number): void {
     const { paused: _, ...state } = this.#state
-    this.#state = { ...state, decidedUntilMs: nowMs }
+    const isFarAhead = state.decidedUntilMs - nowMs > maxSkewMs
+    this.#state = { ...state, decidedUntilMs: isFarAhead ? nowMs : Math.max(state.decidedUntilMs, nowMs) }
     this.#isChanged = true
   }
 
   /** From now on it is this schedule. What came until now by the former times is decided by them. */
-  redefine(definition: CronDefinition, times: CronTimes, nowMs: number): void {
+  redefine(definition: CronDefinition, times: CronTimes, nowMs: number, startMs = nowMs): void {
     const former = this.#state.definition
     if (!isSameTimes(former, definition)) {
       this.decide(times, nowMs)
-      this.#set({ decidedUntilMs: Math.max(this.#state.decidedUntilMs, nowMs) })
+      this.#set({ decidedUntilMs: Math.max(this.#state.decidedUntilMs, startMs) })
     }
     this.#set({ definition })
   }

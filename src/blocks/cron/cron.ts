@@ -127,7 +127,7 @@ export class CronService extends Service {
 
   /** Resumes a schedule from its next occurrence. Rejects with `not-found` for an unknown name. */
   async resume(name: string): Promise<void> {
-    await this.#office.resume(name, this.#clock.nowMs())
+    await this.#office.resume(name, this.#clock.startMs())
   }
 
   /**
@@ -146,7 +146,9 @@ export class CronService extends Service {
   /** Deletes a schedule and its history, which stops it on all instances. Returns whether it existed. */
   async remove(name: string): Promise<boolean> {
     const participant = this.#participantIn(name)
-    const isRemoved = await this.#office.remove(name)
+    const removal = this.#office.remove(name)
+    participant?.expectRemoval(removal)
+    const isRemoved = await removal
     void participant?.stop(`schedule "${name}" was removed`)
     return isRemoved
   }
@@ -174,7 +176,7 @@ export class CronService extends Service {
     this.#recheck.abort()
     if (this.#following !== undefined) return
     const { store, world, keeper, closing: signal } = this
-    const parts = { store, world, keeper }
+    const parts = { store, world, keeper, clock: this.#clock }
     const following = this.#follow()
     const beacon = beaconClock({ ...parts, key: this.#clockKey, instance: this.#instance }, signal)
     this.#following = Promise.all([following, beacon])
@@ -183,9 +185,9 @@ export class CronService extends Service {
 
   async #follow(): Promise<void> {
     const { store, world, closing: signal } = this
-    const onState = ({ kvs }: RangeState): void => {
+    const onState = ({ kvs, changed }: RangeState): void => {
       this.#view.kvs = kvs
-      this.#clock.observe(kvs)
+      this.#clock.observe(kvs, changed === undefined)
       for (const participant of this.#participants) participant.onView()
     }
     while (!signal.aborted) {

@@ -1,3 +1,4 @@
+import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue, Store } from '../../core/contracts/store.ts'
@@ -20,6 +21,8 @@ interface Sample {
   /** The other's wall clock, when ours, the monotonic one, showed 0: as late as its message was. */
   readonly baseMs: number
   readonly seenMs: number
+  /** Found by a read instead of arriving on the watch, so its age is unknown. */
+  readonly isStored: boolean
 }
 
 const leaseTtl = '30s'
@@ -27,6 +30,10 @@ const publishMs = 30_000
 /** An instance that has not spoken for so long has no voice. */
 const silentMs = 100_000
 const lookMs = 5_000
+/** The time between two reports, plus the lease of an instance that died just before the second. */
+const maxReportAgeMs = 65_000
+/** Instances that join together share one report. */
+const minReportGapMs = 1_000
 /** A wall clock that has moved so much more or less than the monotonic one was stepped. */
 const stepMs = 500
 const retryMs = 1_000
@@ -41,30 +48,55 @@ export class AgreedClock {
   readonly #clock: Clock
   readonly #ownKey: ByteString
   #samples = new Map<ByteString, Sample>()
+  #joined = new AbortController()
 
   constructor(clock: Clock, ownKey: ByteString) {
     this.#clock = clock
     this.#ownKey = ownKey
   }
 
-  observe(kvs: ReadonlyMap<ByteString, KeyValue>): void {
+  /** Fires when the next instance joins. */
+  get joined(): AbortSignal {
+    if (this.#joined.signal.aborted) this.#joined = new AbortController()
+    return this.#joined.signal
+  }
+
+  observe(kvs: ReadonlyMap<ByteString, KeyValue>, isStored = false): void {
     const samples = new Map<ByteString, Sample>()
     const seenMs = this.#clock.monotonicMs()
     for (const [key, kv] of kvs) {
       if (!key.startsWith(clocksPrefix) || key === this.#ownKey || samples.size >= instancesMax) continue
       const known = this.#samples.get(key)
-      const sample = known?.modRevision === kv.modRevision ? known : sampleOf(kv, seenMs)
-      if (sample !== undefined) samples.set(key, sample)
+      const sample = known?.modRevision === kv.modRevision ? known : sampleOf(kv, seenMs, isStored)
+      if (sample === undefined) continue
+      samples.set(key, sample)
+      if (known === undefined && !isStored) this.#joined.abort()
     }
     this.#samples = samples
   }
 
-  /** Milliseconds since 1970, as the instances agree. */
+  /** Milliseconds since 1970, as the instances agree. An old report makes it lag, so nothing runs early. */
   nowMs(): number {
+    return this.#medianMs(0)
+  }
+
+  /**
+   * The time from which a new or resumed schedule counts. A lag here would run past occurrences, so a stored
+   * report counts as agreeing with this instance's clock if its age can explain the difference.
+   */
+  startMs(): number {
+    return this.#medianMs(maxReportAgeMs)
+  }
+
+  #medianMs(maxAgeMs: number): number {
     const nowMs = this.#clock.monotonicMs()
-    const times = [this.#clock.wallMs()]
-    for (const { baseMs, seenMs } of this.#samples.values())
-      if (nowMs - seenMs < silentMs) times.push(baseMs + nowMs)
+    const ownMs = this.#clock.wallMs()
+    const times = [ownMs]
+    for (const { baseMs, seenMs, isStored } of this.#samples.values()) {
+      if (nowMs - seenMs >= silentMs) continue
+      const otherMs = baseMs + nowMs
+      times.push(isStored && ownMs - otherMs <= maxAgeMs ? Math.max(ownMs, otherMs) : otherMs)
+    }
     times.sort((a, b) => a - b)
     return times[(times.length - 1) >> 1] as number
   }
@@ -85,18 +117,22 @@ export interface ClockBeaconOptions {
   readonly store: Store
   readonly world: World
   readonly keeper: LeaseKeeper
+  readonly clock: AgreedClock
   readonly key: ByteString
   readonly instance: string
 }
 
-/** Tells the others what the own wall clock shows: every 30 seconds, and when it was stepped. Goes on through outages of the store. */
+/** Tells the others what the own wall clock shows: every 30 seconds, when an instance joins, and when it was stepped. Goes on through outages of the store. */
 export async function beaconClock(options: ClockBeaconOptions, signal: AbortSignal): Promise<void> {
   const { world, keeper } = options
   const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'the clock of this instance' }
   await onOwnLease(lasting, signal, async (lease, ended) => {
     while (!ended.aborted) {
-      const toldMs = await untilAborted(tell(options, lease), signal)
-      await untilStale(world, toldMs, ended)
+      const { joined } = options.clock
+      const told = await untilAborted(tell(options, lease), signal)
+      await withAnySignal([ended, joined], (either) => untilStale(world, told, either))
+      const gapMs = told.atMs + minReportGapMs - world.clock.monotonicMs()
+      if (gapMs > 0) await pause(world, gapMs, ended)
     }
   })
 }
@@ -125,10 +161,10 @@ async function untilStale(
   }
 }
 
-function sampleOf(kv: KeyValue, seenMs: number): Sample | undefined {
+function sampleOf(kv: KeyValue, seenMs: number, isStored: boolean): Sample | undefined {
   const { wallMs } = objectFromBytes<ClockEntry>(kv.value) ?? {}
   if (typeof wallMs !== 'number') return undefined
-  return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs }
+  return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isStored }
 }
 
 /** FNV-1a, mixed: by itself it keeps the order of two instances over many occurrences that differ in their last digits only. */

@@ -51,6 +51,8 @@ export class WatchedLiveSet implements LiveSet {
       range: serviceRange(options.service),
       signal: this.#closing.signal,
       progressMs: Math.ceil(options.staleAfterMs / 3),
+      survivesDenial: true,
+      onDenied: () => this.#markStale(),
       onHeard: (revision) => this.#onHeard(revision),
       onState: (state) => show(state, false),
       onLastKnown: (state) => show(state, true),

@@ -54,6 +54,7 @@ export class ServiceCatalogue {
       range: prefixRange(servicesPrefix),
       signal: this.#closing.signal,
       progressMs: Math.ceil(staleAfterMs / 3),
+      survivesDenial: true,
       onHeard: (revision) => this.#onHeard(revision),
       onState: (state) => this.#onState(state),
       onLastKnown: (state) => {

@@ -318,6 +318,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       world: this.world,
       range,
       signal: this.#over.signal,
+      survivesDenial: true,
       onState: ({ kvs }) => {
         const forAll = kvs.get(allKey)?.modRevision
         if (forAll !== undefined && forAll !== heardForAll) void this.#handAllOver(overMsDefault)

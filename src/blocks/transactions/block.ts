@@ -13,6 +13,7 @@ export const transactions = {
   },
   permissions: {
     transactions: { write: ['transactions/', 'queues/transactions%2F'] },
+    workflows: { write: ['transactions/', 'queues/transactions%2F'] },
     idempotency: { write: ['transactions/idempotency/'] },
   },
   data: { transactions: () => transactionInventory },

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { createProgram } from '../program.ts'
+import { blockGrants } from './block-grants.ts'
 
 const run = async (...args: readonly string[]): Promise<void> => {
   const program = await createProgram({ called: 'access' })
@@ -25,6 +26,10 @@ describe('access role grant', () => {
     ['--block cron:nightly', /cannot be limited to one name/],
   ])('refuses %s', async (line, message) => {
     await expect(run(...line.split(' '))).rejects.toThrow(message)
+  })
+
+  test('grants the same for workflows as for transactions', () => {
+    expect(blockGrants(['workflows'])).toEqual(blockGrants(['transactions']))
   })
 
   test('takes keys that are named in one way only', async () => {

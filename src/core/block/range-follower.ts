@@ -2,7 +2,7 @@ import { anySignal } from '../base/any-signal.ts'
 import { detached } from '../base/async-context.ts'
 import { Backoff } from '../base/backoff.ts'
 import { type ByteString, type KeySpan } from '../base/bytes.ts'
-import { reportFailure } from '../contracts/background-failure.ts'
+import { isPermanent, loopFailed } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { KeyValue, ReadOptions, Store, WatchBatch } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
@@ -22,6 +22,10 @@ export interface RangeFollowerOptions {
   readonly onHeard?: (revision: number) => void
   /** The first read found no quorum, and one replica has this state. Called at most once, before any `onState`. */
   readonly onLastKnown?: (state: RangeState) => void
+  /** Once the range has been read, a refusal is logged and retried. For followers with no caller to reject. */
+  readonly survivesDenial?: boolean
+  /** Called for each refusal that is retried. The copy is stale until the next `onState`. */
+  readonly onDenied?: () => void
   /** See `WatchRequest.progressMs`. */
   readonly progressMs?: number
 }
@@ -52,12 +56,14 @@ async function follow(options: RangeFollowerOptions): Promise<void> {
   const read = (call: ReadOptions) => readWholeRange(store, range, call)
   const isKnown = ({ revision, kvs }: Awaited<ReturnType<typeof read>>) => revision > 1 || kvs.length > 0
   let { onLastKnown } = options
+  let hasRead = false
   while (!options.signal.aborted) {
     try {
       const first = await (onLastKnown === undefined
         ? read({ signal })
         : readOrLastKnown({ signal }, read, isKnown))
       if (signal.aborted) return
+      hasRead = true
       const state = { revision: first.revision, kvs: new Map(first.kvs.map((kv) => [kv.key, kv])) }
       if (!('stale' in first)) {
         onLastKnown = undefined
@@ -69,8 +75,9 @@ async function follow(options: RangeFollowerOptions): Promise<void> {
       }
     } catch (error) {
       if (options.signal.aborted) return
-      if (isAlthingError(error) && !error.retryable && error.code !== 'compacted') throw error
-      reportFailure(options.world, 'could not watch a range of keys', error, { key: options.range.key })
+      if (hasRead && options.survivesDenial === true && isPermanent(error)) options.onDenied?.()
+      else if (isAlthingError(error) && !error.retryable && error.code !== 'compacted') throw error
+      await loopFailed(options.world, signal, 'could not watch a range of keys', error, { key: range.key })
     }
     await pause(options.world, backoff.nextMs(), options.signal)
   }

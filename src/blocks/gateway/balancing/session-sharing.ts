@@ -58,12 +58,11 @@ export class SessionSharing {
     const { store, world } = this.#options
     const signal = this.#closing.signal
     const range = prefixRange(this.#prefix)
-    followRange({ store, world, range, signal, onState: (state) => this.#hear(state) }).catch(
-      (error: unknown) => {
-        this.#report('could not watch the sticky sessions of other gateways', error)
-        this.#ready.resolve()
-      },
-    )
+    const onState = (state: RangeState): void => this.#hear(state)
+    followRange({ store, world, range, signal, onState, survivesDenial: true }).catch((error: unknown) => {
+      this.#report('could not watch the sticky sessions of other gateways', error)
+      this.#ready.resolve()
+    })
     await settledWithin(world, this.#ready.promise, readyMsMax)
     return !signal.aborted
   }

@@ -163,16 +163,21 @@ export class SharedBreaker implements BreakerListener {
       if (before.modRevision !== this.#talk.decision.modRevision) this.#obey(before.value)
       this.#weigh()
     }
-    await followRange({ store, world, range, signal: this.#closing.signal, onState }).catch(
-      (error: unknown) => {
-        if (!isAlthingError(error, 'closed'))
-          world.logger.log(
-            'error',
-            'a shared circuit breaker stopped following the store; it now uses only local results',
-            { error: String(error) },
-          )
-      },
-    )
+    await followRange({
+      store,
+      world,
+      range,
+      signal: this.#closing.signal,
+      onState,
+      survivesDenial: true,
+    }).catch((error: unknown) => {
+      if (!isAlthingError(error, 'closed'))
+        world.logger.log(
+          'error',
+          'a shared circuit breaker stopped following the store; it now uses only local results',
+          { error: String(error) },
+        )
+    })
   }
 
   #obey(before: Decision): void {
