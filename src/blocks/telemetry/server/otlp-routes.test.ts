@@ -85,7 +85,7 @@ describe('spans by HTTP', () => {
     const json = { 'Content-Type': 'application/json; charset=utf-8' }
     const bomb = Uint8Array.from(gzipSync(Buffer.alloc(3 * 1_024 * 1_024)))
     expect(await post({ 'Content-Type': 'text/plain' }, 'x')).toMatch(/^400 .*Content-Type.*text\/plain/)
-    expect(await post(json, '{')).toMatch(/^400 not JSON/)
+    expect(await post(json, '{')).toMatch(/^400 the OTLP body is not JSON/)
     expect(await post(json, '{"resourceSpans":7}')).toMatch(/^400 /)
     expect(await post(protobuf, 'hello')).toMatch(/^400 /)
     expect(await post({ ...protobuf, 'Content-Encoding': 'br' }, 'x')).toMatch(/^400 .*Content-Encoding.*br/)
