@@ -90,7 +90,7 @@ const primitives = table(simulated, [
   limit('additions that wait', { max: 10_000 }, overloaded('additions'), ({ counters }, n) =>
     atOnce(n + 1, () => counters.add('a')),
   ),
-  limit('tries of an addition', { max: 100 }, refused('conflict', '100 times'), ({ world, counters }, n) =>
+  limit('tries of an addition', { max: 100 }, refused('conflict', '100 attempts'), ({ world, counters }, n) =>
     contended(world, n - 1, () => counters.add('a')).counters.add('a'),
   ),
   limit('bytes of an atomic value', { max: MiB }, tooLarge('1048576'), ({ atomics }, n) =>

@@ -124,7 +124,7 @@ const blobs = table(blobsInMemory, [
 ])
 
 const files = table(inMemory, [
-  limit("names in a file's path", { max: 32 }, invalid('32 names'), async ({ files }, n) => {
+  limit("names in a file's path", { max: 32 }, invalid('32 segments'), async ({ files }, n) => {
     const path = `/${text(255)}`.repeat(n)
     await files.write(path, 'deep', { parents: true })
     expect(await files.readText(path)).toBe('deep')

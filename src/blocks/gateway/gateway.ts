@@ -172,7 +172,8 @@ const optionNames = [
  *
  * @example
  * ```ts
- * import { createGateway, NodeHttpProxyHost } from 'althing/traffic'
+ * import { createGateway } from 'althing/traffic'
+ * import { NodeHttpProxyHost } from 'althing/world'
  *
  * const gateway = await createGateway(
  *   { world, http: new NodeHttpProxyHost(), directory: althing.discovery },
