@@ -114,7 +114,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('plain calls of queues on P
   test('are not needed where the tables cannot be migrated', async () => {
     const schema = 'early'
     await scene({ url: server.url, schema })
-    await server.query(`create table early.job_migrations (version int, name text); insert into early.job_migrations values (1);
+    await server.query(`create table early.job_migrations (version int, name text, applied_at timestamptz); insert into early.job_migrations values (1);
       ${jobSchema.migrations[0]?.sql(schema, '')}
       create role app login; grant usage on schema early to app; grant all on all tables in schema early to app`)
     const url = server.url.replace('postgres@', 'app@')

@@ -110,7 +110,8 @@ export class Child {
       const isOver = this.#isOver
       const entry = this.events.find((each) => hasMembers(each, expected))
       if (entry === undefined && isOver) {
-        throw new Hopeless(`it ended without ${wanted}:\n${this.#lines.join('\n')}\n${this.#errors}`)
+        const end = this.#child.signalCode ?? this.#child.exitCode
+        throw new Hopeless(`it ended (${end}) without ${wanted}:\n${this.#lines.join('\n')}\n${this.#errors}`)
       }
       return entry
     })
