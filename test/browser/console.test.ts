@@ -324,7 +324,7 @@ test('a cache shows where its answers come from; an entry is looked up and delet
   for (let i = 0; i < 3; i++) await users.get('ada')
   await users.set('bob', { name: 'bob' }, { tags: ['friends'] })
   await page.getByRole('link', { name }).click()
-  await page.locator('[data-test=answers]', { hasText: /itself2 \(66[.\d]*%/ }).waitFor()
+  await page.locator('[data-test=answers]', { hasText: /Local hits2 \(66[.\d]*%/ }).waitFor()
 
   const dialog = page.getByRole('dialog')
   await page.getByLabel('Key of an entry').fill('ada')
@@ -366,7 +366,7 @@ test('a policy shows what it refuses and why, and an operator stops its calls an
   await panel.getByRole('button', { name: 'Allow all calls' }).click()
   await dialog.getByLabel('Your name').fill('ada')
   await dialog.getByRole('button', { name: 'Allow all calls' }).click()
-  await panel.getByText(/^ada has all calls made/).waitFor()
+  await panel.getByText(/^ada has forced the circuit breakers closed/).waitFor()
   await expect.poll(() => orders.run(() => 'done').catch(() => 'refused')).toBe('done')
   await panel.getByRole('button', { name: 'Let circuit breakers decide' }).click()
   await dialog.getByRole('button', { name: 'Let circuit breakers decide' }).click()
