@@ -226,6 +226,23 @@ test.each(['0.1', 'the setting', '0.2'])('a saga begun under %s ends under its o
   }),
 )
 
+test('with the setting, a replayed chain keeps its order whatever its ids', () =>
+  simulated(async (althing) => {
+    const queue = asOld(althing).queues.open('steps', { attempts: 1 })
+    for (const [id, ...after] of [['c/'], ['b/', 'c/'], ['a/', 'b/']]) await queue.add(1, { id, after })
+    const seen: string[] = []
+    queue.process(
+      ({ id }) => {
+        if (seen.push(id) === 1) throw new Error('once')
+      },
+      { concurrency: 5 },
+    )
+    await settle(althing)
+    await queue.replay()
+    await queue.drained()
+    expect(seen).toEqual(['c/', 'c/', 'b/', 'a/'])
+  }))
+
 afterEach(() => vi.unstubAllEnvs())
 
 test('the variable is the default of the option, and other values are refused', async () => {

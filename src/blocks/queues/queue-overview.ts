@@ -281,6 +281,19 @@ async function changeAll(
   return [...changed]
 }
 
+/** A job waits only for jobs that are ahead of it, so a replay in the order of ids must move those up. */
+function dependenciesFirst(jobs: readonly (StoredJob | undefined)[]): StoredJob[] {
+  const left = new Map(jobs.map((job) => [job?.id, job]))
+  const take = (id: string | undefined): StoredJob[] => {
+    const job = left.get(id)
+    if (job === undefined) return []
+    left.delete(id)
+    const after = job.state === 'dead' ? headerIn(job.body).after : undefined
+    return [...(after ?? []).flatMap(take), job]
+  }
+  return [...left.keys()].flatMap(take)
+}
+
 /** Changes many jobs in each step. Returns the ids of those that were still meant. */
 async function changeJobs(
   link: QueueLink,
@@ -294,7 +307,8 @@ async function changeJobs(
   for (let misses = 0; left.length > 0; ) {
     const read = await link.jobs.get(link.queue, left.slice(0, link.stepJobsMax), { signal, timeoutMs })
     const [jobs = []] = inChunks(read, (job) => job?.body.length ?? 0, { bytesMax: stepBytesMax })
-    const updates = jobs.flatMap((job) => (job && change(link, job, misses)) ?? [])
+    const ordered = keeps(link.world, 'job-order') ? dependenciesFirst(jobs) : jobs
+    const updates = ordered.flatMap((job) => (job && change(link, job, misses)) ?? [])
     const isDone =
       updates.length === 0 || (await link.run(link.stepOf(updates), options)).refused === undefined
     misses = isDone ? 0 : misses + 1
