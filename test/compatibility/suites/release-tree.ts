@@ -93,6 +93,8 @@ export class ReleaseTree {
     const command = 'dist/src/cli/main.js'
     rmSync(join(this.folder, command))
     symlinkSync(join(packageFolder, command), join(this.folder, command))
+    for (const file of ['dist/src/cli/main.cjs', 'dist/chunks/key-commands.cjs'])
+      this.write(file, readFileSync(join(packageFolder, file), 'utf8'))
   }
 
   write(file: string, text: string): void {
