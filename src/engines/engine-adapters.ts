@@ -81,7 +81,7 @@ export interface RedisAccess {
   readonly place: Place
   readonly timeoutMs: number
   readonly reserveShare: ReserveShare
-  /** Frees the store's history on a full server. */
+  /** Compacts the store's history to free memory when the server is full. */
   makeRoom(): void
 }
 

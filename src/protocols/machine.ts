@@ -117,7 +117,10 @@ export interface GroupMachine {
   configurationAt(index: number): Configuration
   /** Returns the term of the entry at `index`, or `undefined` if it is not in the log. */
   term(index: number): number | undefined
-  /** The log after `index`, committed or not. Absent in a machine that applies its own log at once. */
+  /**
+   * Returns the log entries after `index`, including uncommitted ones. Protocols that apply entries as soon
+   * as they append them omit this method.
+   */
   entriesAfter?(index: number): readonly Entry[]
   /** Builds the message for one snapshot chunk. Needed only by protocols that emit `sendSnapshot`. */
   snapshotMessage?(

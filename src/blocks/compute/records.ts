@@ -5,7 +5,7 @@ export type Labels = Readonly<Record<string, string>>
 
 /** What to run, and where it may run. */
 export interface TaskSpec {
-  /** An export of the workers' module, or a program. */
+  /** The name of a function that the workers' task module exports, or of an executable. */
   readonly name: string
   /** The command-line arguments. Present only if the task is an external program. */
   readonly args?: readonly string[]
@@ -47,7 +47,7 @@ export interface Retry {
   readonly last: TaskFailure
   readonly atMs: number
   readonly pauseMs: number
-  /** The last workers on which it failed. */
+  /** The workers on which the task failed most recently. */
   readonly workers: readonly string[]
 }
 

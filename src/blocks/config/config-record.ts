@@ -59,7 +59,7 @@ export interface ReleaseRule {
   readonly match?: Readonly<Record<string, string>>
 }
 
-/** One step in the release of a version. */
+/** One step in the staged rollout of a configuration version. */
 export interface ReleaseStep extends ReleaseRule {
   readonly step: 'staged' | 'widened' | 'promoted' | 'aborted'
   readonly author: string

@@ -45,7 +45,7 @@ export interface ConfigState<Values = Readonly<Record<string, JsonValue>>> {
   readonly globalVersion: number
   /** Which layer each value comes from. */
   readonly layers: Readonly<Record<string, ConfigLayer>>
-  /** Secrets left out because this process was given no keys. */
+  /** The names of secrets that were omitted because this process has no decryption keys. */
   readonly sealed: readonly string[]
   readonly source: 'store' | 'local-copy'
   /** True if the store has been unreachable for longer than `staleAfter`, so the data may be outdated. */
@@ -133,7 +133,7 @@ export interface ConfigVersion extends VersionInfo {
   readonly instances: Readonly<Record<string, ShownValues>>
 }
 
-/** The release of a version in stages. */
+/** A staged rollout of a configuration version. */
 export interface StagedRelease {
   readonly version: ConfigVersion
   readonly share: number

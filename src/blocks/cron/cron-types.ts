@@ -90,7 +90,7 @@ export interface CronRun extends KeyRight {
   readonly id: string
   /** Whether the run is on schedule, catches up on missed occurrences, or was started by `runNow`. */
   readonly kind: CronRunKind
-  /** The time for which it was scheduled, in milliseconds since 1970. */
+  /** The time for which this run was scheduled, in milliseconds since 1970. */
   readonly scheduledMs: number
   /** The number of this attempt, starting at 1. */
   readonly attempt: number

@@ -34,7 +34,10 @@ export interface FunctionCheck extends CheckSchedule {
   readonly run: (signal: AbortSignal) => unknown
 }
 
-/** Who runs an active check. */
+/**
+ * Where an active health check runs: in the instance's own process (`'self'`) or on the cluster's nodes
+ * (`'cluster'`).
+ */
 export type CheckRunner = 'self' | 'cluster'
 
 interface ActiveCheckOptions extends CheckSchedule {
@@ -80,10 +83,10 @@ export interface CheckTiming {
   readonly flapWindowMs: number
 }
 
-/** An active check as the registry holds it. */
+/** An active health check, as stored in the service registry. */
 export interface CheckSpec extends CheckTiming {
   readonly kind: 'http' | 'tcp' | 'script'
-  /** The URL, the address, or the program. */
+  /** The URL, TCP address or executable that the health check probes. */
   readonly target: string
   /** The arguments of a script check. */
   readonly args?: readonly string[]

@@ -110,7 +110,10 @@ export interface Registration {
    * Whether the entry is certain to be in the registry now. False from a lost lease until re-registration.
    */
   readonly isRegistered: boolean
-  /** Fires with `lost` when the entry was lost and is not registered again: `reregister` is false, or another took the id over. */
+  /**
+   * Aborts with a `lost` error when the registration has ended for good: it expired and `reregister` is
+   * false, or another process registered the same id.
+   */
   readonly lost: AbortSignal
   /** Updates the given fields of the registration, and keeps the others. */
   update(changes: InstanceUpdate): Promise<void>

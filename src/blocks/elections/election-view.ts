@@ -7,11 +7,12 @@ import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
 
 /**
- * The keys of an election and what they mean. Each hangs on the lease of the one whom it names.
- *
- * - `.../leader`: who leads. Its create revision is the term: the key is made anew for each leader, so terms only grow and no two leaders share one.
- * - `.../heir`: the candidate whom the last leader named. While it is there, no other may take the seat.
- * - `.../candidates/ID`: who waits, in the order of the create revisions.
+ * The store keys of an election. Each is attached to the lease of the candidate that it names.
+ * - `.../leader`: the leader. The key is created again for each leader, so its create revision serves as the
+ *   term.
+ * - `.../heir`: the successor that the last leader chose. While it exists, no other candidate can become
+ *   leader.
+ * - `.../candidates/ID`: the waiting candidates, ordered by create revision.
  */
 export interface ElectionKeys {
   readonly range: KeySpan

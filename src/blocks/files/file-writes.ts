@@ -24,7 +24,10 @@ export interface FileWritesParts {
   readonly smallBytesMax: number
 }
 
-/** A change that makes new bytes part of a file. The extent is absent when there are none. */
+/**
+ * Updates a file's metadata to include newly stored bytes. `extent` says where they are stored, and is
+ * `undefined` for an empty write.
+ */
 type Placing<T> = (draft: Draft, extent: Extent | undefined) => T
 
 const joinedMin = 8

@@ -18,7 +18,7 @@ export interface GatewayMetrics {
   readonly failures: Readonly<Record<AttemptFailure['kind'], number>>
   /** The number of retries. */
   readonly retries: number
-  /** Retries and hedges that would have been safe and that the budget did not allow. */
+  /** The number of retries and hedged requests that were skipped because the retry budget was used up. */
   readonly retriesDenied: number
   /** Requests sent to a second instance because the first took long. */
   readonly hedges: number

@@ -105,7 +105,10 @@ export interface RoutingOptions {
   readonly clientRequestsMax?: number
   /** The rate limit per client. Further requests get 429. Default: unlimited. */
   readonly clientRequestsPerSecond?: number
-  /** Requests that one client may send at once after a pause. Default: those of one second. */
+  /**
+   * The number of requests that one client may send in a burst. Default: one second's worth of its rate
+   * limit.
+   */
   readonly clientBurst?: number
   /** The maximum number of open WebSockets per client. Further ones get 429. Default: unlimited. */
   readonly clientTunnelsMax?: number

@@ -41,7 +41,10 @@ export interface GatewayDependencies {
   readonly store?: Store
 }
 
-/** Rules that change while the gateway runs. A reader of `althing.config` with the schema `gatewayRules` is one. */
+/**
+ * A source of gateway rules that can change at run time, such as an `althing.config` reader that uses the
+ * `gatewayRules` schema.
+ */
 export interface RuleSource {
   /** A promise for the first rules. `createGateway` waits up to 2 s for it. */
   readonly ready?: unknown

@@ -52,7 +52,7 @@ export interface LockParty extends Party {
 /** A lock's holders and waiters. */
 export interface LockExplanation {
   readonly name: string
-  /** The first of the holders. */
+  /** The first entry of `holders`, or `undefined` if the lock is free. */
   readonly holder: LockParty | undefined
   /** The single writer, or all readers in arrival order. */
   readonly holders: readonly LockParty[]

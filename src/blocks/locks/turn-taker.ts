@@ -174,7 +174,7 @@ function lostDuringWork(what: string, hold: Hold): unknown {
   return refusal('lost', `${what} was lost before the work under it finished`, { what, token: hold.token })
 }
 
-/** What `with` takes after the name: the options may be left out. */
+/** The arguments of `with` after the name: a callback, or options followed by a callback. */
 export type WithArguments<Options, Held, T> =
   | [body: (held: Held) => T | Promise<T>]
   | [options: Options, body: (held: Held) => T | Promise<T>]

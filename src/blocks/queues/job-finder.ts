@@ -7,7 +7,10 @@ import { hasEnded } from './job-end.ts'
 import { dataTextIn, headerIn, type JobFailure, noteOf, valueIn } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
 
-/** Where jobs of each state are found. A job that is due stays `delayed` until the next claim. */
+/**
+ * Maps each public job state to the stored states that can hold such jobs. A due job stays `delayed` until a
+ * worker next asks for jobs.
+ */
 const kinds = {
   waiting: ['waiting', 'blocked', 'delayed'],
   delayed: ['delayed', 'blocked'],

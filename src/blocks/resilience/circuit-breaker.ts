@@ -79,7 +79,10 @@ export interface BreakerListener {
   opened(): void
   /** Called when the circuit breaker closes. */
   closed(): void
-  /** A call was refused that could have been a trial, had {@link CircuitBreaker.beginTrials} been called. */
+  /**
+   * Called when the breaker rejects a call although it is ready for trial calls. Call
+   * {@link CircuitBreaker.beginTrials} to allow them.
+   */
   trialWanted(): void
 }
 

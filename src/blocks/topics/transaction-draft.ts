@@ -59,7 +59,7 @@ export interface DraftParts {
   targetOf(topic: object): Target
 }
 
-/** What a transaction commits. */
+/** The changes that a topic transaction commits atomically. */
 export interface Changes {
   readonly appends: readonly (Partition & { readonly records: readonly NewRecord[] })[]
   readonly compare: readonly Compare[]

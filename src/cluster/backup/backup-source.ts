@@ -6,7 +6,7 @@ import { descriptorsIn } from './backup-state.ts'
 
 /** Describes the data that a block keeps outside the key-value store, for backups. */
 export interface BackupListing {
-  /** The place of its sections in a backup file, lowest first. */
+  /** The position of this source's sections in the backup file. Lower numbers come first. */
   readonly order: number
   /**
    * The data models of the groups that this block backs up. Groups of undeclared models are reported as
@@ -26,7 +26,7 @@ export interface BackupSource extends BackupListing {
   readonly calls: Readonly<Record<string, (argument: Plain, backups: OpenBackups) => Promise<Plain>>>
 }
 
-/** Data that stays readable from `hold` to `release`. */
+/** Data that is pinned for a backup. It stays readable from `hold()` until `release()`. */
 export interface HeldData {
   hold(): Promise<void>
   /** Selects the data that the store state `own` refers to. Returns fields for the `backup.begin` reply. */

@@ -110,7 +110,10 @@ export interface Hello extends NodeLocation {
    * from invited nodes that know of no backup.
    */
   readonly origin?: string | undefined
-  /** From a restored peer: the `storageId` that its cluster has committed for each founder, or '' for none yet. */
+  /**
+   * Sent by a node that was restored from a backup: the committed `storageId` of each initial cluster member,
+   * or `''` if it has none yet.
+   */
   readonly founders?: readonly string[] | undefined
   /** A pbft peer's public key. It is used to detect misconfigured keys, not to authenticate. */
   readonly publicKey?: string | undefined

@@ -26,7 +26,9 @@ export interface PluginNode {
   readonly options: ClusterNodeOptions
   /** Where the other members reach this node. */
   readonly address: string
-  /** This node's replica of group 1. It is opened before all others. */
+  /**
+   * Returns this node's replica of the default store, which is opened before all other replication groups.
+   */
   home(): StoreHost
   callsOf(member: NodeId): CalledNode
 }
@@ -53,15 +55,18 @@ export interface ClusterParts extends ClusterDutiesOptions {
   openPool(): EndpointPool
 }
 
-/** A block's work on a running node, besides hosting groups. */
+/** The background tasks and request handlers that a plug-in adds to a running node. */
 export interface NodeDuty {
-  /** The method of the client protocol that it serves. Old clients send the number, so it never changes. */
+  /**
+   * The number of the client protocol method that the plug-in handles. It must never change, because older
+   * clients send it.
+   */
   readonly method: Method
   /** Whether requests go through the node's admission queue. If not, the block needs its own flow control. */
   readonly isQueued?: boolean
   /** Handles a request, by replying through the session or by throwing. */
   serve(request: OwnedRequest, session: ServedSession): void
-  /** Operator calls that are forwarded to the leader of group 1. */
+  /** Administrative calls that are forwarded to the leader of the default store, by name. */
   readonly leaderCalls: Readonly<Record<string, OperatorCall>>
   /** Operator calls that each node answers itself. */
   readonly ownCalls?: Readonly<Record<string, OperatorCall>>

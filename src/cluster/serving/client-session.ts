@@ -55,7 +55,7 @@ export interface ClientSessionOptions {
   ended(): void
 }
 
-/** A session, as the handler of a method sees it. */
+/** The part of a client session that request handlers can use. */
 export type ServedSession = Pick<ClientSession, 'access' | 'gate' | 'replies' | 'region'>
 
 /** Answered even while the node serves no data. */

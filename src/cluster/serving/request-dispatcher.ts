@@ -33,7 +33,7 @@ export class RequestDispatcher {
     this.whenAllowed(id, check, () => this.#replies.follow(id, check, start))
   }
 
-  /** The connection's group. */
+  /** The replication group that this connection's requests are routed to. */
   get route(): GroupRoute {
     return this.#options.route
   }

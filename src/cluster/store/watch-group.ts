@@ -19,7 +19,10 @@ export interface WatchSink {
     /** Called if the watch ends before the batch is complete. */
     fail(error: AlthingError): void
   }
-  /** Only these disjoint ranges are read from disk, so a batch may be empty. Default: the watched range. */
+  /**
+   * The disjoint key ranges for which the watcher needs events. Only these are read from disk, so a batch may
+   * be empty. Default: the whole watched range.
+   */
   readonly needs?: readonly KeyRange[]
 }
 

@@ -26,14 +26,17 @@ export interface RepeatOptions {
   readonly offset?: number | undefined
 }
 
-/** Gives the first time after `millis`, or nothing to end the series. */
+/**
+ * Computes a repeatable job's next run time after `millis`, in milliseconds since 1970. Return `undefined` to
+ * stop repeating.
+ */
 export type RepeatStrategy = (
   millis: number,
   opts: RepeatOptions,
   name?: string,
 ) => number | undefined | Promise<number | undefined>
 
-/** Options as they are stored. */
+/** Repeat options in their stored form, with dates as milliseconds since 1970. */
 export interface Repeat extends RepeatOptions {
   readonly startDate?: number | undefined
   readonly endDate?: number | undefined

@@ -1,7 +1,7 @@
 import type { NodeLocation } from './location.ts'
 import type { CallOptions } from './store.ts'
 
-/** How a cluster keeps the blocks of its blobs. */
+/** How a cluster stores the data blocks that make up its blobs. */
 export interface BlockSettings {
   /**
    * The number of replicas per block, from 1 to 9. If too few nodes are available, writes succeed with fewer,

@@ -26,6 +26,6 @@ export interface HttpAnswer {
   readonly headers: HttpHeaders
   /** The response body. Read it to the end or cancel it, to free the connection. */
   readonly body: ReadableStream<Uint8Array>
-  /** The whole body, in place of {@link HttpAnswer.body}. */
+  /** Reads the whole response body as text. Use either this or {@link HttpAnswer.body}. */
   text(): Promise<string>
 }

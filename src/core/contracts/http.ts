@@ -96,7 +96,10 @@ export interface ProxyHandler {
 
 /** Called in this order, once `ready` has resolved: `next`, then (`failed`, `next`)*, then `answered` at most once, then `ended` exactly once. None may throw. */
 export interface ProxyExchange {
-  /** Set while something about the request must be found out first, such as whether its token is genuine. Never rejects. */
+  /**
+   * If set, the proxy waits for this promise before it forwards the request, for example to verify a token.
+   * It must not reject.
+   */
   readonly ready?: Promise<void> | undefined
   /** Decides whether to forward or reject the request. It must not reject. */
   next(): ProxyStep | Promise<ProxyStep>
@@ -163,7 +166,8 @@ export interface AttemptFailure {
 }
 
 /**
- * `replied`: the whole reply was passed on, or the tunnel ended. `refused`: the handler's, or the data path's own refusal (too large, malformed).
- * `broken`: the instance broke off inside the reply. `abandoned`: the client went away first.
+ * How a proxied request ended. `replied`: the whole response was forwarded, or the tunnel closed. `refused`:
+ * the proxy rejected the request, for example as too large or malformed. `broken`: the upstream failed in the
+ * middle of its response. `abandoned`: the client disconnected first.
  */
 export type ExchangeEnd = 'replied' | 'refused' | 'broken' | 'abandoned'

@@ -251,7 +251,7 @@ export interface QueueChange {
    * Blocks claims for this many milliseconds. 0 lifts the block, and resets the queue's rate-limit window.
    */
   readonly holdMs?: number
-  /** Sets these entries; `null` removes one. */
+  /** Queue metadata entries to set. A value of `null` deletes the entry. */
   readonly meta?: Readonly<Record<string, string | null>>
   /** Raises the counter from which job ids are generated to this value. */
   readonly lastNumber?: number
@@ -321,7 +321,10 @@ export type JobEventBatch =
   | { readonly kind: 'watching' | 'missed'; readonly position: string }
   | { readonly kind: 'events'; readonly events: readonly StoredJobEvent[] }
 
-/** A job was added, changed its state, or was changed with a text; or a text was emitted. */
+/**
+ * An entry in a queue's event log. It records that a job was added, changed state or was updated, or it
+ * carries a custom event.
+ */
 export interface StoredJobEvent {
   /** The event's position in the stream, such as `12-3`. */
   readonly position: string

@@ -62,7 +62,7 @@ export interface LogCapabilities {
    * retries through the same `Log` object.
    */
   readonly idempotence: boolean
-  /** Appends of a producer's older epoch or sequence are refused. */
+  /** Whether the log rejects appends with an outdated producer epoch or sequence number. */
   readonly fencing: boolean
   /**
    * How transactions work: `'markers'` uses {@link Log.endTransaction} with the decision kept in a store, and
@@ -193,7 +193,10 @@ export interface PartitionState {
   readonly bytes?: number
   /** The partition's leader, if the engine reports it. */
   readonly leader?: string
-  /** Transactions without a marker, the oldest first. Readers wait at the `offset` of the first. */
+  /**
+   * The transactions that have not committed or aborted yet, oldest first. Readers of committed data stop at
+   * the first one's `offset`.
+   */
   readonly open: readonly OpenTransaction[]
 }
 
@@ -209,7 +212,10 @@ export interface TransactionMarker {
   readonly outcome: 'commit' | 'abort'
 }
 
-/** For an engine that is shared with other applications. Their operators may add partitions, and a login may see only some topics. */
+/**
+ * Additional calls for a broker that other applications also use, where operators may add partitions and a
+ * user may have access to only some topics.
+ */
 export interface SharedTopics {
   /**
    * The default time for which producers retry an append, in milliseconds. It is long enough to cover a

@@ -21,7 +21,7 @@ export interface PlainKeys {
     steps: readonly PlainStep[],
     options?: WriteOptions,
   ): Promise<PlainReply | undefined>
-  /** The members of a set that expire first. */
+  /** Returns up to `limit` members of the set stored at `key`, those that expire soonest first. */
   members(partition: number, key: string, limit: number, options?: CallOptions): Promise<readonly string[]>
   /** Returns whether the set at `key` contains `member`. */
   hasMember(partition: number, key: string, member: string, options?: CallOptions): Promise<boolean>
@@ -53,7 +53,10 @@ export type PlainStep =
   | { readonly op: 'notify'; readonly value: string }
   | { readonly op: 'nextToken' }
 
-/** The results are those of `delete` (keys deleted) and `nextToken` (a fencing token), in order. */
+/**
+ * The reply to a write of plain keys: the revision, followed by one result for each `delete` (the number of
+ * keys deleted) and `nextToken` (a fencing token), in request order.
+ */
 export type PlainReply = readonly [revision: number, ...results: number[]]
 
 export interface PlainPage {
@@ -74,7 +77,10 @@ export interface TokenRequest {
   readonly calls: number
   readonly everyMs: number
   readonly wanted: number
-  /** Tokens to put back first, if the bucket is still in this `state`. */
+  /**
+   * The number of unused tokens to return to the bucket before taking new ones. They are returned only if the
+   * bucket still matches `state`.
+   */
   readonly unused: number
   readonly state: number
 }

@@ -39,7 +39,10 @@ export interface ShardSettings {
   readonly onPartition: PartitionPolicy
   /** How concurrent writes are resolved. Only for `quorum` and `multi-primary`. */
   readonly conflicts?: ConflictPolicy
-  /** `primary-backup` and `chain` only: with fewer copies in sync, writes are refused. */
+  /**
+   * The minimum number of in-sync replicas. With fewer, writes are rejected. Applies only to `primary-backup`
+   * and `chain` replication.
+   */
   readonly minInSync?: number
   /** With `quorum` replication, the default number of replicas that a read waits for. */
   readonly r?: number
@@ -186,7 +189,10 @@ export interface ShardAdmin {
   grow(name: string, options?: CallOptions): Promise<number>
   /** Moves all keys of `shard` to the shard `into`, then removes `shard`. */
   merge(name: string, shard: number, into: number, options?: CallOptions): Promise<void>
-  /** `by: 'directory'` only: the keys that begin with this first segment go to `shard`. */
+  /**
+   * Assigns all keys whose first path segment is `directory` to `shard`. Applies only to stores sharded with
+   * `by: 'directory'`.
+   */
   assign(name: string, directory: string, shard: number, options?: CallOptions): Promise<void>
   /** Moves a shard's replicas to these nodes. The first node is the preferred leader. */
   move(name: string, shard: number, nodes: readonly number[], options?: CallOptions): Promise<void>

@@ -135,7 +135,7 @@ export interface StoreCapabilities {
   readonly durability: 'memory' | 'disk' | 'quorum-disk'
   /** True if a node failure or leader change never makes a lease expire early. */
   readonly leaseSurvivesFailover: boolean
-  /** Who measures the time of leases: the engine (`server`), or the caller's clock (`client`). */
+  /** Whose clock decides when leases expire: the server's or the client's. */
   readonly timeAuthority: 'server' | 'client'
   /** How late a lease may expire while the engine is available, in milliseconds. */
   readonly leaseExpiryResolutionMs: number
@@ -228,7 +228,10 @@ export interface ReplicaOptions extends CallOptions {
    * whole client.
    */
   readonly session?: StoreSession
-  /** With `quorum` replication: the call goes to `n` copies, and waits for `r` (a read) or `w` (a write) of them. */
+  /**
+   * With `quorum` replication: the request is sent to `n` replicas. A read waits for `r` of them, and a write
+   * for `w`.
+   */
   readonly quorum?: { readonly n?: number; readonly r?: number; readonly w?: number }
   /**
    * With `keep-siblings`, the `context` of the {@link Siblings} that this write replaces. Other concurrent

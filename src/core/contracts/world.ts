@@ -62,7 +62,7 @@ export interface Random {
   bytes(length: number): Uint8Array
 }
 
-/** Messages (frames) between processes. */
+/** Connects processes, and carries messages (frames) between them. */
 export interface Network {
   /** True if connections are authenticated with a certificate or a secret. */
   readonly isSecured?: boolean
@@ -299,8 +299,9 @@ export interface StorageEngine {
   /** True if recent reads had to wait for the disk. */
   readonly isSlow?: boolean
   /**
-   * The records as they are now, whatever is written later. Readable until the engine closes.
-   * A view with an `epoch` is for records that are written once: it may show later writes, and holds back only {@link drop}.
+   * Returns a read-only snapshot of the records, which stays valid until the engine closes. Pass an `epoch`
+   * for records that never change: such a view may include later writes, and only prevents {@link drop} from
+   * removing them.
    */
   view(epoch?: number): EngineView
   /**

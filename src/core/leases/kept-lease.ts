@@ -20,7 +20,10 @@ export interface KeptLease {
    * Whether the lease is still safely held. It reads the clock on each access. Once false, it stays false.
    */
   readonly isValid: boolean
-  /** Fires with the cause (`lost`) when {@link validUntilMs} is reached, or as soon as the store says that the lease is gone. */
+  /**
+   * Aborts with a `lost` error when {@link validUntilMs} is reached, or as soon as the store reports that the
+   * lease has ended.
+   */
   readonly lost: AbortSignal
   /** Calls `listener` when the lease is lost, or immediately if it already is. */
   onLost(listener: (reason: AlthingError) => void): void

@@ -6,7 +6,7 @@ import type { Removal } from './removal.ts'
 import { eventBytes } from './store-size.ts'
 import { eventKey, eventRevision, isEarlier, isInRange, type KeySpan, overlap } from './key-span.ts'
 
-/** The changes of one revision, at most one to a key. */
+/** The key changes made by one revision. Each key appears at most once. */
 export interface RevisionChanges {
   readonly revision: number
   /** The revision's events, sorted by key. */
@@ -21,7 +21,7 @@ interface RevisionRecord extends RevisionChanges {
   bytesTotal: number
 }
 
-/** Describes consecutive events on disk. Their keys lie in its span. */
+/** Describes a page of consecutive change events on disk, and the key range that they cover. */
 export interface HistoryPage extends KeySpan {
   readonly end: ByteString
   readonly id: number
@@ -43,8 +43,8 @@ export interface StoredHistory {
 const nothingStored: StoredHistory = { pages: [], read: () => [] }
 
 /**
- * The events since the last compaction, by revision and key: first pages on disk, then a record in memory for each revision. A revision may
- * span several pages, and go on in the first record. Sizes follow `store-size.ts`.
+ * The store's change events since the last compaction, ordered by revision and key. Older events are stored
+ * in pages on disk, and recent ones in memory. One revision may span several pages and continue in memory.
  */
 export class History {
   #stored = nothingStored
@@ -132,7 +132,10 @@ export class History {
     this.moved(revision, this.#stored)
   }
 
-  /** Drops the records up to `revision`. `stored` has all earlier events, and may have some that are compacted. */
+  /**
+   * Frees the in-memory events up to `revision` after they were written to disk. `stored` is the on-disk
+   * history that now holds them, and may include compacted events.
+   */
   moved(revision: number, stored: StoredHistory): void {
     const pages = stored.pages.filter(({ lastRevision }) => lastRevision > this.#compactRevision)
     const [first] = pages
@@ -190,7 +193,10 @@ export class History {
     }
   }
 
-  /** The next revisions whose events in the span are on disk: a page of them, and the rest of its last revision. */
+  /**
+   * Returns the next range of revisions, starting at `from`, whose events for the given keys must be read
+   * from disk: one page, extended to the end of its last revision.
+   */
   nextOnDisk(span: KeySpan, from: number): { readonly from: number; readonly to: number } | undefined {
     const [page] = this.pages(span, from)
     if (page !== undefined) return { from, to: page.lastRevision }

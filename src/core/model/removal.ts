@@ -8,7 +8,10 @@ import { type KeySpan, overlap } from './key-span.ts'
 
 const stepBytes = 64 * 1024
 
-/** Many keys on disk that one revision has deleted without reading them. They are read on demand, from a view of the store before the delete. */
+/**
+ * A large range delete in a disk-backed store. The deleted keys are not loaded up front: they are read on
+ * demand from a snapshot taken before the delete.
+ */
 export class Removal {
   readonly size: number
   /** The digest of the deleted versions. It is complete once {@link sumUp} returns true. */

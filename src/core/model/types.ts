@@ -21,7 +21,7 @@ import type { Numbering } from './wide-txn.ts'
  */
 export type StoreCommand = (SessionStamp & StoreMutation) | FormedCommand<typeof unstampedForms>
 
-/** What every replica that has applied the same entries must agree on. */
+/** A hash of the store's state. Replicas that have applied the same log entries must have the same hash. */
 export interface StateHash {
   readonly revision: number
   /**
@@ -84,7 +84,7 @@ export interface StoreChange {
   readonly revision: number
   /** Events of this one revision, ordered by key; empty when no key changed. Each `put` and `delete` carries `previous` when there was one. */
   readonly events: readonly WatchEvent[]
-  /** Large deletes of a store on disk. Their keys are not among the `events`. */
+  /** Large range deletes in a disk-backed store. The keys that they deleted are not listed in `events`. */
   readonly removals?: readonly Removal[]
   readonly leasesGranted: readonly { readonly lease: LeaseId; readonly ttlMs: number }[]
   readonly leasesEnded: readonly LeaseId[]

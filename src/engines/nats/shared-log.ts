@@ -30,7 +30,7 @@ export interface LogState {
   readonly last: number
 }
 
-/** A snapshot of the state after the message `sequence`. */
+/** Describes a snapshot of the store, taken after applying the JetStream message numbered `sequence`. */
 export interface SnapshotManifest {
   readonly format: number
   readonly id: string

@@ -22,7 +22,7 @@ export interface ScriptCall {
   readonly session?: string
 }
 
-/** Commands that do not need the store's own keys. */
+/** A function that runs Redis commands directly on a connection, outside the store's scripts. */
 export type LinkCall = (link: Link) => Promise<unknown>
 
 /** The settings for creating a Redis store that does not exist yet. */

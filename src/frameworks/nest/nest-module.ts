@@ -9,7 +9,7 @@ import { type AlthingModuleOptions, NestRoot } from './nest-root.ts'
 import { NestWorkers, wrappersOf } from './nest-workers.ts'
 import { cacheToken, queueToken, rootToken } from './tokens.ts'
 
-/** A `DynamicModule` of NestJS. */
+/** A NestJS `DynamicModule`. */
 export interface NestModule {
   module: typeof AlthingModule
   global: boolean

@@ -102,7 +102,10 @@ export interface MigrationReport {
 
 /** The result of a dry run: what a migration would move and leave behind. */
 export interface MigrationPlan {
-  /** The keys that would move, by block. `expiring` of them have a time to live. */
+  /**
+   * The number and size of the keys that would be migrated, for each building block. `expiring` counts the
+   * keys that have a TTL.
+   */
   readonly blocks: readonly {
     readonly name: string
     readonly keys: number

@@ -42,7 +42,10 @@ export interface ConcurrentRunOptions {
 
 /** The result of {@link concurrentRun}. */
 export interface ConcurrentRunResult {
-  /** `ok` when both histories are linearizable; `unknown` is not `ok`. */
+  /**
+   * The result of the linearizability check. It is `ok` only if both recorded histories passed. `unknown`
+   * means that the check could not decide, and is not a pass.
+   */
   readonly verdict: LinearizabilityResult['verdict']
   /** The number of calls that failed without taking effect. */
   readonly failed: number

@@ -125,7 +125,7 @@ export interface SyncShape {
   readonly protocol: SyncProtocol
   readonly replicas: number
   readonly minInSync: number
-  /** Mean time between two moves of the first group; 0 for none. */
+  /** The mean time between two moves of the first replication group, in milliseconds. 0 disables them. */
   readonly moveMsMean: number
 }
 

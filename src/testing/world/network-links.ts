@@ -41,7 +41,7 @@ export const defaultLink: LinkConditions = {
 
 const loopback: LinkConditions = { ...defaultLink, delayMsMin: 0.02, delayMsMean: 0.01 }
 
-/** The conditions of every directed link, from the rules in force. */
+/** Computes the current conditions, such as delay and loss, of each one-way link in the simulated network. */
 export class NetworkLinks {
   base: LinkConditions = defaultLink
   readonly #rules = new Set<NetworkRule>()

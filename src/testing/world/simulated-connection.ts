@@ -103,7 +103,7 @@ export class SimulatedConnection implements Connection {
     return this.#peer
   }
 
-  /** True while a blocked link holds up what this end has sent. */
+  /** Whether data sent from this end is waiting because the simulated link is blocked. */
   get hasStalled(): boolean {
     return this.#stalled.length > 0
   }

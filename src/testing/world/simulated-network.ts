@@ -127,7 +127,7 @@ export class SimulatedNetwork implements Carrier {
     return Math.ceil(endCount / 2)
   }
 
-  /** Ends every impairment. The base conditions stay as they were set. */
+  /** Removes all injected network faults. Conditions set with `setBase` stay. */
   heal(): void {
     this.links.removeAll()
     this.#refusingHosts.clear()

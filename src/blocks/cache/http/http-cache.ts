@@ -12,7 +12,7 @@ import { memoryStorage, type SharedPage, sharedStorage } from './page-storage.ts
 export interface HttpCacheOptions {
   /** The clock, randomness, network and disk in use, real or simulated. */
   readonly world: Pick<World, 'clock' | 'random' | 'timers' | 'logger'>
-  /** A cache of `althing.caches`, which all processes share. Default: the memory of this process. */
+  /** A cache from `althing.caches`, to share responses between processes. Default: this process's memory. */
   readonly cache?: Cache<SharedPage>
   /** The memory limit in bytes, if no `cache` is given. Default 64 MiB. */
   readonly bytesMax?: number

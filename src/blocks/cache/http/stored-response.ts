@@ -3,7 +3,9 @@ import { formatHttpDate } from './http-date.ts'
 import { endToEnd, type HttpRequest, type HttpResponse, listOf, type ResponseHead } from './http-message.ts'
 import { type Lifetime, lifetimeOf } from './freshness.ts'
 
-/** One response of a URL, for the requests that have the same values of the headers that its `Vary` names. */
+/**
+ * A cached response for one URL. It is served to requests that match it in every header listed in its `Vary`.
+ */
 export interface StoredResponse extends HttpResponse, Lifetime {
   readonly selectedBy: Readonly<Record<string, string>>
 }

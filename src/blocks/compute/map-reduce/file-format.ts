@@ -2,7 +2,10 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 
-/** How a job reads its files. Gzip is recognised by itself, and lines may end in LF, CRLF or CR. */
+/**
+ * How a map-reduce job parses its input files. Gzip is detected automatically, and lines may end in LF, CRLF
+ * or CR.
+ */
 export interface FileFormat {
   /**
    * What `map` gets. `'lines'`, the default: each line as a string. `'jsonl'`: each line parsed as JSON. `'csv'` and `'tsv'`: each row as an object of strings, keyed

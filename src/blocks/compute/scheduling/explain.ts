@@ -10,7 +10,7 @@ export const reasons = [...waitReasons, 'starting', 'no-scheduler', 'no-worker',
 
 export type Reason = (typeof reasons)[number]
 
-/** What keeps one worker from taking a task. */
+/** A reason why one worker cannot take a task. */
 export interface Obstacle {
   readonly worker: string
   readonly mismatch?: Mismatch

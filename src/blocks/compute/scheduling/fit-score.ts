@@ -6,7 +6,7 @@ export interface Candidate {
   readonly worker: WorkerRecord
   /** The resources that other tasks have not reserved. */
   readonly free: Resources
-  /** Measured use of its processors, from 0 to 1. */
+  /** The worker's measured CPU usage, from 0 to 1. */
   readonly load: number
 }
 

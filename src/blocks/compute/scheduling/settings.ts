@@ -12,7 +12,10 @@ export const placements = ['spread', 'pack'] as const
 export interface TenantRules {
   /** With policy `fair`: a tenant of weight 2 gets twice the share. Default 1. */
   readonly weight?: number
-  /** With policy `capacity`: below this share of the pool, its tasks go first. Default 0. */
+  /**
+   * With the `capacity` policy: the tenant's guaranteed share of the pool. While it uses less, its tasks are
+   * scheduled first. Default: 0.
+   */
   readonly guaranteed?: number
   /** The largest share of the pool that the tenant may use, from 0 to 1. Default: 1. */
   readonly max?: number
@@ -35,7 +38,10 @@ export interface SchedulerOptions {
   readonly reserveAfter?: Duration
   /** Older name of `reserveAfter`. */
   readonly patience?: Duration
-  /** How long a task waits for the worker, and then for the zone, that it wants to be `near`. Default `'3s'`. */
+  /**
+   * How long a task with the `near` option waits for its preferred worker, and then for its preferred zone,
+   * before it runs elsewhere. Default: `'3s'`.
+   */
   readonly localityWait?: Duration
   /** Scheduling rules by tenant name. Each entry replaces that tenant's rules. */
   readonly tenants?: Readonly<Record<string, TenantRules>>

@@ -91,7 +91,7 @@ export interface ShelfFile {
 export interface TaskServices {
   /** Saves a checkpoint from which a later attempt can resume. */
   save(state: Uint8Array): Promise<void>
-  /** Appends a chunk to the attempt's own file. */
+  /** Appends a chunk of intermediate output to the file of the current task attempt. */
   shelve(chunk: Uint8Array, isKept: boolean): Promise<ShelfFile>
   /** Fetches a chunk of intermediate data. Resolves to `undefined` if it is lost. */
   fetch(file: ShelfFile, index: number): Promise<Uint8Array | undefined>

@@ -44,7 +44,10 @@ export interface ComputeWorkerOptions extends MachineOptions {
   readonly ttl?: Duration
   /** Whether this worker can be elected as the scheduler. At least one must allow it. Default: true. */
   readonly schedules?: boolean
-  /** Replaces `placement` while this worker is the scheduler. Give all workers the same. */
+  /**
+   * A custom function that ranks workers for each task, used instead of `placement`. Pass the same function
+   * to every worker, because any of them can become the scheduler.
+   */
   readonly score?: FitScore
 }
 

@@ -102,7 +102,10 @@ export interface Elector extends AsyncDisposable {
    * @throws `conflict` if it is already campaigning, `aborted` (which ends the candidacy) or `closed`.
    */
   campaign(options?: { readonly signal?: AbortSignal }): Promise<ElectedTerm>
-  /** The leader now and each later change. A slow reader skips to the newest. Ends with the signal, or with the elector. */
+  /**
+   * Yields the current leader, and then each change. A slow reader skips to the latest. Ends when the signal
+   * aborts or the elector closes.
+   */
   observe(options?: { readonly signal?: AbortSignal }): AsyncIterable<ElectorLeader | undefined>
   /** Ends the candidacy and all observers. Pending campaigns reject with `closed`. Idempotent. */
   close(): Promise<void>

@@ -24,7 +24,7 @@ export interface BridgeReceiveOptions {
 /** Forwards one message. `lost` fires once the source is certain to redeliver it. */
 export type Take = (message: BridgedMessage, lost: AbortSignal) => Promise<void>
 
-/** A queue of a broker, as a bridge uses it. */
+/** A bridge's open connection to one queue of a message broker. */
 export interface BridgeEnd {
   /**
    * Passes each message to `take`, and reconnects after outages. A message is acknowledged when `take`
@@ -38,7 +38,7 @@ export interface BridgeEnd {
   close(): Promise<void>
 }
 
-/** Where messages come from or go to. Write one to connect another broker. */
+/** The source or destination of a bridge. Implement this interface to connect another message broker. */
 export interface BridgePlace {
   /**
    * Connects to the broker as the bridge's source (`'from'`) or destination (`'to'`). Rejects with a

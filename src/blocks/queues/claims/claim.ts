@@ -33,7 +33,7 @@ export class Claim {
   readonly isRated: boolean
   /** Fires when the job was taken away, or the worker has lost its lease or was closed. */
   readonly lost = new LazySignal()
-  /** The store is known to have ended this delivery. */
+  /** Whether the store has confirmed that this delivery of the job has ended. */
   isOver = false
   readonly #owner: ClaimOwner
   #changing: Promise<unknown> | undefined

@@ -26,7 +26,7 @@ export interface OldEntry {
   readonly open: KeyValue | undefined
   readonly tries: KeyValue | undefined
   readonly ended: KeyValue | undefined
-  /** Exists while the new layout keeps a place for a job that an old worker has. */
+  /** The placeholder record for a job that a worker of version 0.1 is still running, if there is one. */
   readonly standIn: KeyValue | undefined
   readonly assignment: KeyValue | undefined
 }
@@ -116,7 +116,10 @@ export class OldRecords {
     ]
   }
 
-  /** Writes that replace the entry by this job, or by nothing. Old processes ignore `isMoved`. */
+  /**
+   * Returns the store writes that replace a job stored by version 0.1 with `job`, or delete it if `job` is
+   * `undefined`. Version 0.1 ignores `isMoved`.
+   */
   replace(entry: OldEntry, job: JobContent | undefined, isMoved?: true): Operation[] {
     if (job === undefined) return inPlaceOf(entry, [])
     if (hasEnded(job)) return inPlaceOf(entry, [putOldEnd(this.link.keys, entry.id, job, isMoved)])

@@ -119,7 +119,10 @@ export class UpgradingJobs implements SqlJobStore {
     return () => stopped.abort()
   }
 
-  /** Moves the queue now, for callers that cannot work on the old layout. */
+  /**
+   * Migrates the queue from the storage layout of version 0.1 now, instead of when the first upgraded worker
+   * starts.
+   */
   async upgrade(queue: string, call?: CallOptions): Promise<void> {
     await this.#isOld(queue, call, true)
   }

@@ -22,7 +22,7 @@ type ParametersOf<Path> =
     ? { readonly params?: undefined }
     : { readonly params: PathParameters<Path> }
 
-/** What a call of this operation must be given. */
+/** The input type of one service operation. */
 export type CallInput<Api, Operation extends keyof Api> = ParametersOf<Operation> &
   Part<Api[Operation], 'query'> &
   Part<Api[Operation], 'body'>

@@ -18,7 +18,10 @@ export interface ShardCall extends CallOptions {
    */
   readonly kind: 'read' | 'change' | 'change-once'
   readonly to: 'leader' | 'nearest'
-  /** Under overload, `new` work fails at once and `finishing` work goes first. Other requests are sent again. */
+  /**
+   * The request's priority under overload. `'new'` work is rejected at once, and `'finishing'` work is served
+   * first. Requests with neither are retried.
+   */
   readonly work?: 'new' | 'finishing' | undefined
   /** Inspects a reply, and throws if the shard rejected the call without checking for earlier attempts. */
   readonly check?: (answer: unknown) => void

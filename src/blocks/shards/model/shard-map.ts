@@ -32,7 +32,7 @@ export interface ShardMap {
   readonly shards: readonly MappedShard[]
   /** Unfinished key transfers, in order. Each is listed until its source shard has dropped the keys. */
   readonly transfers: readonly Transfer[]
-  /** How many transfers have changed the spans. */
+  /** The number of transfers that have changed which shard owns which keys. */
   readonly handovers: number
   /** Changes up to this revision may belong to a shard that no longer exists. */
   readonly forgottenRevision: number

@@ -4,7 +4,10 @@ import { firstWhere } from '../../../core/base/first-where.ts'
 /** A key's position in the space that is divided among the shards. */
 export type Position = ByteString
 
-/** A set of positions, as the rising list of where it begins and ends: `['a', 'c', 'x']` is from `a` up to `c`, and from `x` on. */
+/**
+ * A set of key ranges, as a sorted list of alternating starts and ends. `['a', 'c', 'x']` means from `a` up
+ * to `c`, and from `x` onward.
+ */
 export type Spans = readonly Position[]
 
 export function holds(spans: Spans, position: Position): boolean {

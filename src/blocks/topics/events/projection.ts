@@ -116,7 +116,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
     })
   }
 
-  /** Waits as {@link caughtUp} does, then makes this version the one that `readModel` reads. */
+  /** Waits until the projection has caught up, then makes this version the one that `readModel` returns. */
   async promote(options: CallOptions = {}): Promise<void> {
     await this.caughtUp(options)
     const then = [putJson(this.#keys.live, this.version)]

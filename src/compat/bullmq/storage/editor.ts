@@ -31,7 +31,7 @@ interface Caller {
 const raceBackoff = { minMs: 2, maxMs: 100 }
 const instantRetries = 3
 
-/** Runs the edits of one queue until they commit. */
+/** Runs optimistic transactions on one queue's jobs, and retries them on conflict until they commit. */
 export class Editor {
   readonly #link: QueueLink
   readonly #lanes = new Map<string, Caller[]>()

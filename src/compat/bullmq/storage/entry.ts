@@ -49,9 +49,9 @@ export interface Family {
   readonly name: string
   pending: number
   failed: number
-  /** Children that its flow has yet to add. */
+  /** The number of child jobs that the flow has not added yet. */
   expected: number
-  /** The newest children. The others are in `pages` keys. */
+  /** The most recently added child jobs. Earlier ones are stored in separate keys, which `pages` counts. */
   list: JobPlace[]
   pages: number
 }
@@ -177,7 +177,7 @@ export class Entry implements JobPlace {
     this.set()
   }
 
-  /** This new job takes the place of a stored one. */
+  /** Marks this new job as the replacement of the stored job `former`. */
   replace(former: Entry): void {
     this.stored = former.stored
     this.change = {

@@ -12,9 +12,9 @@ import type { Entry } from './entry.ts'
 /** A worker's hold on an active job: BullMQ's lock. */
 export class Hold {
   readonly claim: Claim
-  /** The processor's signal. */
+  /** The source of the `AbortSignal` that is passed to the job's processor. */
   readonly cancelling = new LazySignal()
-  /** Resolves when the job has left this worker. */
+  /** Resolves when this worker no longer holds the job. */
   readonly over = createDeferred<void>()
   /** True once the processor has returned, so the next claim can be batched with the job's completion. */
   hasReturned = false

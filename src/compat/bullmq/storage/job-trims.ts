@@ -17,8 +17,8 @@ interface Round {
 const pageMax = 1_000
 
 /**
- * Removes ended jobs that are too many or too old. The contract's `trim` would leave their logs behind, and their parents waiting.
- * Callers share rounds, and each waits only for the first round that starts after it.
+ * Removes finished jobs that exceed the retention count or age, deletes their logs and updates their parent
+ * jobs. Concurrent callers share one pass.
  */
 export class JobTrims {
   readonly #data: QueueData

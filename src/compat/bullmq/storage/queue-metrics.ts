@@ -3,7 +3,10 @@ import { sliceOf } from './job-lists.ts'
 import type { QueueData } from './queue-data.ts'
 
 export interface Metrics {
-  /** `prevCount` jobs had ended at `prevTS`, when the last point was added. */
+  /**
+   * The total number of finished jobs (`count`), the time of the last data point (`prevTS`), and the total at
+   * that time (`prevCount`).
+   */
   readonly meta: { readonly count: number; readonly prevTS: number; readonly prevCount: number }
   /** The number of jobs finished in each minute, newest first. */
   readonly data: number[]

@@ -34,7 +34,7 @@ const versionMax = 1_000_000
 export class MessageType<Data = unknown> {
   readonly name: string
   readonly version: number
-  /** The oldest version that it can read. */
+  /** The oldest message version that this type can read. */
   readonly oldest: number
   readonly schema: StandardSchema<Data> | undefined
   readonly #from: Readonly<Record<number, Upgrade>>
