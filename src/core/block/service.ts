@@ -9,6 +9,7 @@ import { Conflated } from './conflated.ts'
 import { assertGuarantees, type Guarantee, type Requirements } from './guarantees.ts'
 import { LeaseKeeper } from '../leases/lease-keeper.ts'
 import { followRange } from './range-follower.ts'
+import { type Drainable, drainWithin, ShutdownBudget } from './shutdown-budget.ts'
 
 export interface ServiceOptions {
   /** The store that holds the block's data. */
@@ -56,11 +57,13 @@ export abstract class Service {
   }
 
   /** Drains all of a service's workers. Rejects with the first failure after all have ended. */
-  static async drain(service: Service): Promise<void> {
+  static async drain(service: Service, budget = new ShutdownBudget(service.world)): Promise<void> {
     const ends = await Promise.allSettled(
-      [...service.atWork].map(async (each: { drain?(): unknown }) =>
-        each instanceof Service ? await Service.drain(each) : await each.drain?.(),
-      ),
+      [...service.atWork].map(async (each: Drainable) => {
+        if (each[drainWithin] !== undefined) await each[drainWithin](budget)
+        else if (each instanceof Service) await Service.drain(each, budget)
+        else await each.drain?.()
+      }),
     )
     for (const end of ends) if (end.status === 'rejected') throw end.reason
   }
@@ -82,7 +85,7 @@ export abstract class Service {
     return this.#ownKeeper
   }
 
-  /** Those of these that have `drain()` get to finish their work in `althing.drain()`. */
+  /** `althing.drain()` drains each of these that is {@link Drainable}. */
   protected get atWork(): Iterable<object> {
     return this.held.keys()
   }
