@@ -1,10 +1,7 @@
 import type { JobChange, JobStore, JobToAdd } from './job-store.ts'
+import type { SqlTransaction } from './sql-transaction.ts'
 
-/** An open transaction on the store's PostgreSQL database: a client of `pg` after `begin`, or a transaction of Kysely or Drizzle. */
-export type SqlTransaction =
-  | { query(text: string, values: string[]): Promise<unknown> }
-  | { readonly isTransaction: boolean; executeQuery(query: never): Promise<unknown> }
-  | { rollback(): unknown; execute(query: string): PromiseLike<unknown> }
+export type { SqlTransaction }
 
 /** Changes of jobs that commit with the user's own transaction. Until it commits, they block no producer and no worker. */
 export interface SqlJobs {

@@ -1,12 +1,12 @@
-import { invalidArgument, refusal } from '../../../../core/contracts/errors.ts'
+import { refusal } from '../../../../core/contracts/errors.ts'
 import type { JobChange, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import type { SqlJobEnd, SqlJobs, SqlTransaction, StagedEnd } from '../../../../core/contracts/sql-jobs.ts'
+import { joinTransaction, sqlFailureOf } from '../../../../core/contracts/sql-transaction.ts'
 import type { JobCalls } from './job-calls.ts'
 import { checkedBytes } from './job-steps.ts'
 import { foreignState, staleState } from './sql/staging.ts'
 import { jobKey } from './sql/store-keys.ts'
 
-const allowed = `an open transaction on the store's database: a client of pg after "begin", or a transaction of Kysely or Drizzle`
 const noSuchSchema = '3F000'
 
 /** See `sql/staging.ts`. Errors of the database pass unchanged, so the user's retry of a serialization failure still works. */
@@ -48,49 +48,22 @@ export class StagedJobs implements SqlJobs {
   ): Promise<string> {
     checkedBytes(queue, entries)
     const request = this.#calls.json.stringify({ store: this.#store, queue, entries })
+    const query = joinTransaction(transaction)
     try {
-      const result = await select(
-        transaction,
-        (text) => `select ${this.#calls.schema}.stage_jobs(${text}::text::jsonb) as reply`,
-        request,
+      const { rows } = await query<object>(
+        `select ${this.#calls.schema}.stage_jobs($1::text::jsonb) as reply`,
+        [request],
       )
-      const rows = Array.isArray(result) ? result : (result as { readonly rows: unknown }).rows
-      return Object.values((rows as [object])[0])[0] as string
+      return Object.values(rows[0] as object)[0] as string
     } catch (error) {
-      // Drizzle wraps the driver's error.
-      const { code, message } = ((error as Error).cause ?? error) as Error & { readonly code?: string }
-      if (code === staleState) throw refusal('stale-token', message)
-      if (code === foreignState || code === noSuchSchema)
-        throw invalidArgument('transaction', 'one on another database', allowed)
-      throw error
+      const { state, message } = sqlFailureOf(error)
+      if (state === staleState) throw refusal('stale-token', message)
+      if (state !== foreignState && state !== noSuchSchema) throw error
+      throw refusal(
+        'invalid-argument',
+        'transaction is on another database than the queue; connect both to the same database, or use an outbox',
+        { field: 'transaction' },
+      )
     }
   }
-}
-
-/** A pool or a database object would run the statement too, but outside the transaction. */
-function select(
-  transaction: SqlTransaction,
-  textOf: (argument: string) => string,
-  value: string,
-): PromiseLike<unknown> {
-  if (typeof transaction !== 'object' || transaction === null)
-    throw invalidArgument('transaction', transaction, allowed)
-  const sql = textOf('$1')
-  if ('executeQuery' in transaction) {
-    const query = { kind: 'RawNode', sqlFragments: [sql], parameters: [] }
-    if (transaction.isTransaction)
-      return transaction.executeQuery({
-        sql,
-        parameters: [value],
-        query,
-        queryId: { queryId: 'althing' },
-      } as never)
-  } else if ('execute' in transaction) {
-    // Drizzle takes parameters only in objects of its own classes. Base64 needs no quoting.
-    const literal = `convert_from(decode('${Buffer.from(value).toString('base64')}', 'base64'), 'UTF8')`
-    if (typeof transaction.rollback === 'function') return transaction.execute(textOf(literal))
-  } else if (typeof transaction.query === 'function' && !('idleCount' in transaction)) {
-    return transaction.query(sql, [value])
-  }
-  throw invalidArgument('transaction', 'a pool or another object', allowed)
 }
