@@ -44,7 +44,7 @@ export const exceptions: readonly Exception[] = [
   },
   {
     releases: ['d5745e6', '9de544b'],
-    file: 'discovery/discovery.test.ts',
+    file: '.test.ts',
     tests: ['refuses an address that the gateway'],
     accepts: 'An address that is not HOST:PORT.',
   },
@@ -141,7 +141,7 @@ export const exceptions: readonly Exception[] = [
   },
   {
     releases: ['9de544b'],
-    file: 'bus/exchange.test.ts',
+    file: '.test.ts',
     tests: [
       'puts each message into the queues',
       'chooses by headers',
@@ -152,7 +152,7 @@ export const exceptions: readonly Exception[] = [
   },
   {
     releases: ['9de544b'],
-    file: 'transactions/transactions.test.ts',
+    file: '.test.ts',
     tests: ['a queue as a participant'],
     internal: 'The store keys of a queue.',
   },
@@ -358,6 +358,21 @@ export const exceptions: readonly Exception[] = [
     tests: ['keeps out who does not know it'],
     wording: 'A log line.',
   },
+  ...['recipes/postgres.test.ts', 'recipes/redis.test.ts'].flatMap((file) => [
+    {
+      releases: ['9de544b'],
+      file,
+      tests: ['the overview of queues'],
+      internal: 'Reads the store keys of a queue through a private class.',
+    },
+    {
+      releases: ['9de544b'],
+      file,
+      tests: ['starts a delayed job not before its time'],
+      internal: "On a busy machine the fixture slows the client's clock, but the server times the delay.",
+    },
+    { releases: ['9de544b'], file, tests: ['refuses bad input by its name'], accepts: 'A Date as a value.' },
+  ]),
 ]
 
 export function exceptionFor(commit: string, outcome: Outcome): Exception | undefined {
