@@ -5,6 +5,7 @@ import type { NatsStore } from '../engines/nats/nats-store.ts'
 import { connectNats } from '../engines/nats/open-nats-store.ts'
 import {
   connectPostgres,
+  type PostgresAccess,
   type PostgresStore,
   type PostgresStoreOptions,
 } from '../engines/postgres/open-postgres-store.ts'
@@ -41,20 +42,28 @@ export function openPostgresStore(world: World, options: PostgresStoreOptions): 
 }
 
 /**
- * Creates or migrates the tables of the store and the queues. Run it with a privileged role if the
+ * Creates or migrates the tables of the store, queues, topics and blobs. Run it with a privileged role if the
  * application's role cannot change the schema. It rejects like {@link openPostgresStore}.
  */
 export async function migratePostgres(world: World, options: PostgresStoreOptions): Promise<void> {
-  const { postgresJobs: open, ...others } = declaredAdapters()
-  const postgresJobs: typeof open = open && ((access) => open({ ...access, needsTables: true }))
+  const adapters = declaredAdapters()
+  const withTables = <T>(open?: (access: PostgresAccess) => T): typeof open =>
+    open && ((access) => open({ ...access, needsTables: true }))
   // It must not compact a history that the application keeps for longer.
   const store = await connectPostgres(
     world,
     { ...options, migrate: true, keepRevisions: 0, keepMs: 0 },
-    { ...others, postgresJobs },
+    {
+      ...adapters,
+      postgresJobs: withTables(adapters.postgresJobs?.bind(adapters)),
+      postgresLog: withTables(adapters.postgresLog?.bind(adapters)),
+      postgresBlobs: withTables(adapters.postgresBlobs?.bind(adapters)),
+    },
   )
   try {
     await store.openJobs?.()
+    await store.openLog?.()
+    await store.openBlobs?.()
   } finally {
     await store.close()
   }

@@ -30,6 +30,8 @@ export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
   redisLog?(options: RedisTopicsOptions): Promise<Log>
   natsLog?(access: NatsAccess, timeoutMs: number, durability: LogCapabilities['durability']): Promise<Log>
   postgresJobs?(access: PostgresAccess): Promise<JobStore>
+  postgresLog?(access: PostgresAccess): Promise<Log>
+  postgresBlobs?(access: PostgresAccess): Promise<Blobs>
   redisJobs?(options: RedisAccess): Promise<JobStore>
   shardedStore?(world: World, options: ShardedStoreOptions, adapters: EngineAdapters): Promise<Store>
 }

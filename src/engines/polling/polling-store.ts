@@ -1,6 +1,7 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { AlthingError, asAlthingError, withOutcome, refusal } from '../../core/contracts/errors.ts'
 import { isStoreFull } from '../../core/contracts/store-reserve.ts'
+import type { Blobs } from '../../core/contracts/blobs.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Log } from '../../core/contracts/log.ts'
 import {
@@ -47,6 +48,7 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> {
   readonly serverHosts?: readonly string[] | undefined
   readonly borrowed?: Store['borrowed']
   readonly openLog?: () => Promise<Log>
+  readonly openBlobs?: () => Promise<Blobs>
   readonly openJobs?: () => Promise<JobStore>
 }
 
@@ -62,6 +64,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
   readonly serverHosts?: readonly string[] | undefined
   readonly borrowed?: Store['borrowed']
   readonly openLog?: () => Promise<Log>
+  readonly openBlobs?: () => Promise<Blobs>
   readonly openJobs?: () => Promise<JobStore>
   readonly broadcast: ServerBroadcast<Call, Answer>
   readonly #calls: Calls<Call, Answer>
@@ -84,6 +87,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.serverHosts = options.serverHosts
     this.borrowed = options.borrowed
     if (openLog !== undefined) this.openLog = openLog
+    if (options.openBlobs !== undefined) this.openBlobs = options.openBlobs
     if (options.openJobs !== undefined) this.openJobs = options.openJobs
     this.#calls = calls
     this.#connection = connection

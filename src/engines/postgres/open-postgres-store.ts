@@ -33,13 +33,13 @@ const endMsMax = 500
 /** An application's pool is often busy while it starts, so opening waits longer than a call. */
 const poolWaitTimeouts = 12
 
-/** The PostgreSQL connection and settings that queues share with their store. */
+/** The PostgreSQL connection and settings that blocks share with their store. */
 export interface PostgresAccess {
   readonly world: World
   readonly store: Store
   /**
-   * Whether opening fails if the job tables are missing. Otherwise, jobs are stored as keys until the tables
-   * exist.
+   * Whether opening creates the block's tables, or fails. Otherwise, jobs are stored as keys until their tables
+   * exist, and the first write creates those of topics and blobs.
    */
   readonly needsTables?: boolean
   readonly connection: PostgresConnection
@@ -47,7 +47,7 @@ export interface PostgresAccess {
   readonly timeoutMs: number
   readonly closing: AbortSignal
   /**
-   * Migrates the job tables once, if the store's options allow it. Resolves with the first row of the query
+   * Migrates a block's tables once, if the store's options allow it. Resolves with the first row of the query
    * `text`.
    */
   prepare(series: MigrationSeries, text: string): Promise<Row>
@@ -67,7 +67,7 @@ export async function connectPostgres(
 async function openOn(
   world: World,
   checked: CheckedOptions,
-  { postgresJobs }: EngineAdapters,
+  { postgresJobs, postgresLog, postgresBlobs }: EngineAdapters,
 ): Promise<PostgresStore> {
   const { pool, release: releasePool } = await poolOf(world, checked)
   const closing = sharedAbortController()
@@ -75,17 +75,12 @@ async function openOn(
     closing.abort()
     return releasePool()
   }
-  const { source, place, timeoutMs, usesNames, history, mayMigrate } = checked
+  const { source, place, timeoutMs, usesNames, history } = checked
   const onPrimary = <T>(work: Work<T>): Promise<T> =>
     untilReady(world, timeoutMs, postgresError, () =>
       closing.signal.aborted ? Promise.reject(closedError()) : withClient(world, pool, checked, work),
     )
-  let prepared: Row | undefined
-  const prepare: PostgresAccess['prepare'] = async (series, text) =>
-    (prepared ??= await onPrimary(async (client) => {
-      await migrate(client, place, series, mayMigrate)
-      return (await client.query({ text, types })).rows[0] as Row
-    }))
+  const prepare = preparing(checked, onPrimary)
   try {
     const connection = new PostgresConnection({ world, pool, place, usesNames, release })
     const { capabilities, host } = await onPrimary(async (client, settings) => {
@@ -98,16 +93,17 @@ async function openOn(
     const calls = new Calls(world, connection, timeoutMs)
     const commands = new PostgresCommands(calls, place, connection.timeline)
     const renewal = 'config' in source ? await postgresRenewal({ source, place, timeoutMs, usesNames }) : {}
-    const openJobs = (): Promise<JobStore> =>
-      postgresJobs?.({ world, store, connection, place, timeoutMs, closing: closing.signal, prepare }) ??
-      noAdapter('queues')
-    const store = new PollingStore({
+    const shared = { world, connection, place, timeoutMs, closing: closing.signal, prepare }
+    const openJobs = (): Promise<JobStore> => postgresJobs?.({ ...shared, store }) ?? noAdapter('queues')
+    const store: PostgresStore = new PollingStore({
       calls,
       connection,
       commands,
       capabilities,
       history,
       openJobs,
+      openLog: postgresLog && (() => postgresLog({ ...shared, store })),
+      openBlobs: postgresBlobs && (() => postgresBlobs({ ...shared, store })),
       serverHosts: host === undefined || host.startsWith('/') ? [] : [host],
       borrowed: 'pool' in source ? { connection: pool, closers: ['end'] } : undefined,
       ...renewal,
@@ -123,6 +119,22 @@ async function openOn(
     await release()
     throw error
   }
+}
+
+/** Concurrent callers share one migration, and the next caller retries a failed one. */
+function preparing(
+  { place, mayMigrate }: CheckedOptions,
+  onPrimary: (work: Work<Row>) => Promise<Row>,
+): PostgresAccess['prepare'] {
+  const prepared: Record<string, Promise<Row> | undefined> = {}
+  return (series, text) =>
+    (prepared[series.table] ??= onPrimary(async (client) => {
+      await migrate(client, place, series, mayMigrate)
+      return (await client.query({ text, types })).rows[0] as Row
+    }).catch((error: unknown) => {
+      prepared[series.table] = undefined
+      throw error
+    }))
 }
 
 function warnOfStandby({ logger }: World): void {

@@ -41,12 +41,13 @@ function declared(engine: string, setUp: string): StoreCapabilities {
 export function modelOf(scheme: string, setUps: ServerSetUps): EngineModel | undefined {
   const { postgres = 'durable', redis = 'lossy', nats = 'lossy' } = setUps
   // Without `openJobs`, queues commit through `mutate`, and so meet the engine's faults.
-  const noBlobs = ['openBlobs', 'openShards', 'openJobs'] as const
+  const outside = ['openShards', 'openJobs'] as const
+  const noBlobs = [...outside, 'openBlobs'] as const
   const noLog = [...noBlobs, 'openLog'] as const
   if (scheme === 'etcd') return { engine: 'etcd', capabilities: declared('etcd', '3.4.31'), lacks: noLog }
   if (/^postgres(ql)?$/.test(scheme)) {
     const capabilities = declared('PostgreSQL', postgres === 'durable' ? 'one server' : '`fsync` off')
-    return { engine: 'postgres', capabilities, lacks: noLog }
+    return { engine: 'postgres', capabilities, lacks: outside }
   }
   if (/^(redis|valkey)s?$/.test(scheme)) {
     const capabilities = declared('Redis', redis === 'durable' ? 'one server' : 'with a replica')

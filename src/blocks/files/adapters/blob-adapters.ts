@@ -12,6 +12,7 @@ export const blobAdapters: EngineAdapters = {
     pool.onClose(() => void store.close())
     return new ClusterBlobs(world, store, new BlockLink(world, pool))
   },
+  postgresBlobs: async (access) => (await import('./postgres/postgres-blobs.ts')).postgresBlobs(access),
   async localBlobs({ world, directory, files }) {
     const { BlobFolder } = await lateModule(() => import('./folder/blob-folder.ts'))
     const place = directory === undefined ? undefined : `${directory}/blobs`

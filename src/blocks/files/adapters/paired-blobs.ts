@@ -21,7 +21,7 @@ import { shardAdapters } from '../../shards/adapters/shard-adapters.ts'
  * `password`, and any session token as `token`.
  */
 export interface BlobPlace extends ClientSecurity {
-  /** `memory:`, `file:FOLDER`, `althing://HOST:PORT` or `s3://BUCKET/PREFIX`. */
+  /** `memory:`, `file:FOLDER`, `althing://HOST:PORT`, `postgres://HOST/DATABASE` or `s3://BUCKET/PREFIX`. */
   readonly url: string
 }
 
@@ -34,7 +34,8 @@ export interface PairedBlobs {
 }
 
 const logins = ['token', 'user', 'password', 'secret', 'tls'] as const
-const form = "'memory:', 'file:FOLDER', 'althing://HOST:PORT,HOST:PORT' or 's3://BUCKET/PREFIX'"
+const form =
+  "'memory:', 'file:FOLDER', 'althing://HOST:PORT,HOST:PORT', 'postgres://HOST/DATABASE' or 's3://BUCKET/PREFIX'"
 
 /** The option `blobs` of `open`. The store's login is not shown to another server. */
 export async function openPairedBlobs(
@@ -76,7 +77,8 @@ async function blobsAt(field: string, url: unknown, options: EngineOptions): Pro
     const simulated = await simulatedPlaceOf(options)?.openStore(url, { timeoutMs: timeoutMsOf(options) })
     return simulated === undefined ? await pairS3(url, options) : blobsOf(simulated)
   }
-  if (!url.startsWith('althing:')) throw invalidArgument(field, withoutCredentials(url), form)
+  if (!/^(althing|postgres|postgresql):/.test(url))
+    throw invalidArgument(field, withoutCredentials(url), form)
   return blobsOf((await engineKindOf(url).open(url, options, { ...blobAdapters, ...shardAdapters })).store)
 }
 
@@ -86,7 +88,7 @@ function blobsOf(store: Store): PairedBlobs {
     Promise.reject(
       refusal(
         'missing-guarantee',
-        'this engine has no blob storage; use a memory:, file:, althing:// or s3:// URL',
+        'this engine has no blob storage; use a memory:, file:, althing://, postgres:// or s3:// URL',
       ),
     )
   return { openBlobs, close: () => store.close() }

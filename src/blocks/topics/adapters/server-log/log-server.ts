@@ -9,30 +9,34 @@ import type {
   ReadRequest,
   SharedTopics,
   TopicSettings,
+  TransactionMarker,
 } from '../../../../core/contracts/log.ts'
 import type { LogCall } from './log-calls.ts'
 
 /**
  * An outside server that keeps topics. Each method is one attempt, with arguments that are checked already; `ServerLog` makes a `Log` of them.
  *
- *     ServerLog -- checks --> LogCalls: time limits, retries --> LogServer --> Redis, NATS, Kafka
+ *     ServerLog -- checks --> LogCalls: time limits, retries --> LogServer --> PostgreSQL, Redis, NATS, Kafka
  *         '------ RetentionUpkeep ----------^
  */
 export interface LogServer {
   readonly capabilities: LogCapabilities
   readonly native?: NativeTransactions
   readonly shared?: SharedTopics
+  /** A read that waits looks again this often, since a notice of an append can be lost. Default: 1,000. */
+  readonly lookEveryMs?: number
   create(topic: TopicSettings, call: LogCall): Promise<void>
   /** In any order. */
   topics(): Promise<readonly TopicSettings[]>
   remove(topic: string, call: LogCall): Promise<void>
   /** Resolves with the offset of the first record. */
   append(to: Partition, request: AppendRequest, call: LogCall): Promise<number>
-  /** `waitMs` is at most a second. After a wait it may answer without a second look. */
+  /** `waitMs` is at most `lookEveryMs`. After a wait it may answer without a second look. */
   read(from: Partition, request: Required<ReadRequest>, call: LogCall): Promise<ReadReply>
   state(of: Partition): Promise<PartitionState>
   offsetAt(of: Partition, timeMs: number): Promise<number>
   trim(of: Partition, offset: number, call: LogCall): Promise<void>
+  endTransaction?(of: Partition, marker: TransactionMarker, call: LogCall): Promise<void>
   /** Where the server does not delete old records by itself. Goes by the settings that the server has now: others may have changed them. */
   applyRetention?(topic: TopicSettings, call: LogCall): Promise<void>
   close(): Promise<void>

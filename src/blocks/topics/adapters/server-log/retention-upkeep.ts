@@ -11,6 +11,11 @@ const everyMs = { min: 100, max: 60_000 }
 /** A partition may exceed its retention by about this share. */
 const slack = 0.1
 
+/** Appending this much brings the next sweep forward. */
+function sweepBytes({ retentionBytes = Infinity, compact }: TopicSettings): number {
+  return Math.min(retentionBytes * slack, compact === true ? 1_000_000 : Infinity)
+}
+
 interface Followed {
   settings: TopicSettings
   /** Appended by this log since the last sweep. */
@@ -36,16 +41,16 @@ export class RetentionUpkeep {
     const known = this.#topics.get(settings.name)
     const topic = known ?? { settings, bytes: 0 }
     topic.settings = settings
-    if (settings.retentionMs === undefined && settings.retentionBytes === undefined) return
+    if (settings.retentionMs === undefined && sweepBytes(settings) === Infinity) return
     this.#topics.set(settings.name, topic)
     if (known === undefined || known.timer !== undefined) this.#sweepIn(topic, everyMs.min)
   }
 
   appended(name: string, records: readonly NewRecord[]): void {
     const topic = this.#topics.get(name)
-    if (topic?.settings.retentionBytes === undefined) return
-    const bytesMax = topic.settings.retentionBytes * slack
-    if (topic.bytes > bytesMax) return
+    if (topic === undefined) return
+    const bytesMax = sweepBytes(topic.settings)
+    if (bytesMax === Infinity || topic.bytes > bytesMax) return
     for (const record of records) topic.bytes += recordBytes(record)
     if (topic.bytes > bytesMax && topic.timer !== undefined) this.#sweepIn(topic, everyMs.min)
   }
@@ -90,8 +95,8 @@ export class RetentionUpkeep {
       this.#sweepIn(topic, everyMs.max)
       return
     }
-    const { retentionMs = Infinity, retentionBytes = Infinity } = topic.settings
-    const delayMs = topic.bytes > retentionBytes * slack ? 0 : retentionMs * slack
+    const { retentionMs = Infinity } = topic.settings
+    const delayMs = topic.bytes > sweepBytes(topic.settings) ? 0 : retentionMs * slack
     this.#sweepIn(topic, Math.max(everyMs.min, Math.min(delayMs, everyMs.max)))
   }
 

@@ -14,6 +14,7 @@ import type {
 } from '../../../../core/contracts/log.ts'
 import {
   checkAppend,
+  checkMarker,
   checkPartition,
   checkRead,
   checkTopic,
@@ -25,14 +26,12 @@ import type { LogCalls } from './log-calls.ts'
 import type { LogServer } from './log-server.ts'
 import { RetentionUpkeep } from './retention-upkeep.ts'
 
-/** A reader that waits looks again so often: a notice of an append can be lost. */
-const lookEveryMs = 1_000
-
 /** {@link Log} on an outside server; see `log-server.ts`. */
 export class ServerLog implements Log {
   readonly capabilities: LogCapabilities
   readonly native?: NativeTransactions
   readonly shared?: SharedTopics
+  readonly endTransaction?: Log['endTransaction']
   readonly #calls: LogCalls
   readonly #server: LogServer
   readonly #upkeep: RetentionUpkeep | undefined
@@ -42,6 +41,12 @@ export class ServerLog implements Log {
     this.capabilities = server.capabilities
     if (server.native !== undefined) this.native = server.native
     if (server.shared !== undefined) this.shared = server.shared
+    if (server.endTransaction !== undefined)
+      this.endTransaction = async (of, marker, options = {}) => {
+        checkPartition(of)
+        checkMarker(marker)
+        await calls.run('change', options, async (call) => await server.endTransaction?.(of, marker, call))
+      }
     this.#calls = calls
     this.#server = server
     this.#upkeep = server.applyRetention === undefined ? undefined : new RetentionUpkeep(calls, server)
@@ -88,7 +93,7 @@ export class ServerLog implements Log {
     return await this.#calls.run('read', { ...options, timeoutMs }, async (call) => {
       for (;;) {
         const leftMs = Math.max(0, Math.ceil(endMs - clock.monotonicMs()))
-        const look = { offset, bytesMax, waitMs: Math.min(leftMs, lookEveryMs) }
+        const look = { offset, bytesMax, waitMs: Math.min(leftMs, this.#server.lookEveryMs ?? 1_000) }
         const reply = await this.#server.read(from, look, call)
         if (reply.next > offset || leftMs === 0 || call.signal.aborted) return reply
       }

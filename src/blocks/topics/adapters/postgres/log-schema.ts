@@ -1,0 +1,20 @@
+import type { BlockSchema } from '../../../../engines/postgres/block-tables.ts'
+import { appending } from './sql/appending.ts'
+import { deleting } from './sql/deleting.ts'
+import { reading } from './sql/reading.ts'
+import { tables } from './sql/tables.ts'
+
+/** Numbered apart from the store's migrations, so releases without topics still open the schema. */
+export const logSchema: BlockSchema = {
+  table: 'log_migrations',
+  contents: 'topics',
+  alternative: "log: 'kafka://…'",
+  migrations: [
+    {
+      version: 1,
+      name: 'topics, their messages and the functions that change them',
+      sql: (schema) =>
+        `set local search_path = ${schema}, pg_temp;${tables}${appending}${reading}${deleting}`,
+    },
+  ],
+}

@@ -1,0 +1,68 @@
+import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
+
+/** Reads lock nothing, unless they find staged batches. */
+export const reading = `
+create function log_state(p_topic text, p_number bigint) returns log_partitions language plpgsql ${entrySettings} as $$
+declare
+  p log_partitions;
+begin
+  select * into p from log_partitions where topic = p_topic and number = p_number;
+  if exists (select from log_staged where part = p.id) then return log_hold(p_topic, p_number); end if;
+  return p;
+end $$;
+
+-- The batches, and then one row with the partition's start, its high watermark and the next offset to read.
+create type log_row as (low bigint, high bigint, time_ms bigint, data bytea, next_offset bigint);
+
+-- Stable, so that it has one snapshot: a concurrent trim cannot look like a gap.
+create function log_scan(p_id bigint, p_offset bigint, p_bytes bigint) returns setof log_row language plpgsql stable as $$
+declare
+  p log_partitions;
+  b log_batches;
+  v_next bigint;
+begin
+  select * into p from log_partitions where id = p_id and topic is not null;
+  if not found then return; end if;
+  v_next := greatest(p_offset, p.stable);
+  for b in select * from log_batches where p_offset >= p.start and part = p_id and high > p_offset and high <= p.stable order by high loop
+    return next (b.low, b.high, b.time_ms, b.data, null)::log_row;
+    -- A compressed batch is assumed to grow eightfold.
+    p_bytes := p_bytes - 64 - octet_length(b.data) * (1 + 7 * get_byte(substr(b.data, 1, 1), 0));
+    if p_bytes <= 0 then v_next := b.high; exit; end if;
+  end loop;
+  return next (p.start, p.high, null, null, v_next)::log_row;
+end $$;
+
+create function log_read(p_topic text, p_number bigint, p_offset bigint, p_bytes bigint) returns setof log_row language plpgsql ${entrySettings} as $$
+declare
+  p log_partitions := log_state(p_topic, p_number);
+begin
+  return query select * from log_scan(p.id, p_offset, p_bytes);
+end $$;
+
+-- Times never fall within a partition, so a binary search needs no index of its own.
+create function log_offset_at(p_topic text, p_number bigint, p_time_ms bigint) returns bigint language plpgsql ${entrySettings} as $$
+declare
+  p log_partitions := log_state(p_topic, p_number);
+  v_from bigint := p.start;
+  v_to bigint := p.high;
+  v_found bigint := p.high;
+  b record;
+begin
+  while v_from < v_to loop
+    select low, high, time_ms into b from log_batches where part = p.id and high > (v_from + v_to) / 2 order by high limit 1;
+    if b.time_ms < p_time_ms then v_from := b.high; else v_to := (v_from + v_to) / 2; v_found := least(v_found, b.low); end if;
+  end loop;
+  return greatest(v_found, p.start);
+end $$;
+
+-- The indexes of the waiting reads that would now get another answer.
+create function log_poll(p_topics text[], p_numbers bigint[], p_offsets bigint[]) returns jsonb language plpgsql stable ${entrySettings} as $$
+begin
+  return (
+    select coalesce(jsonb_agg(w.i - 1), '[]') from unnest(p_topics, p_numbers, p_offsets) with ordinality w(topic, number, at, i)
+    where not exists (
+      select from log_partitions p where p.topic = w.topic and p.number = w.number and w.at between greatest(p.start, p.stable) and p.high
+        and not exists (select from log_staged where part = p.id)));
+end $$;
+`

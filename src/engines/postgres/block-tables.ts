@@ -1,0 +1,105 @@
+import { asAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import { closedError } from '../../cluster/store/command-store.ts'
+import { Calls } from '../polling/calls.ts'
+import type { Row } from './library.ts'
+import type { MigrationSeries } from './migrations.ts'
+import type { PostgresAccess } from './open-postgres-store.ts'
+import type { Statement } from './postgres-connection.ts'
+
+export interface BlockSchema extends MigrationSeries {
+  /** What the tables hold, for error messages. */
+  readonly contents: string
+  /** An option of `open` that stores these contents elsewhere. */
+  readonly alternative: string
+}
+
+/** A block's own tables in the store's schema. The first write creates them, so a client that only looks needs no new privileges. */
+export class BlockTables {
+  readonly access: PostgresAccess
+  readonly calls: Calls<Statement, readonly Row[]>
+  readonly #schema: BlockSchema
+  #identity: string | undefined
+
+  constructor(access: PostgresAccess, schema: BlockSchema) {
+    if (access.closing.aborted) throw closedError('none')
+    this.access = access
+    this.calls = new Calls(access.world, access.connection, access.timeoutMs)
+    this.#schema = schema
+  }
+
+  /** Distinguishes these tables from another database's. `undefined` until they are known to exist. */
+  get identity(): string | undefined {
+    return this.#identity
+  }
+
+  async exist(): Promise<boolean> {
+    if (this.#identity !== undefined) return true
+    const [row] = await this.run({
+      text: 'select to_regclass($1) is not null as found',
+      values: [this.#table],
+    }).catch(unchanged)
+    if (row?.found === true) await this.#prepare()
+    return row?.found === true
+  }
+
+  /** Rejects with `missing-guarantee` if the tables are missing and this client may not create them. */
+  async create(): Promise<void> {
+    if (await this.exist()) return
+    try {
+      await this.#prepare()
+    } catch (error) {
+      const { code } = asAlthingError(error)
+      if (code !== 'permission-denied' && code !== 'incompatible-peer') throw error
+      if (await this.exist()) return
+      const { contents, alternative } = this.#schema
+      throw refusal(
+        'missing-guarantee',
+        `the schema ${this.access.place.name} has no tables for ${contents}, and this client may not create them. Run \`migratePostgres\` as a role that may, or use open(url, { ${alternative} })`,
+      )
+    }
+  }
+
+  /** A call of one of the block's functions. A scalar result is in the column `reply`. */
+  statement(name: string, values: readonly unknown[]): Statement {
+    const { place } = this.access
+    const parameters = values.map((_, i) => `$${i + 1}`).join(', ')
+    const text = `select * from ${place.schema}.${name}(${parameters}) reply`
+    return { name: `${place.name}.${name}`, text, values }
+  }
+
+  async call<Reply>(name: string, values: readonly unknown[], signal?: AbortSignal): Promise<Reply> {
+    return (await this.run(this.statement(name, values), signal))[0]?.reply as Reply
+  }
+
+  /** Makes one attempt, whose failure states its outcome. Nothing is sent after `signal` has fired. */
+  async run(statement: Statement, signal?: AbortSignal): Promise<readonly Row[]> {
+    const attempt = this.calls.attempt()
+    const compose = (): Statement => {
+      if (signal?.aborted === true) throw refusal('aborted', 'the call was abandoned by its caller')
+      return statement
+    }
+    try {
+      return await this.calls.run(compose, attempt)
+    } catch (error) {
+      const cause = this.access.closing.aborted ? closedError() : asAlthingError(error)
+      throw withOutcome(cause, attempt.wasSent ? 'unknown' : 'none')
+    }
+  }
+
+  get #table(): string {
+    return `${this.access.place.schema}.${this.#schema.table}`
+  }
+
+  async #prepare(): Promise<void> {
+    const row = await this.access.prepare(this.#schema, identityQuery(this.#table)).catch(unchanged)
+    this.#identity = row.id as string
+  }
+}
+
+/** The microsecond at which the tables were created. */
+export const identityQuery = (migrations: string): string =>
+  `select encode(timestamptz_send(applied_at), 'hex') as id from ${migrations} where version = 1`
+
+function unchanged(error: unknown): never {
+  throw withOutcome(asAlthingError(error), 'none')
+}

@@ -1,0 +1,37 @@
+import { detached } from '../../core/base/async-context.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
+import { every } from '../../core/contracts/every.ts'
+import type { BlockTables } from './block-tables.ts'
+
+const everyMs = 60_000
+
+/** Frees deleted data in the background, also after other clients. It repeats a function of the server until that returns true. */
+export class Purger {
+  readonly #tables: BlockTables
+  readonly #step: string
+  readonly #closing: AbortSignal
+  #isRunning = false
+
+  constructor(tables: BlockTables, step: string, closing: AbortSignal) {
+    this.#tables = tables
+    this.#step = step
+    this.#closing = closing
+    const timer = every(tables.access.world.timers, everyMs, () => this.wake())
+    closing.addEventListener('abort', () => timer.cancel())
+  }
+
+  wake(): void {
+    if (!this.#isRunning && this.#tables.identity !== undefined) void detached(() => this.#run())
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    try {
+      for (let isDone = false; !isDone; )
+        isDone = await this.#tables.call<boolean>(this.#step, [], this.#closing)
+    } catch (error) {
+      reportFailure(this.#tables.access.world, 'could not free the space of deleted data', error)
+    }
+    this.#isRunning = false
+  }
+}
