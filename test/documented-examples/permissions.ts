@@ -13,6 +13,7 @@ export const permissions: Readonly<Record<string, Permissions>> = {
   blobs: using('blobs'),
   bullmq: using('bullmq:paint'),
   bus: using('bus'),
+  'live-output': using('bus', 'queues'),
   cache: using('caches'),
   'cache-writes': using('caches'),
   calls: using('calls,discovery'),

@@ -18,6 +18,7 @@ export const work = {
   figures: [['two orders, 24.9 euros']],
   gateway: [['orders got /7'], ['/orders']],
   'gateway-tls': [['https'], ['h2']],
+  'live-output': [['Hello, Ada!']],
   'load-balancing': [['worker-1', true]],
   logs: [['info and worse are sent']],
   'message-types': [[{ total: 7, currency: 'EUR' }]],

@@ -55,6 +55,7 @@ export async function describeRecipesOn(name: string, runner: BedRunner, concurr
     await import('../../src/blocks/tree/tree.test.ts')
     await import('../../src/blocks/bus/bus.test.ts')
     await import('../../src/blocks/bus/exchange.test.ts')
+    await import('../../src/blocks/bus/live/live-stream.test.ts')
     await import('../../src/blocks/queues/queue.test.ts')
     await import('../../src/blocks/queues/queue-overview.test.ts')
     await import('../../src/blocks/transactions/transactions.test.ts')

@@ -4,7 +4,7 @@ import { busRequirements, BusService } from './bus.ts'
 
 export const bus = {
   services: {
-    /** Publish/subscribe and request/reply messaging. */
+    /** Publish/subscribe, request/reply and live output. */
     bus: {
       needs: () => busRequirements,
       create: (parts) => new BusService(parts),
@@ -12,6 +12,7 @@ export const bus = {
   },
   permissions: { bus: { write: ['bus/'] } },
   data: { bus: () => busInventory },
+  reserve: { bus: { start: ['bus/live/'], inFlight: ['bus/live/heads/'] } },
   operations: { bus: () => import('./bus-operations.ts') },
-  workloads: { bus: () => import('./sim/bus.ts') },
+  workloads: { bus: () => import('./sim/bus.ts'), 'live-output': () => import('./sim/live.ts') },
 } satisfies Block

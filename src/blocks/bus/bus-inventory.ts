@@ -5,6 +5,7 @@ export const busInventory: BlockData = {
   keys: [
     { prefix: '/althing/bus/', lifetime: 'process' },
     { prefix: '/althing/bus/exchanges/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/bus/live/', lifetime: 'expiring', decode: recordIn },
     { prefix: '/althing/message-types/', lifetime: 'durable', decode: recordIn },
   ],
 }

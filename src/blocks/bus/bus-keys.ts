@@ -6,11 +6,15 @@ import { keySegment } from '../../core/block/names.ts'
  *     messages/MEMBER   the last message of a program, on its lease: only where the engine cannot broadcast
  *     repliers/ID       the pattern that somebody replies to, on its lease
  *     exchanges/NAME    the kind of an exchange, and its bindings
+ *     live/             live streams: see live/live-records.ts
  */
 export const busPrefix = '/althing/bus/'
 export const messagesPrefix = `${busPrefix}messages/`
 export const repliersPrefix = `${busPrefix}repliers/`
 export const exchangesPrefix = `${busPrefix}exchanges/`
+export const livePrefix = `${busPrefix}live/`
+export const liveHeadsPrefix = `${livePrefix}heads/`
+export const livePagesPrefix = `${livePrefix}pages/`
 
 export function exchangeKey(name: string): string {
   return exchangesPrefix + keySegment('exchange', name)

@@ -26,6 +26,9 @@ import { QueueService } from '../queues/queue-service.ts'
 import { type BusHeader, type BusMessage, decodeMessage, type Message, shownMessage } from './bus-message.ts'
 import { Exchange, type ExchangeOptions } from './exchange.ts'
 import { Inbox } from './inbox.ts'
+import { createLiveParts, type LiveParts } from './live/live-parts.ts'
+import { LiveStream } from './live/live-stream.ts'
+import type { LiveOptions } from './live/live-types.ts'
 import { Repliers } from './repliers.ts'
 import { Requests } from './requests.ts'
 import { StoredBroadcast } from './stored-broadcast.ts'
@@ -80,9 +83,10 @@ export class BusService extends Service {
   /** By kind and name: programs may ask for one with each message. */
   readonly #exchanges = new Map<string, Exchange>()
   #queues: QueueService | undefined
+  #liveParts: LiveParts | undefined
 
   constructor(options: BusOptions) {
-    super('bus', busRequirements, options, [Exchange])
+    super('bus', busRequirements, options, [Exchange, LiveStream])
     const { store, world, keeper, closing } = this
     this.#options = options
     this.#self = randomId(world)
@@ -222,6 +226,23 @@ export class BusService extends Service {
     const known = this.#exchanges.get(key) ?? exchange
     this.#exchanges.set(key, known)
     return known
+  }
+
+  /**
+   * Returns a live stream: output that a job, actor method or workflow step writes in chunks, and that clients
+   * follow through any process. Use one name for each piece of work. The handle needs no closing.
+   * @throws `invalid-argument` for an invalid name or option.
+   *
+   * @example
+   * ```ts
+   * const answer = althing.bus.live('answer/42', { retention: '1h' })
+   * await answer.produce({}, (output) => output.write('Hello'))
+   * ```
+   */
+  live<Chunk = string>(name: string, options: LiveOptions = {}): LiveStream<Chunk> {
+    this.assertOpen()
+    this.#liveParts ??= createLiveParts(this.store, this.world, this.closing)
+    return new LiveStream(this.#liveParts, name, options)
   }
 
   #queueService(): QueueService {

@@ -1,0 +1,149 @@
+import { withoutDeadline } from '../../../core/block/call-scope.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
+import type { CallOptions, KeyValue, Store } from '../../../core/contracts/store.ts'
+import { keepingAlive, untilAborted } from '../../../core/contracts/waiting.ts'
+import type { HeadListener } from './head-watch.ts'
+import type { LiveParts } from './live-parts.ts'
+import { type Cursor, endId, eventId, type Head, type Page, pageKey } from './live-records.ts'
+import type { LiveEvent } from './live-types.ts'
+
+type Event = LiveEvent<unknown>
+
+const pagesPerRead = 16
+
+/** The next chunks from `position`, which is before `head.start`. Empty if they have expired. */
+export async function olderChunks(
+  store: Store,
+  head: Head,
+  position: number,
+  options: CallOptions,
+): Promise<unknown[]> {
+  const range = { key: pageKey(head.id, position + 1), end: pageKey(head.id, head.start + 1) }
+  const chunks: unknown[] = []
+  for (const kv of (await store.range({ ...range, limit: pagesPerRead }, options)).kvs) {
+    const page = recordIn<Page>(kv)
+    const skipped = position + chunks.length - page.start
+    if (skipped < 0) break
+    for (const chunk of page.chunks.slice(skipped)) chunks.push(chunk)
+  }
+  return chunks
+}
+
+/** Derives events from its cursor and the newest head. It buffers nothing, so a slow consumer costs no memory. */
+export class LiveFollower implements HeadListener {
+  readonly #parts: LiveParts
+  readonly #key: string
+  readonly #signal: AbortSignal
+  #cursor: Cursor | undefined
+  #head: KeyValue | undefined
+  #revision = 0
+  #mustRead = true
+  #hasNews = true
+  #wake: (() => void) | undefined
+  /** The attempts whose interruption was reported, and whose pages were missing. */
+  #interruptedId: string | undefined
+  #expiredId: string | undefined
+
+  constructor(parts: LiveParts, key: string, cursor: Cursor | undefined, signal: AbortSignal) {
+    this.#parts = parts
+    this.#key = key
+    this.#cursor = cursor
+    this.#signal = signal
+  }
+
+  changed(head: KeyValue | undefined, revision: number): void {
+    if (revision <= this.#revision) return
+    this.#head = head
+    this.#revision = revision
+    this.#notify()
+  }
+
+  missed(): void {
+    this.#mustRead = true
+    this.#notify()
+  }
+
+  /** Ends after the `end` event, or when the signal fires. */
+  async *batches(): AsyncGenerator<readonly Event[]> {
+    const { heads, world } = this.#parts
+    const leave = (): void => {
+      heads.remove(this.#key, this)
+      this.#notify()
+    }
+    heads.add(this.#key, this)
+    this.#signal.addEventListener('abort', leave)
+    try {
+      while (!this.#signal.aborted) {
+        const events = await keepingAlive(world, this.#next())
+        if (events.length > 0) yield events
+        if (events.at(-1)?.type === 'end') return
+      }
+    } catch (error) {
+      if (!this.#signal.aborted) throw error
+    } finally {
+      this.#signal.removeEventListener('abort', leave)
+      leave()
+    }
+  }
+
+  #notify(): void {
+    this.#hasNews = true
+    this.#wake?.()
+  }
+
+  async #next(): Promise<Event[]> {
+    if (!this.#hasNews) await new Promise<void>((resolve) => (this.#wake = resolve))
+    this.#signal.throwIfAborted()
+    while (this.#mustRead) await this.#readHead()
+    this.#hasNews = false
+    const head = this.#head && recordIn<Head>(this.#head)
+    if (head === undefined || head.id === this.#expiredId)
+      return this.#cursor === undefined ? [] : [{ type: 'end', id: endId, error: 'expired' }]
+    this.#cursor ??= { id: head.id, position: 0 }
+    const { id, position } = this.#cursor
+    if (id !== head.id || position > head.start + head.chunks.length) {
+      this.#cursor = { id: head.id, position: 0 }
+      this.#hasNews = true
+      return [{ type: 'reset', id: eventId(head.id, 0), attempt: head.attempt }]
+    }
+    if (position < head.start) return await this.#catchUp(head, position)
+    return [...this.#advance(id, position, head.chunks.slice(position - head.start)), ...this.#outcome(head)]
+  }
+
+  /** The watch may lag behind a cursor that another process issued, so every follower starts with a read. */
+  async #readHead(): Promise<void> {
+    this.#mustRead = false
+    this.#head = undefined
+    this.#revision = 0
+    const [head] = await this.#insist(() => this.#parts.reads.read([this.#key]))
+    if (head !== undefined) this.changed(head, head.modRevision)
+  }
+
+  async #catchUp(head: Head, position: number): Promise<Event[]> {
+    const signal = this.#signal
+    const chunks = await this.#insist(() => olderChunks(this.#parts.store, head, position, { signal }))
+    this.#hasNews = true
+    if (chunks.length === 0) {
+      this.#expiredId = head.id
+      this.#mustRead = true
+    }
+    return this.#advance(head.id, position, chunks)
+  }
+
+  #advance(id: string, position: number, chunks: readonly unknown[]): Event[] {
+    this.#cursor = { id, position: position + chunks.length }
+    return chunks.map((data, index) => ({ type: 'chunk', id: eventId(id, position + index + 1), data }))
+  }
+
+  #outcome({ id, state, error, start, chunks }: Head): Event[] {
+    if (state === 'ended') return [{ type: 'end', id: endId, ...(error === undefined ? {} : { error }) }]
+    if (state === 'open' || this.#interruptedId === id) return []
+    this.#interruptedId = id
+    return [{ type: 'interrupted', id: eventId(id, start + chunks.length) }]
+  }
+
+  #insist<T>(read: () => Promise<T>): Promise<T> {
+    return withoutDeadline(() => untilAborted(insist(this.#parts.world, this.#signal, read), this.#signal))
+  }
+}

@@ -1,0 +1,194 @@
+import type { ServerResponse } from 'node:http'
+import { eachWithAnySignal } from '../../../core/base/any-signal.ts'
+import { putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import { keySegment, leaseTtlMs, randomId, shortText } from '../../../core/block/names.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { fencesOf, writeTxn } from '../../../core/contracts/fenced-txn.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { liveHeadsPrefix } from '../bus-keys.ts'
+import { LiveFollower, olderChunks } from './live-follower.ts'
+import type { LiveParts } from './live-parts.ts'
+import { cursorOf, endId, eventId, type Head } from './live-records.ts'
+import { sendSse, sendToSocket, sseResponse } from './live-transports.ts'
+import type {
+  LiveEndOptions,
+  LiveEvent,
+  LiveFollowOptions,
+  LiveOptions,
+  LiveOutput,
+  LiveOwner,
+  LiveProduceOptions,
+  LiveRequest,
+  LiveSnapshot,
+  LiveSocket,
+} from './live-types.ts'
+import { LiveWriter } from './live-writer.ts'
+
+/** The output of one piece of work, such as a model's answer. Any process can follow it while it is written. */
+export class LiveStream<Chunk = string> {
+  /** The name passed to `bus.live`. */
+  readonly name: string
+  readonly #parts: LiveParts
+  readonly #key: string
+  readonly #retentionMs: number
+
+  constructor(parts: LiveParts, name: string, options: LiveOptions) {
+    assertKnownOptions(options, ['retention'])
+    const { retention = '15m' } = options
+    this.name = name
+    this.#parts = parts
+    this.#key = liveHeadsPrefix + keySegment('name', name)
+    this.#retentionMs = leaseTtlMs('retention', durationArgument('retention', retention, 1_000))
+  }
+
+  /**
+   * Runs `work` as a new attempt, and returns its result once all chunks are stored. It replaces and fences any
+   * earlier attempt, whose followers get `reset`. If `work` throws, the stream stays open for a retry.
+   * `owner` is the job, the actor's `self` or the step's context; pass `{}` for work that has no owner.
+   * @throws The error of `work`, or `stale-token` if this attempt was replaced or the stream was ended meanwhile.
+   *
+   * @example
+   * ```ts
+   * althing.queues.open<string[]>('answers').process((job) =>
+   *   althing.bus.live(`answer/${job.id}`).produce(job, (output) => {
+   *     for (const word of job.data) output.write(word)
+   *   }),
+   * )
+   * ```
+   */
+  async produce<Result>(
+    owner: LiveOwner,
+    work: (output: LiveOutput<Chunk>) => Result,
+    options: LiveProduceOptions = {},
+  ): Promise<Awaited<Result>> {
+    if (typeof owner !== 'object' || owner === null)
+      throw invalidArgument('owner', owner, "a job, an actor's self, a step's context or {}")
+    if (owner.fence !== undefined) fencesOf([owner.fence])
+    else if (owner.token !== undefined) wholeNumber('owner.token', owner.token, 0, Number.MAX_SAFE_INTEGER)
+    if (typeof work !== 'function') throw invalidArgument('work', work, 'a function')
+    assertKnownOptions(options, ['end'])
+    const { end = true } = options
+    if (typeof end !== 'boolean') throw invalidArgument('end', end, 'true or false')
+    return await new LiveWriter(this.#parts, this.#key, owner, this.#retentionMs).run(work, end)
+  }
+
+  /**
+   * Ends the stream from any process, even if no attempt has started. A running attempt fails with
+   * `stale-token` when it next stores a chunk. Returns false if the stream had already ended.
+   */
+  async end(options: LiveEndOptions = {}): Promise<boolean> {
+    assertKnownOptions(options, ['error', 'fence', 'signal', 'timeoutMs'])
+    const { store, world, closing } = this.#parts
+    const { fence, signal, timeoutMs } = options
+    const error = shortText('error', options.error, 1_000)
+    const call = { signal, timeoutMs }
+    closing.throwIfAborted()
+    let [stored] = await readKeys(store, [this.#key], call)
+    for (;;) {
+      const head: Head = stored
+        ? recordIn(stored)
+        : { id: randomId(world), attempt: 0, token: 0, state: 'open', start: 0, chunks: [] }
+      if (head.state === 'ended') return false
+      const { lease } = stored ?? (await store.grantLease({ ttlMs: this.#retentionMs }, call))
+      const request = {
+        compare: [writtenAt(this.#key, stored?.modRevision ?? 0)],
+        then: [putJson(this.#key, { ...head, state: 'ended', error }, lease)],
+        else: [{ op: 'range', key: this.#key } as const],
+      }
+      const [reply] = (await writeTxn(store, request, { ...call, fence })).replies
+      if (reply?.op !== 'range') return true
+      stored = reply.kvs[0]
+    }
+  }
+
+  /** Returns the content stored so far, or `undefined` if the stream has not started or has expired. */
+  async read(options: CallOptions = {}): Promise<LiveSnapshot<Chunk> | undefined> {
+    assertKnownOptions(options, ['signal', 'timeoutMs'])
+    const { store, closing } = this.#parts
+    closing.throwIfAborted()
+    const [stored] = await readKeys(store, [this.#key], options)
+    if (stored === undefined) return undefined
+    const head = recordIn<Head>(stored)
+    let older: unknown[] = []
+    while (older.length < head.start) {
+      const more = await olderChunks(store, head, older.length, options)
+      if (more.length === 0) return undefined
+      older = older.concat(more)
+    }
+    const chunks = older.concat(head.chunks) as Chunk[]
+    const { id, state, attempt, error } = head
+    return { state, attempt, chunks, error, id: eventId(id, chunks.length) }
+  }
+
+  /**
+   * Yields the stored chunks and then new ones, in order and without gaps, up to the `end` event. It waits for
+   * a stream that has not started, and through store outages.
+   * @throws `invalid-argument` if `after` is malformed, or `closed` if Althing closes.
+   *
+   * @example
+   * ```ts
+   * let text = ''
+   * for await (const event of althing.bus.live('answer/42').follow()) {
+   *   if (event.type === 'reset') text = ''
+   *   if (event.type === 'chunk') text += event.data
+   * }
+   * ```
+   */
+  follow(options: LiveFollowOptions = {}): AsyncIterable<LiveEvent<Chunk>> {
+    assertKnownOptions(options, ['after', 'signal'])
+    const [parts, key, cursor] = [this.#parts, this.#key, cursorOf(options.after)]
+    return eachWithAnySignal([options.signal, parts.closing], async function* (signal) {
+      if (cursor === endId) return
+      for await (const events of new LiveFollower(parts, key, cursor, signal).batches())
+        for (const event of events) {
+          if (signal.aborted) break
+          yield event as LiveEvent<Chunk>
+          if (event.type === 'end') return
+        }
+      if (options.signal?.aborted !== true) parts.closing.throwIfAborted()
+    })
+  }
+
+  /**
+   * Answers a `node:http`, Express or NestJS request with server-sent events, resuming after its
+   * `Last-Event-ID`. Resolves when the response ends. Store errors are logged, and the client reconnects.
+   *
+   * @example
+   * ```ts
+   * import { createServer } from 'node:http'
+   * createServer((request, response) => void althing.bus.live('answer/42').sse(request, response))
+   * ```
+   */
+  async sse(request: LiveRequest, response: ServerResponse): Promise<void> {
+    if (typeof response?.writeHead !== 'function')
+      throw invalidArgument(
+        'response',
+        typeof response,
+        'a Node.js response; in Fastify and Hono, use response()',
+      )
+    await sendSse(this.#parts, this.#key, checked(request), response)
+  }
+
+  /** Like {@link sse}, but returns a Fetch API `Response` for Fastify and Hono. */
+  response(request: LiveRequest): Response {
+    return sseResponse(this.#parts, this.#key, checked(request))
+  }
+
+  /**
+   * Sends the events over a WebSocket, resuming from the request's `?after=`. It closes the socket with code
+   * 1000 after `end`, 1008 if `after` is malformed, and 1012 if the client should reconnect.
+   */
+  async webSocket(request: LiveRequest, socket: LiveSocket): Promise<void> {
+    if (typeof socket?.ping !== 'function')
+      throw invalidArgument('socket', typeof socket, 'a WebSocket of the ws package, such as ws.raw in Hono')
+    await sendToSocket(this.#parts, this.#key, checked(request), socket)
+  }
+}
+
+function checked(request: LiveRequest): LiveRequest {
+  if (typeof request?.headers === 'object') return request
+  throw invalidArgument('request', typeof request, 'a request with headers, such as context.req.raw in Hono')
+}

@@ -1,0 +1,166 @@
+// Sends a stream's events to a browser. On every transport, one message is one event as JSON.
+import type { ServerResponse } from 'node:http'
+import { LinkedSignal } from '../../../core/base/any-signal.ts'
+import { detached } from '../../../core/base/async-context.ts'
+import { bytesFromText } from '../../../core/base/bytes.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
+import { asAlthingError } from '../../../core/contracts/errors.ts'
+import { every } from '../../../core/contracts/every.ts'
+import { valueJson } from '../../../core/contracts/values.ts'
+import { untilAborted } from '../../../core/contracts/waiting.ts'
+import { LiveFollower } from './live-follower.ts'
+import type { LiveParts } from './live-parts.ts'
+import { type Cursor, cursorOf, endId } from './live-records.ts'
+import type { LiveEvent, LiveRequest, LiveSocket } from './live-types.ts'
+
+type Events = readonly LiveEvent<unknown>[]
+
+interface Client {
+  /** Returns a promise if the client must catch up before it gets more. */
+  send(events: Events): Promise<void> | undefined
+  heartbeat(): void
+  onGone(listener: () => void): void
+}
+
+/** 204 stops an `EventSource` from reconnecting. */
+type Start =
+  | { readonly status: 200; readonly cursor: Cursor | undefined }
+  | { readonly status: 204 | 400; readonly headers?: Record<string, string>; readonly body?: string }
+
+/** Proxies commonly close a connection after 30 or 60 idle seconds. */
+const heartbeatMs = 15_000
+const sseHeaders = {
+  'content-type': 'text/event-stream; charset=utf-8',
+  'cache-control': 'no-store, no-transform',
+  'x-accel-buffering': 'no',
+}
+const ssePreamble = 'retry: 500\n\n'
+const sseHeartbeat = ':\n\n'
+
+export async function sendSse(
+  parts: LiveParts,
+  key: string,
+  request: LiveRequest,
+  response: ServerResponse,
+): Promise<void> {
+  const start = startOf(request)
+  // The request's deadline may have answered it already.
+  if (response.headersSent || response.writableEnded) return
+  if (start.status !== 200) {
+    response.writeHead(start.status, start.headers)
+    response.end(start.body)
+    return
+  }
+  response.writeHead(200, sseHeaders)
+  const write = (text: string): boolean => response.writableEnded || response.write(text)
+  let onDrain: (() => void) | undefined
+  response.on('drain', () => onDrain?.())
+  write(ssePreamble)
+  await serve(parts, key, start.cursor, {
+    send: (events) => (write(sseText(events)) ? undefined : new Promise((resolve) => (onDrain = resolve))),
+    heartbeat: () => write(sseHeartbeat),
+    onGone: (listener) => (response.closed ? listener() : response.once('close', listener)),
+  })
+  response.end()
+}
+
+export function sseResponse(parts: LiveParts, key: string, request: LiveRequest): Response {
+  const start = startOf(request)
+  if (start.status !== 200) return new Response(start.body, start)
+  let onPull: (() => void) | undefined
+  let onCancel: (() => void) | undefined
+  let isCancelled = false
+  const feed = async (body: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const write = (text: string): void => (isCancelled ? undefined : body.enqueue(bytesFromText(text)))
+    write(ssePreamble)
+    await serve(parts, key, start.cursor, {
+      send(events) {
+        write(sseText(events))
+        return body.desiredSize === 0 ? undefined : new Promise((resolve) => (onPull = resolve))
+      },
+      heartbeat: () => write(sseHeartbeat),
+      onGone: (listener) => (onCancel = listener),
+    })
+    if (!isCancelled) body.close()
+  }
+  const body = new ReadableStream<Uint8Array>(
+    {
+      // A body that nobody reads, such as that of a HEAD request, follows nothing.
+      pull: (controller) => (onCancel === undefined ? void feed(controller) : onPull?.()),
+      cancel() {
+        isCancelled = true
+        onCancel?.()
+      },
+    },
+    { highWaterMark: 0 },
+  )
+  return new Response(body, { headers: { ...sseHeaders } })
+}
+
+export async function sendToSocket(
+  parts: LiveParts,
+  key: string,
+  request: LiveRequest,
+  socket: LiveSocket,
+): Promise<void> {
+  // `close` follows every error. Without a listener, a malformed frame would crash the process.
+  socket.on('error', () => {})
+  const start = startOf(request)
+  if (start.status === 400) return socket.close(1008, 'after must be the id of an event')
+  const client: Client = {
+    send: (events) =>
+      new Promise((resolve) => {
+        for (const event of events)
+          socket.send(jsonOf(event), event === events.at(-1) ? () => resolve() : undefined)
+      }),
+    heartbeat: () => socket.ping(),
+    onGone: (listener) => (socket.readyState === 1 ? socket.on('close', listener) : listener()),
+  }
+  if (start.status !== 200 || (await serve(parts, key, start.cursor, client))) socket.close(1000, 'ended')
+  else socket.close(1012, 'reconnect to resume')
+}
+
+/** Resolves with whether the client got the `end` event. Never rejects: the client reconnects. */
+function serve(parts: LiveParts, key: string, cursor: Cursor | undefined, client: Client): Promise<boolean> {
+  return detached(async () => {
+    const over = new LinkedSignal([parts.closing])
+    const heartbeats = every(parts.world.timers, heartbeatMs, () => client.heartbeat())
+    try {
+      client.onGone(() => over.abort())
+      for await (const events of new LiveFollower(parts, key, cursor, over.signal).batches()) {
+        const sent = client.send(events)
+        if (events.at(-1)?.type === 'end') return true
+        if (sent !== undefined) await untilAborted(sent, over.signal)
+      }
+    } catch (error) {
+      reportFailure(parts.world, 'could not send a live stream to a client', error)
+    } finally {
+      heartbeats.cancel()
+      over.release()
+    }
+    return false
+  })
+}
+
+function startOf({ url = '', headers }: LiveRequest): Start {
+  const name = 'last-event-id'
+  const header: unknown = typeof headers.get === 'function' ? headers.get(name) : Reflect.get(headers, name)
+  const query = new URLSearchParams(/\?.*/.exec(url)?.[0])
+  try {
+    const cursor = cursorOf(typeof header === 'string' ? header : (query.get('after') ?? undefined))
+    return cursor === endId
+      ? { status: 204, headers: { 'cache-control': 'no-store' } }
+      : { status: 200, cursor }
+  } catch (error) {
+    const body = JSON.stringify({ error: asAlthingError(error) })
+    return { status: 400, headers: { 'content-type': 'application/json' }, body }
+  }
+}
+
+function jsonOf(event: LiveEvent<unknown>): string {
+  return valueJson('event', event, 'shared')
+}
+
+function sseText(events: Events): string {
+  return events.map((event) => `id: ${event.id}\ndata: ${jsonOf(event)}\n\n`).join('')
+}
