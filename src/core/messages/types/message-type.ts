@@ -5,6 +5,7 @@ import type { StandardSchema } from '../../schemas/standard-schema.ts'
 import { keySegment } from '../../block/names.ts'
 import { dataText } from '../message.ts'
 import { checkedData } from './checked-data.ts'
+import { withSchemaDefaults } from './schema-defaults.ts'
 
 // oxlint-disable-next-line typescript/no-explicit-any -- nothing declares the form of old data any more
 export type Upgrade = (old: any) => unknown
@@ -55,14 +56,16 @@ export class MessageType<Data = unknown> {
   }
 
   /**
-   * Validates a payload, and tags it with its type and version. Throws `invalid-argument` if it does not
-   * match the schema.
+   * Validates a payload, fills in the schema's defaults, and tags it with its type and version.
+   * @throws `invalid-argument` if it does not match the schema.
    */
   async encode(data: Data): Promise<Required<TypedData>> {
     const text = dataText(data)
     const sent: unknown = text === '' ? undefined : parseExactJson(text)
-    await checkedData(this.schema, sent)
-    return { data: sent, type: this.name, version: this.version }
+    const { schema } = this
+    const checked = await checkedData(schema, sent)
+    const stored = schema === undefined ? sent : await withSchemaDefaults(schema, sent, checked)
+    return { data: stored, type: this.name, version: this.version }
   }
 
   /**
