@@ -244,7 +244,7 @@ export class Althing {
     const logging = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
     const world = withCompatibility(logging, options)
     this.world = world
-    this.store = new TypedStore(raw, plainCodec, world.clock)
+    this.store = new TypedStore(raw, plainCodec, world.clock, world.timers)
     this.#parts = {
       store: raw,
       world,

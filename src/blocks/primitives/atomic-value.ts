@@ -1,3 +1,5 @@
+import { withTurn } from '../../core/block/with-turn.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
 import { equalBytes } from '../../core/base/bytes.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, Operation, ReadOptions, Store } from '../../core/contracts/store.ts'
@@ -118,20 +120,24 @@ export class AtomicValue<T> {
    * @throws `conflict` after 100 attempts.
    */
   async update(change: (current: T | undefined) => T | Promise<T>, options: WriteOptions = {}): Promise<T> {
-    for (let attempt = 0; attempt < updatesMax; attempt++) {
-      const state = await this.state(callOptions(options))
-      const next = await change(state?.value)
-      if (await this.setIfRevision(state?.revision ?? 0, next, options)) return next
-    }
-    throw new AlthingError(
-      'conflict',
-      `could not update atomic value "${this.name}" in ${updatesMax} attempts because of concurrent writes`,
-      {
-        outcome: 'none',
-        retryable: true,
-        details: { name: this.name },
-      },
-    )
+    const { store, key } = this.#context
+    return await withTurn(store, async (turn) => {
+      for (let attempt = 0; attempt < updatesMax; attempt++) {
+        const state = await this.state(callOptions(options))
+        const next = await change(state?.value)
+        if (await this.setIfRevision(state?.revision ?? 0, next, options)) return next
+        await untilAborted(turn(`update ${key}`), options.signal)
+      }
+      throw new AlthingError(
+        'conflict',
+        `could not update atomic value "${this.name}" in ${updatesMax} attempts because of concurrent writes`,
+        {
+          outcome: 'none',
+          retryable: true,
+          details: { name: this.name },
+        },
+      )
+    })
   }
 
   /** Deletes the value. Returns `false` if it was not set. */

@@ -1,3 +1,5 @@
+import { withTurn } from '../block/with-turn.ts'
+import { settledWithin, untilAborted } from '../contracts/waiting.ts'
 import { writeTxn } from '../contracts/fenced-txn.ts'
 import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { prefixEnd } from '../base/bytes.ts'
@@ -23,7 +25,7 @@ import type {
   WatchEvent,
   WriteOptions,
 } from '../contracts/store.ts'
-import type { Clock } from '../contracts/world.ts'
+import type { Clock, Timers } from '../contracts/world.ts'
 import { withArgumentName } from './argument-names.ts'
 import { type Codec, plainCodec } from './codecs.ts'
 import { keyFrom, storedKeyFrom, textOfKey } from './keys.ts'
@@ -136,15 +138,17 @@ export class TypedStore<Value = unknown> {
   readonly raw: Store
   readonly #codec: Codec<Value>
   readonly #clock: Clock | undefined
+  readonly #timers: Timers | undefined
 
   /**
    * Wraps a raw store. With `clock`, the timeout of {@link update} covers all its attempts rather than each
-   * request.
+   * request. With `timers`, it also ends the wait for a turn.
    */
-  constructor(raw: Store, codec: Codec<Value> = plainCodec as Codec<Value>, clock?: Clock) {
+  constructor(raw: Store, codec: Codec<Value> = plainCodec as Codec<Value>, clock?: Clock, timers?: Timers) {
     this.raw = raw
     this.#codec = codec
     this.#clock = clock
+    this.#timers = timers
     traceMethods('store', TypedStore)
   }
 
@@ -158,7 +162,7 @@ export class TypedStore<Value = unknown> {
    * ```
    */
   as<Other>(codec: Codec<Other>): TypedStore<Other> {
-    return new TypedStore(this.raw, codec, this.#clock)
+    return new TypedStore(this.raw, codec, this.#clock, this.#timers)
   }
 
   /**
@@ -300,7 +304,7 @@ export class TypedStore<Value = unknown> {
 
   /**
    * Atomically replaces a value with the result of `change`; `undefined` deletes the key. If another write
-   * comes first, `change` runs again. The key keeps its lease.
+   * comes first, `change` runs again. The key keeps its lease. One client's updates of a key take turns.
    * @throws `conflict` after 100 attempts, or `timeout` once the attempts have used up `timeoutMs` (default
    * 5,000).
    *
@@ -316,7 +320,25 @@ export class TypedStore<Value = unknown> {
   ): Promise<Value | undefined> {
     warnOfUnknownOptions(options, writeOptionNames)
     const remaining = this.#withinTime(key, options)
+    const timers = this.#timers
+    return await withTurn(this.raw, (turn) =>
+      this.#update(key, change, remaining, () => {
+        const { signal, timeoutMs = Infinity } = remaining()
+        const reached = turn(`update ${key}`)
+        const isLimited = timers !== undefined && timeoutMs < Infinity
+        return untilAborted(isLimited ? settledWithin({ timers }, reached, timeoutMs + 1) : reached, signal)
+      }),
+    )
+  }
+
+  async #update(
+    key: string,
+    change: (current: Value | undefined) => Value | undefined,
+    remaining: () => StoreWriteOptions,
+    turn: () => Promise<void>,
+  ): Promise<Value | undefined> {
     for (let attempt = 0; attempt < updateAttemptsMax; attempt++) {
+      await turn()
       const item = await this.get(key, remaining())
       const next = change(item?.value)
       const ifRevision = item?.modRevision ?? 0
@@ -345,8 +367,8 @@ export class TypedStore<Value = unknown> {
     return () => {
       const timeoutMs = endMs - clock.monotonicMs()
       if (timeoutMs > 0) return { ...options, timeoutMs }
-      const problem = `could not update ${key} within ${limitMs} ms: every attempt conflicted with another write`
-      throw refusal('timeout', problem)
+      const problem = `could not update ${key} within ${limitMs} ms: other writes to this key came first; raise timeoutMs, or use a counter`
+      throw refusal('timeout', problem, { isContended: true })
     }
   }
 

@@ -2,11 +2,12 @@ import { backoffMs } from '../../../core/base/backoff.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Compare, Operation, Store } from '../../../core/contracts/store.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
+import { pause, untilAborted } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { Expiry } from '../../../core/block/expiry.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { keySegment } from '../../../core/block/names.ts'
+import { withTurn } from '../../../core/block/with-turn.ts'
 import { plainCodec } from '../../../core/store/codecs.ts'
 import { keyFrom } from '../../../core/store/keys.ts'
 import { endTxn, type EndWrites } from '../../../core/store/user-txn.ts'
@@ -17,6 +18,8 @@ import type { Branch } from './participant.ts'
 export const undecidedPrefix = `${transactionsPrefix}branches/undecided/`
 const decidedPrefix = `${transactionsPrefix}branches/decided/`
 export const decidedBranches = new Expiry(decidedPrefix, `${transactionsPrefix}branches/expiry/`)
+
+type Decide = Parameters<Ledger<StoreChanges>['change']>[1]
 
 const conflictsMax = 30
 
@@ -84,7 +87,11 @@ export class StoreLedger implements Ledger<StoreChanges> {
     this.#world = world
   }
 
-  async change({ id, signal }: Branch, decide: Parameters<Ledger<StoreChanges>['change']>[1]): Promise<void> {
+  change(branch: Branch, decide: Decide): Promise<void> {
+    return withTurn(this.#store, (turn) => this.#change(branch, decide, turn))
+  }
+
+  async #change({ id, signal }: Branch, decide: Decide, turn: (key: string) => Promise<void>): Promise<void> {
     const world = this.#world
     const places = placesOf(id)
     for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
@@ -103,6 +110,7 @@ export class StoreLedger implements Ledger<StoreChanges> {
       })
       if ((await this.#store.txn(changes.request, { signal })).succeeded) return
       await pause(world, backoffMs(world.random, { minMs: 2, maxMs: 200 }, conflicts), signal, true)
+      await untilAborted(turn(`branch ${changes.request.compare[0]?.key}`), signal)
     }
     throw refusal(
       'overloaded',
