@@ -9,6 +9,8 @@ import {
   sleep,
 } from '../../../core/block/test-bed.test-support.ts'
 import { all, changedLog, topicsOf } from '../changed-log.test-support.ts'
+import { putJson, recordIn } from '../../../core/block/key-operations.ts'
+import { topicPrefix } from '../topic-keys.ts'
 import type { Fold } from './event-store.ts'
 import type { ProjectionOptions } from './projection.ts'
 
@@ -50,6 +52,25 @@ describe('a stream', () => {
         'at version 2, not 5',
       )
     }))
+
+  test.each([false, true])(
+    'stores a repeated id once at any expected version (head of an older release: %s)',
+    (isOld) =>
+      simulate(async (app) => {
+        const events = topicsOf(app).events('bank', { types })
+        const append = (id: number, expectedVersion: number) =>
+          events.append('ann', paid(id), { id: `payment-${id}`, expectedVersion })
+        await append(1, 0)
+        if (isOld) {
+          const key = `${topicPrefix('bank')}events/heads/ann`
+          const { ids: _, ...head } = recordIn<{ ids: unknown }>((await app.store.range({ key })).kvs[0]!)
+          await app.store.txn({ then: [putJson(key, head)] })
+        }
+        for (let n = 2; n <= 100; n++) await append(n, n - 1)
+        expect([await append(1, 100), await append(100, 100), await append(7, 50)]).toEqual([1, 100, 7])
+        expect((await events.load('ann', amounts)).state).toEqual(upTo(100))
+      }),
+  )
 
   // KurrentDB#2274, KurrentDB#1949
   test('stores an append once that is repeated after its answer was lost, however much came between', () =>

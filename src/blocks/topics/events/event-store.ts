@@ -4,21 +4,15 @@ import { invalidArgument, isAlthingError, refusal } from '../../../core/contract
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { CallOptions, WriteOptions } from '../../../core/contracts/store.ts'
-import { retry } from '../../../core/contracts/waiting.ts'
+import { retry, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
+import { withTurn } from '../../../core/block/with-turn.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import { topicPrefix } from '../topic-keys.ts'
 import { callOptionNames } from '../topic-options.ts'
 import type { TopicOptions } from '../topic-types.ts'
-import {
-  type Append,
-  EventCodec,
-  type EventTypes,
-  lastVersionOf,
-  type NewEvent,
-  type StreamEvent,
-} from './event-types.ts'
+import { type Append, EventCodec, type EventTypes, type NewEvent, type StreamEvent } from './event-types.ts'
 import { Projection, type ProjectionOptions, type ProjectionParts } from './projection.ts'
 import { ReadModel } from './read-model.ts'
 import { type Loaded, Snapshot, type SnapshotOptions } from './snapshots.ts'
@@ -43,7 +37,10 @@ export interface Fold<Types extends EventTypes, State> {
 
 /** Options for `EventStore.execute`. */
 export interface ExecuteOptions extends WriteOptions {
-  /** An idempotency key. Repeating a call with the same ID returns the first result. Default: a random ID. */
+  /**
+   * An idempotency key. If one of the stream's last 100 events has this ID, the call stores nothing and
+   * returns the first call's result. Default: a random ID.
+   */
   readonly id?: string
 }
 
@@ -65,8 +62,6 @@ export type Decide<Types extends EventTypes, State> = (
   version: number,
 ) => readonly NewEvent<Types>[] | Promise<readonly NewEvent<Types>[]>
 
-/** `execute` looks for its id among so many of the newest events. */
-const idsRemembered = 100
 const conflictPauses = { minMs: 2, maxMs: 200 }
 
 /** An event store: many independently versioned event streams in one topic. */
@@ -104,7 +99,9 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     wholeNumber('expectedVersion', expectedVersion, 0)
     if (events?.length === 0) throw invalidArgument('events', events, 'a list of one or more events')
     const change = { stream: checkedName('stream', stream), id: this.#idOf(id), expectedVersion }
-    return await this.#whileOpen(call, (open) => this.#append(change, events, { ...open, fence }))
+    return await this.#whileOpen(call, (open) =>
+      this.#append(change, events, { ...open, fence }, id !== undefined),
+    )
   }
 
   /** Yields the events that the stream has when iteration starts, oldest first. */
@@ -146,7 +143,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     const id = this.#idOf(given)
     const attempt = async (call: CallOptions): Promise<number> => {
       const { state, head } = await this.#load(stream, fold, call)
-      const made = given === undefined ? undefined : await this.#versionOf(id, head, call)
+      const made = given === undefined ? undefined : await this.#streams.versionOf(id, head, call)
       if (made !== undefined) return made
       const events = await decide(state, head.version)
       if (Array.isArray(events) && events.length === 0) return head.version
@@ -157,7 +154,16 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     return await this.#whileOpen(rest, (call) => {
       const { signal, timeoutMs = 5_000 } = call
       const rules = { timeoutMs, backoff: conflictPauses, mayRepeat, signal }
-      return retry(this.#access.world, () => attempt(call), rules)
+      const { world, store } = this.#access
+      let attempts = 0
+      return withTurn(store, (turn) => {
+        const inTurn = async (leftMs: number): Promise<number> => {
+          if (++attempts > 1)
+            await untilAborted(settledWithin(world, turn(this.#prefix + stream), Math.max(0, leftMs)), signal)
+          return await attempt(call)
+        }
+        return retry(world, inTurn, rules)
+      })
     })
   }
 
@@ -181,12 +187,14 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     { stream, id, expectedVersion }: { stream: string; id: string; expectedVersion: number },
     given: readonly NewEvent<Types>[],
     { fence, ...call }: WriteOptions,
+    mayBeRepeat = false,
   ): Promise<number> {
     const events = await this.#codec.encode(given, call)
     const timeMs = Math.floor(this.#access.world.clock.wallMs())
     return await this.#streams.append(
       { stream, version: expectedVersion + 1, id, timeMs, events },
       { ...call, fence },
+      mayBeRepeat,
     )
   }
 
@@ -209,13 +217,6 @@ export class EventStore<Types extends EventTypes = EventTypes> {
       for (const event of await this.#codec.decode(append, saved.version)) state = fold.apply(state, event)
     await snapshot?.saveIfDue({ state, version: head.version }, head.version - saved.version, call)
     return { state, head }
-  }
-
-  async #versionOf(id: string, head: Head, call: CallOptions): Promise<number | undefined> {
-    const after = Math.max(0, head.version - idsRemembered)
-    for await (const append of this.#streams.appendsAfter(head, after, call))
-      if (append.id === id) return lastVersionOf(append)
-    return undefined
   }
 
   #idOf(id: string | undefined): string {

@@ -23,6 +23,7 @@ import type { Codec } from '../../../core/store/codecs.ts'
 import { boundedJson } from '../../../core/messages/bounded-json.ts'
 import type { Topic } from '../topic.ts'
 import { type Append, lastVersionOf } from './event-types.ts'
+import { idsRemembered, isSurelyNew, type RecentIds, withId } from './recent-ids.ts'
 
 export interface StreamParts {
   readonly store: Store
@@ -47,6 +48,7 @@ interface HeadRecord {
   readonly partition: number
   /** The newest block of published appends, oldest first. */
   readonly block: readonly Link[]
+  readonly ids?: RecentIds
 }
 
 /** A stream at one revision. */
@@ -75,12 +77,14 @@ export class Streams {
   }
 
   /** Resolves with the stream's version after this append, also where an earlier call with its id has made it. */
-  async append(append: Append, { fence, ...call }: WriteOptions): Promise<number> {
+  async append(append: Append, { fence, ...call }: WriteOptions, mayBeRepeat = false): Promise<number> {
     boundedJson('events', append.events)
     const { stream, id } = append
     const expected = append.version - 1
     for (;;) {
       const head = await this.#headToFollow(stream, expected, call).catch(unchanged)
+      const repeated = mayBeRepeat ? await this.versionOf(id, head, call).catch(unchanged) : undefined
+      if (repeated !== undefined) return repeated
       if (head.version !== expected) {
         const made = await this.#appendAfter(head, expected, call).catch(unchanged)
         if (made?.id === id && made.version === append.version) return lastVersionOf(made)
@@ -97,6 +101,14 @@ export class Streams {
       })
       return committed.version
     }
+  }
+
+  /** The stream's version after the recent append with this id, if there is one. */
+  async versionOf(id: string, head: Head, call: CallOptions): Promise<number | undefined> {
+    if (isSurelyNew(id, head.ids, head.version)) return undefined
+    for await (const append of this.appendsAfter(head, Math.max(0, head.version - idsRemembered), call))
+      if (append.id === id) return lastVersionOf(append)
+    return undefined
   }
 
   /** The appends that hold events above version `after`, oldest first. Reads no message of another stream. */
@@ -147,7 +159,12 @@ export class Streams {
   async #commit(head: Head, append: Append, call: WriteOptions): Promise<Head | undefined> {
     const { stream, partition, block } = head
     const [headKey, pendingKey] = this.#keysOf(stream)
-    const record: HeadRecord = { version: lastVersionOf(append), partition, block }
+    const record: HeadRecord = {
+      version: lastVersionOf(append),
+      partition,
+      block,
+      ids: withId(head.ids, append),
+    }
     const pending: LinkedAppend = block.length < blockLinks ? append : { ...append, before: block }
     const { succeeded, revision } = await writeTxn(
       this.#parts.store,
@@ -161,14 +178,14 @@ export class Streams {
   }
 
   async #publish(head: Head, call: CallOptions): Promise<void> {
-    const { stream, revision, version, block, pending } = head
+    const { stream, revision, version, block, ids, pending } = head
     if (pending === undefined) return
     const { store, topic } = this.#parts
     // A stream stays in its partition when the topic gets more: its links hold only offsets.
     const to = { key: stream, partition: block.length > 0 ? head.partition : undefined }
     const { partition, offset } = await topic.publish(pending, { ...to, ...call })
     const link: Link = [pending.version, offset as number]
-    const record: HeadRecord = { version, partition, block: pending.before ? [link] : [...block, link] }
+    const record: HeadRecord = { version, partition, block: pending.before ? [link] : [...block, link], ids }
     const [headKey, pendingKey] = this.#keysOf(stream)
     const then = [putJson(headKey, record), deleteKey(pendingKey)]
     await store.txn({ compare: [writtenAt(headKey, revision)], then }, call)
