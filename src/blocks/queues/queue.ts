@@ -3,7 +3,7 @@ import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-txn.ts'
 import { resolveAliases } from '../../core/contracts/option-aliases.ts'
-import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import { warnOfIgnoredOption, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -74,7 +74,10 @@ export interface ProcessOptions {
 }
 
 interface InTransaction {
-  /** On PostgreSQL: your open SQL transaction. The job exists once that commits. */
+  /**
+   * Your open SQL transaction, from `pg`, postgres.js, Kysely, Drizzle, Knex, Prisma or Sequelize. The job is
+   * added only if it commits. Requires the PostgreSQL engine, on the same database.
+   */
   readonly transaction?: SqlTransaction
 }
 
@@ -184,7 +187,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     const { signal, timeoutMs, fence, transaction } = options
     if (signal !== undefined || timeoutMs !== undefined || fence !== undefined || transaction !== undefined) {
       const one = { data, ...options, transaction: undefined }
-      const [job] = await this.addMany([one], options)
+      const [job] = await this.addMany([one], { signal, timeoutMs, fence, transaction })
       return job as AddedJob<Result>
     }
     const addition = this.#prepared(await this.#encoded(data), options)
@@ -205,6 +208,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     jobs: readonly (JobOptions & { readonly data: Payload })[],
     call: WriteOptions & InTransaction = {},
   ): Promise<readonly AddedJob<Result>[]> {
+    warnOfUnknownOptions(call, ['transaction', 'fence', 'signal', 'timeoutMs'])
     const { signal, timeoutMs, transaction } = call
     const fences = [
       ...new Set([call, ...jobs].flatMap(({ fence }) => (fence === undefined ? [] : fencesOf(fence)))),
@@ -268,6 +272,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   async repeat(id: string, data: Payload, options: RepeatOption & JobOptions): Promise<void> {
     this.#assertOpen()
     warnOfUnknownOptions(options, ['cron', 'timeZone', 'every', ...jobOptionNames])
+    warnOfIgnoredOption('queue.repeat', options, 'id')
     const { keys, store, world } = this.#parts.link
     const { text, typed } = await this.#encoded(data)
     // Each begins a trace of its own: that of this call would never end.
@@ -283,6 +288,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   /** Removes a schedule, and returns whether it existed. Jobs that it already added remain. */
   async stopRepeating(id: string, options?: WriteOptions): Promise<boolean> {
     this.#assertOpen()
+    warnOfIgnoredOption('queue.stopRepeating', options)
     const { keys, store } = this.#parts.link
     const key = keys.of('repeats', keySegment('id', id))
     return (await writeTxn(store, { compare: [isPresent(key)], then: [deleteKey(key)] }, options)).succeeded
@@ -357,6 +363,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async cancel(id: string, options: WriteOptions = {}): Promise<boolean> {
     this.#assertOpen()
+    warnOfIgnoredOption('queue.cancel', options)
     try {
       return await this.#overview.cancel(this.name, id, options)
     } catch (error) {
@@ -369,12 +376,14 @@ export class Queue<Payload = unknown, Result = unknown> {
   /** Stops all workers from starting jobs until {@link resume}. Running jobs continue. */
   async pause(options?: WriteOptions): Promise<void> {
     this.#assertOpen()
+    warnOfIgnoredOption('queue.pause', options)
     await this.#overview.setPaused(this.name, true, options)
   }
 
   /** Resumes a paused queue. */
   async resume(options?: WriteOptions): Promise<void> {
     this.#assertOpen()
+    warnOfIgnoredOption('queue.resume', options)
     await this.#overview.setPaused(this.name, false, options)
   }
 
@@ -396,6 +405,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async replay(options: ReplayOptions = {}): Promise<readonly string[]> {
     this.#assertOpen()
+    warnOfIgnoredOption('queue.replay', options)
     return await this.#overview.replay(this.name, options)
   }
 

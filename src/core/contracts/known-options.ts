@@ -19,6 +19,14 @@ export function warnOfUnknownOptions(options: object, known: readonly string[]):
   warnOnce('ALTHING_UNKNOWN_OPTION', field, textOf(field, known))
 }
 
+/** For an option that similar calls honour. Warns once for each call and option. */
+export function warnOfIgnoredOption(call: string, options: object | undefined, name = 'transaction'): void {
+  if ((options as Record<string, unknown> | undefined)?.[name] === undefined) return
+  const effect =
+    name === 'transaction' ? ': it takes effect at once, even if your SQL transaction rolls back' : ''
+  warnOnce('ALTHING_UNKNOWN_OPTION', `${call} ${name}`, `${call} ignores the option ${name}${effect}`)
+}
+
 /** For a write that cannot check a fence: its caller would believe that it is safe. Throws `invalid-argument`. */
 export function refuseFence(options: object): void {
   if ((options as { fence?: unknown } | undefined)?.fence === undefined) return
