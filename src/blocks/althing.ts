@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { ShutdownBudget, type UnfinishedWork } from '../core/block/shutdown-budget.ts'
 import { chosenCompatibility, withCompatibility } from '../core/contracts/compatibility.ts'
 import { reportPlaces } from '../core/admission/place-reports.ts'
 import { detached } from '../core/base/async-context.ts'
@@ -8,7 +9,7 @@ import type { Blobs } from '../core/contracts/blobs.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { warnOfUnknownOptions } from '../core/contracts/known-options.ts'
 import type { Store } from '../core/contracts/store.ts'
-import { keepingAlive } from '../core/contracts/waiting.ts'
+import { keepingAlive, untilFired } from '../core/contracts/waiting.ts'
 import type { World } from '../core/contracts/world.ts'
 import { Service } from '../core/block/service.ts'
 import { AcceptanceNotices } from '../core/block/accepted-weaknesses.ts'
@@ -66,6 +67,19 @@ export interface OpenOptions extends EngineOptions {
   readonly traces?: boolean | TraceOptions
   /** Exports the lines of `althing.logs` to the same destination as traces. Default false. */
   readonly logs?: boolean
+}
+
+/** The result of `althing.drain({ grace })`. */
+export interface DrainReport {
+  /** The work that was still running when the grace period ended. `althing.close()` interrupts it. */
+  readonly unfinished: readonly UnfinishedWork[]
+}
+
+interface GracePeriod {
+  /** How long running work may take to finish. Default: no limit. */
+  readonly grace?: Duration | undefined
+  /** Ends the grace period early. */
+  readonly signal?: AbortSignal | undefined
 }
 
 const optionNames = Object.keys({
@@ -308,6 +322,18 @@ export class Althing {
   }
 
   /**
+   * Stops taking work, waits at most `grace` for the work in flight, and reports what has not finished.
+   * @throws `invalid-argument` if `grace` is not a duration.
+   *
+   * @example
+   * ```ts
+   * const { unfinished } = await althing.drain({ grace: '2m' })
+   * for (const { block, name, ids } of unfinished) console.warn('interrupted', block, name, ids)
+   * await althing.close()
+   * ```
+   */
+  drain(options: GracePeriod): Promise<DrainReport>
+  /**
    * Stops taking jobs, messages, cron runs, tasks and sessions, and waits for those in flight, which can
    * still use every block. `shutdown` calls this for you.
    *
@@ -317,17 +343,40 @@ export class Althing {
    * await althing.close()
    * ```
    */
-  async drain(): Promise<void> {
+  drain(): Promise<void>
+  async drain(options?: GracePeriod): Promise<DrainReport | void> {
+    const { grace, signal } = options ?? {}
+    const graceMs = grace === undefined ? undefined : durationArgument('grace', grace)
+    const budget = new ShutdownBudget(this.world, graceMs)
+    const drained = this.#drainAll(budget)
+    if (options === undefined) return await drained
+    let unfinished: readonly UnfinishedWork[] = []
+    const expire = (): void => {
+      if (!budget.expired.aborted) unfinished = budget.expire()
+    }
+    const delayMs = signal?.aborted === true ? 0 : graceMs
+    const timer = delayMs === undefined ? undefined : this.world.timers.after(delayMs, expire, true)
+    signal?.addEventListener('abort', expire)
+    try {
+      await drained
+      return { unfinished }
+    } finally {
+      timer?.cancel()
+      signal?.removeEventListener('abort', expire)
+    }
+  }
+
+  async #drainAll(budget: ShutdownBudget): Promise<void> {
     const others = [...this.#made].filter(([name]) => name !== 'discovery')
     // Jobs do not wait for a store that cannot take the note.
     if (!this.#isLeaving) this.leave().catch(() => {})
-    const ends = await Promise.allSettled(others.map(([, block]) => this.#drain(block)))
+    const ends = await Promise.allSettled(others.map(([, block]) => this.#drain(block, budget)))
     for (const end of ends) if (end.status === 'rejected') throw end.reason
   }
 
-  async #drain(block: object | undefined): Promise<void> {
+  async #drain(block: object | undefined, budget = new ShutdownBudget(this.world)): Promise<void> {
     if (block instanceof Service && this.#closing === undefined)
-      await keepingAlive(this.world, Service.drain(block))
+      await keepingAlive(this.world, Promise.race([Service.drain(block, budget), untilFired(budget.expired)]))
   }
 
   /**

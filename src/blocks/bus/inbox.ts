@@ -45,6 +45,9 @@ export class Inbox {
   #order = 0
   #bytes = 0
   #active = 0
+  /** The messages being handled, by slot. A set would slow down quick handlers. */
+  readonly #slots: (BusMessage | undefined)[] = []
+  readonly #freeSlots: number[] = []
   readonly #idle = createDeferred<void>()
   #isClosed = false
   #loggedMs = -Infinity
@@ -85,6 +88,12 @@ export class Inbox {
   async drain(): Promise<void> {
     this.#isClosed = true
     if (this.#active + this.#waiting.size > 0) await this.#idle.promise
+  }
+
+  /** The subjects of the messages being handled, and the number of those that wait. */
+  get unfinished(): string[] {
+    const subjects = this.#slots.flatMap((message) => message?.header.subject ?? [])
+    return this.#waiting.size === 0 ? subjects : [...subjects, `${this.#waiting.size} buffered`]
   }
 
   /** Hands over nothing more. */
@@ -138,6 +147,8 @@ export class Inbox {
 
   async #handle(message: BusMessage): Promise<void> {
     const { world, pattern, handle } = this.#options
+    const slot = this.#freeSlots.pop() ?? this.#slots.length
+    this.#slots[slot] = message
     try {
       await handle(message)
     } catch (error) {
@@ -145,6 +156,8 @@ export class Inbox {
       const { subject, id } = message.header
       logUserError(world, 'warn', 'a subscriber failed', error, { pattern, subject, id })
     }
+    this.#slots[slot] = undefined
+    this.#freeSlots.push(slot)
     this.#active--
     this.#next()
   }

@@ -1,3 +1,4 @@
+import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { Inbox } from './inbox.ts'
@@ -33,6 +34,13 @@ export class Subscription {
       this.#ended.then(() => this.#inbox.drain()),
       signal,
     )
+  }
+
+  /** Called by `althing.drain()`. */
+  [drainWithin](budget: ShutdownBudget): Promise<void> {
+    return budget.wait(this.drain(), () => [
+      { block: 'bus', name: this.pattern, ids: this.#inbox.unfinished },
+    ])
   }
 
   /** Unsubscribes immediately, without handling buffered messages. Idempotent. */

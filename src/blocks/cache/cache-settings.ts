@@ -19,7 +19,16 @@ export const cacheDefaults = {
   maxStale: '5s',
 } as const
 
-const withoutDefault = ['load', 'save', 'behind', 'mayExist', 'refreshAfter', 'memory', 'maxLoads']
+const withoutDefault = [
+  'load',
+  'save',
+  'behind',
+  'mayExist',
+  'refreshAfter',
+  'memory',
+  'maxLoads',
+  'loadWait',
+]
 const tagsMax = 16
 
 export interface CacheSettings<Value> {
@@ -34,6 +43,7 @@ export interface CacheSettings<Value> {
   readonly staleForMs: number
   readonly graceForMs: number
   readonly waitTimeoutMs: number
+  readonly loadWaitMs?: number
   readonly maxStaleMs: number
   readonly maxLoads?: number | undefined
 }
@@ -58,6 +68,7 @@ export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSetting
     staleForMs: durationArgument('staleFor', given.staleFor),
     graceForMs: durationArgument('graceFor', given.graceFor),
     waitTimeoutMs: durationArgument('waitTimeout', given.waitTimeout, 1),
+    loadWaitMs: durationArgument('loadWait', options.loadWait ?? options.waitTimeout ?? '5m', 1),
     maxStaleMs: durationArgument('maxStale', given.maxStale, 1),
     maxLoads: maxLoads === undefined ? undefined : wholeNumber('maxLoads', maxLoads, 1, 1_000_000),
   }

@@ -77,10 +77,14 @@ export interface CacheOptions<Value> {
   /** How long an expired value is still served if the load fails (stale-if-error). Default 0. */
   readonly graceFor?: Duration
   /**
-   * How long a caller waits for the shared level or another process's load before it loads the value itself.
-   * Default `'5s'`.
+   * How long a caller waits for the shared level before it loads the value itself. Default `'5s'`.
    */
   readonly waitTimeout?: Duration
+  /**
+   * How long a caller waits for a load that is running in any live process before it loads the value itself.
+   * Default: `waitTimeout` if you set that, and otherwise `'5m'`.
+   */
+  readonly loadWait?: Duration
   /**
    * The maximum number of concurrent loads in this process. Further loads wait, and are rejected under
    * overload. Default: no limit.

@@ -52,6 +52,7 @@ interface Loading<Value> {
 const looks = { minMs: 100, maxMs: 1_000 }
 /** After a failed load the source is left alone so long, if there is a value that can be served. */
 const restMs = 1_000
+const maxOverdueKeys = 1_000
 
 /**
  * One value on its way to all callers in this process that ask for it at the same time.
@@ -69,6 +70,10 @@ export class Flight<Value> {
   readonly #loads: AdmissionQueue | undefined
   readonly #ending = new LazySignal()
   readonly #startedMs: number
+  /** The cache's keys whose current load has outlasted `loadWait`. It may hang, so nobody waits that long again. */
+  readonly #overdue: Set<string>
+  /** Others' loads that ended without a value while this flight waited. */
+  #emptyLoads = 0
   #waiting = 0
   #loading: { readonly sinceMs: number; readonly closed: Deferred<never> } | undefined
   /** Its value is not for callers that come later. */
@@ -80,7 +85,13 @@ export class Flight<Value> {
   /** The same, since the last look began. */
   #changedInLookAt = 0
 
-  constructor(parts: FlightParts<Value>, request: FlightRequest<Value>, loads: AdmissionQueue | undefined) {
+  constructor(
+    parts: FlightParts<Value>,
+    request: FlightRequest<Value>,
+    loads: AdmissionQueue | undefined,
+    overdue: Set<string>,
+  ) {
+    this.#overdue = overdue
     this.#loads = loads
     this.#parts = parts
     this.#request = request
@@ -94,7 +105,7 @@ export class Flight<Value> {
   canBeJoined(canLoad: boolean): boolean {
     if (this.isRefresh || this.#isOutdated || this.#ending.fired) return false
     const { feed, settings } = this.#parts
-    // The load may never end.
+    // The load may never end. Later callers wait for it in a new flight, which can give up.
     if (this.#loading && this.#nowMs() - this.#loading.sinceMs > settings.waitTimeoutMs) return false
     const knownAtMs = Math.max(this.#startedMs, feed.completeAtMs)
     return (this.#canLoad || !canLoad) && this.#nowMs() - knownAtMs <= settings.maxStaleMs
@@ -119,6 +130,8 @@ export class Flight<Value> {
 
   /** The entry was changed at this revision; or, where none is given, another's load has ended without a value. */
   changed(revision = 0): void {
+    this.#overdue.delete(this.#request.key)
+    if (revision === 0) this.#emptyLoads++
     this.#changedAt = Math.max(this.#changedAt, revision)
     this.#changedInLookAt = Math.max(this.#changedInLookAt, revision)
     if (this.#loading !== undefined) this.#isOutdated = true
@@ -144,7 +157,7 @@ export class Flight<Value> {
   async #look(): Promise<Fetched<Value> | Loading<Value>> {
     const { world, settings, feed, shared, local } = this.#parts
     const { key, isRefresh } = this.#request
-    const endMs = this.#startedMs + settings.waitTimeoutMs
+    let endMs = this.#startedMs + settings.waitTimeoutMs
     const backoff = new Backoff(world.random, looks)
     let former: LocalEntry<Value> | undefined
     try {
@@ -158,6 +171,7 @@ export class Flight<Value> {
           ? await shared.claimLoad(key, former?.revision ?? 0, { signal: this.#ending.signal, timeoutMs })
           : await this.#read(timeoutMs)
         if ('token' in reading) {
+          this.#overdue.delete(key)
           if (reading.lease.isValid) return { claim: reading, former }
           // It took so long to hear of the claim that another may have the key.
           await shared.giveUp(reading)
@@ -172,7 +186,10 @@ export class Flight<Value> {
         const served = former && this.#served(former)
         if (served !== undefined) return served
         if (!this.#canLoad || (isTaken && isRefresh)) return { value: undefined, from: 'nowhere' }
-        if (isTaken) await this.#nextChange(Math.min(backoff.nextMs(), endMs - this.#nowMs()))
+        if (!isTaken) continue
+        const pauseMs = backoff.nextMs()
+        endMs = this.#extended(endMs, pauseMs)
+        await this.#nextChange(Math.min(pauseMs, endMs - this.#nowMs()))
       }
     } catch (error) {
       this.#ending.signal.throwIfAborted()
@@ -180,6 +197,20 @@ export class Flight<Value> {
       reportFailure(world, 'could not use the shared cache; calling the loader', error)
     }
     return {}
+  }
+
+  /** The new end of the wait, after the store has shown that the loader's lease is alive. */
+  #extended(endMs: number, pauseMs: number): number {
+    const { waitTimeoutMs, loadWaitMs = waitTimeoutMs } = this.#parts.settings
+    const { key } = this.#request
+    const lastMs = this.#startedMs + loadWaitMs
+    // If loads keep failing, processes would otherwise wait for each other in turn.
+    if (this.#emptyLoads > 1 || this.#overdue.has(key)) return Math.min(endMs, lastMs)
+    const nextMs = this.#nowMs() + pauseMs + waitTimeoutMs
+    if (nextMs < lastMs) return nextMs
+    if (this.#overdue.size >= maxOverdueKeys) this.#overdue.clear()
+    if (loadWaitMs > waitTimeoutMs) this.#overdue.add(key)
+    return lastMs
   }
 
   /** Most flights end with this read, which costs less than making a signal for it. */
@@ -195,6 +226,7 @@ export class Flight<Value> {
     const isDue = this.#canLoad && nowMs >= entry.refreshAtMs
     if (nowMs >= (this.#canLoad ? entry.staleUntilMs : entry.freshUntilMs)) return undefined
     if (isDue && this.#request.isRefresh) return undefined
+    if (!isDue) this.#overdue.delete(this.#request.key)
     this.#putLocally(entry)
     return { value: entry.value, from: 'shared', isDue, isStale: nowMs >= entry.freshUntilMs }
   }

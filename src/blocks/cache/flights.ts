@@ -10,6 +10,7 @@ import { Flight, type FlightParts, type FlightRequest } from './flight.ts'
 export class Flights<Value> {
   readonly #parts: FlightParts<Value>
   readonly #loads: AdmissionQueue | undefined
+  readonly #overdue = new Set<string>()
   readonly #byKey = new Map<string, Set<Flight<Value>>>()
 
   constructor(parts: FlightParts<Value>) {
@@ -46,7 +47,7 @@ export class Flights<Value> {
 
   #start(request: FlightRequest<Value>): Flight<Value> {
     const { key } = request
-    const flight = withoutDeadline(() => new Flight(this.#parts, request, this.#loads))
+    const flight = withoutDeadline(() => new Flight(this.#parts, request, this.#loads, this.#overdue))
     const flights = this.#byKey.get(key) ?? new Set()
     this.#byKey.set(key, flights.add(flight))
     const leave = (): void => {

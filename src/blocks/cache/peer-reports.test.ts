@@ -68,7 +68,7 @@ test('an empty value can be weighed by its length', () =>
 // ocache#85
 test('a load that never ends does not block later callers', () =>
   withCaches(async (caches, app) => {
-    const cache = caches.open('users')
+    const cache = caches.open('users', { waitTimeout: '5s' })
     await cache.set('b', 1)
     void cache.getOrLoad('a', () => never)
     for (let second = 0; second < 7; second++) {

@@ -40,6 +40,8 @@ export interface TaskRecord extends TaskSpec {
   /** The map-reduce job that owns this task. The task is removed with the job. */
   readonly job?: { readonly id: string; readonly stage: string }
   readonly retry?: Retry
+  /** Set if another task submitted it: 1 for a child, 2 for a grandchild and so on. */
+  readonly depth?: number
 }
 
 export interface Retry {
@@ -108,6 +110,8 @@ export interface WorkerRecord {
   readonly commands: readonly string[]
   readonly capacity: Resources
   readonly isDraining: boolean
+  /** The ids of its tasks that are waiting for other tasks, and lend them their cores. */
+  readonly waiting?: readonly string[]
   readonly measured: Measured
 }
 

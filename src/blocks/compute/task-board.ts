@@ -1,3 +1,4 @@
+import { RunningTask } from './running-task.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Operation, Store } from '../../core/contracts/store.ts'
@@ -34,8 +35,10 @@ export class TaskBoard {
     options: CallOptions,
   ): Promise<boolean> {
     const world = this.#world
+    const parent = RunningTask.current
     const record: TaskRecord = {
       ...spec,
+      depth: parent && parent.depth + 1,
       nonce: randomId(world),
       atMs: world.clock.wallMs(),
       traceparent: currentTraceparent(),
@@ -55,7 +58,8 @@ export class TaskBoard {
    * its result has expired.
    */
   async result(id: string, signal: AbortSignal): Promise<unknown> {
-    const kv = await this.#ends.of(id, signal)
+    const ended = this.#ends.of(id, signal)
+    const kv = await (RunningTask.current?.waitFor(ended) ?? ended)
     if (kv === undefined) throw unknownTask(id)
     const { status, name, result, failure, attempts } = recordIn<EndRecord>(kv)
     if (status === 'completed') return result

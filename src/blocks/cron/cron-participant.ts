@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
@@ -110,6 +111,13 @@ export class CronParticipant {
     const error = refusal('closed', reason)
     this.fail(error)
     await this.#taking
+  }
+
+  /** Called by `althing.drain()`. */
+  [drainWithin](budget: ShutdownBudget): Promise<void> {
+    return budget.wait(this.stop(), () => [
+      { block: 'cron', name: this.#options.name, ids: this.#runner.runningIds },
+    ])
   }
 
   /** Tells runs under way to stop, too. */

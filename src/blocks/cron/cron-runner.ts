@@ -27,7 +27,7 @@ export type WriteWith = (more: readonly Operation[]) => Promise<TxnReply>
 export class CronRunner {
   readonly #options: RunnerOptions
   readonly #closing = new AbortController()
-  readonly #runs = new Set<Promise<void>>()
+  readonly #runs = new Map<Promise<void>, string>()
 
   constructor(options: RunnerOptions) {
     this.#options = options
@@ -46,12 +46,16 @@ export class CronRunner {
     else this.#begin(definition, starting, fence, lease)
   }
 
+  get runningIds(): string[] {
+    return [...this.#runs.values()]
+  }
+
   tellToStop(reason: Error): void {
     this.#closing.abort(reason)
   }
 
   async untilAllEnded(): Promise<void> {
-    while (this.#runs.size > 0) await Promise.allSettled(this.#runs)
+    while (this.#runs.size > 0) await Promise.allSettled(this.#runs.keys())
   }
 
   /** Undefined when the run is another's, or nobody's. */
@@ -86,7 +90,7 @@ export class CronRunner {
     const what = `run ${active.id} of "${name}"`
     const hold = new ExclusiveHold({ store, world, keeper, fence, lease, what })
     const running = this.#run(definition, active, hold)
-    this.#runs.add(running)
+    this.#runs.set(running, active.id)
     void running.finally(() => this.#runs.delete(running))
   }
 

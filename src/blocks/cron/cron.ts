@@ -159,7 +159,7 @@ export class CronService extends Service {
   }
 
   protected override get atWork(): Iterable<object> {
-    return [{ drain: () => this.drain() }]
+    return this.#participants
   }
 
   get #office(): CronOffice {

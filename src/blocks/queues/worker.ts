@@ -1,3 +1,4 @@
+import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { withinScope } from '../../core/block/call-scope.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { staleToken } from '../../core/contracts/fenced-txn.ts'
@@ -118,6 +119,18 @@ export class JobWorker<Payload = unknown> {
     if (!this.#isDraining) void this.#loop.drain()
     this.#isDraining = true
     await keepingAlive(this.#link.world, untilAborted(this.closed, signal))
+  }
+
+  /** Called by `althing.drain()`. */
+  [drainWithin](budget: ShutdownBudget): Promise<void> {
+    return budget.wait(this.drain(), () => [
+      { block: 'queues', name: this.#link.keys.name, ids: this.runningIds },
+    ])
+  }
+
+  /** The ids of the jobs that this worker is running. */
+  get runningIds(): readonly string[] {
+    return this.#loop.runningIds
   }
 
   /** Changes how many jobs this worker runs at once. Running jobs are not interrupted. */

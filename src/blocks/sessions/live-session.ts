@@ -151,6 +151,12 @@ export class LiveSession<State> implements Session<State> {
     return false
   }
 
+  /** Takes no more messages. Returns the end of the one being handled, if there is one. */
+  stopTaking(): Promise<unknown> | undefined {
+    this.#isHeld = true
+    return this.#working
+  }
+
   resume(): void {
     this.#isHeld = false
     this.#work()

@@ -127,6 +127,21 @@ describe('sessions', () => {
     expect(seen).toEqual(['open'])
   })
 
+  test('a shutdown waits for a slow message, and then hands its session over', { tags: 'long' }, async () => {
+    const althing = await openStore()
+    const receive = vi.fn(async (session: Session<Count>) => {
+      await new Promise((resolve) => setTimeout(resolve, 5_500))
+      session.send('done')
+    })
+    const worker = althing.sessions.open('chat', { ...counting, receive })
+    const { socket, heard } = (await Entrance.open(worker)).connect()
+    socket.send(1)
+    await until(() => expect(receive).toHaveBeenCalled())
+    expect(await althing.drain({ grace: '1m' })).toEqual({ unfinished: [] })
+    expect([...worker]).toEqual([])
+    await until(() => expect(heard).toEqual(['done']))
+  })
+
   test('a worker that a client comes to asks the owner for its session', async () => {
     const { sessions } = await openStore()
     const first = sessions.open('chat', counting)

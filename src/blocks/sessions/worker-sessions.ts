@@ -1,10 +1,11 @@
+import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { callListener, logUserError } from '../../core/contracts/log-user-error.ts'
-import { pause, pollUntil, WaitLimit } from '../../core/contracts/waiting.ts'
+import { pause, pollUntil, WaitLimit, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { SharedLeases } from '../discovery/shared-leases.ts'
 import { EntryLeases } from '../../core/leases/entry-leases.ts'
@@ -68,6 +69,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   readonly #over = sharedAbortController()
   #upkeep: Timer | undefined
   #isDraining = false
+  #budget: ShutdownBudget | undefined
   #closed: Promise<void> | undefined
 
   constructor(name: string, parts: WorkerSessionsParts, options: SessionsOptions<State>) {
@@ -130,16 +132,46 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     return await this.#handAllOver(overMs)
   }
 
-  async #handAllOver(overMs: number): Promise<{ readonly moved: number; readonly lost: number }> {
+  /** Called by `althing.drain()`. */
+  [drainWithin](budget: ShutdownBudget): Promise<void> {
+    return budget.wait(this.#drainWithin(budget), () => [
+      { block: 'sessions', name: this.name, ids: Array.from(this.#live.values(), ({ id }) => id) },
+    ])
+  }
+
+  async #drainWithin(budget: ShutdownBudget): Promise<void> {
+    this.#isDraining = true
+    this.#budget = budget
+    await Promise.allSettled(this.#coming.values())
+    await this.#handAllOver(Math.min(overMsDefault, budget.leftMs / 2), true)
+  }
+
+  async #handAllOver(
+    overMs: number,
+    awaitsHandlers = false,
+  ): Promise<{ readonly moved: number; readonly lost: number }> {
     const sessions = [...this.#live.values()]
     const startMs = this.world.clock.monotonicMs()
     let moved = 0
+    const move = async (session: LiveSession<State>): Promise<void> => {
+      if (await this.#handOver(session)) moved++
+    }
+    const slow: Promise<void>[] = []
     await this.#each(sessions, async (session, at) => {
       const dueMs = startMs + (overMs * at) / sessions.length
       const leftMs = dueMs - this.world.clock.monotonicMs()
       if (leftMs > 0) await pause(this.world, leftMs, this.#over.signal, true)
-      if (await this.#handOver(session)) moved++
+      const handling = awaitsHandlers ? session.stopTaking() : undefined
+      if (handling === undefined) return await move(session)
+      // A slow handler must not hold up the other sessions.
+      slow.push(
+        untilAborted(handling, session.signal).then(
+          () => move(session),
+          () => {},
+        ),
+      )
     })
+    await Promise.all(slow)
     return { moved, lost: sessions.length - moved }
   }
 
@@ -346,7 +378,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
 
   async #release(session: LiveSession<State>): Promise<boolean> {
     const { id } = session
-    if (!(await session.hold(patienceMs))) {
+    if (!(await session.hold(this.#budget?.expired.aborted === true ? 0 : patienceMs))) {
       this.#warn(
         'could not hand over a session, because one of its messages is still being handled',
         undefined,

@@ -1,3 +1,4 @@
+import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { handlerContext } from '../../core/block/handler-context.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { Backoff } from '../../core/base/backoff.ts'
@@ -26,6 +27,7 @@ export class StreamJob implements AsyncDisposable {
    * event fails the job.
    */
   readonly done: Promise<void>
+  readonly #isBatch: boolean
   readonly #leaving = sharedAbortController()
 
   /** Starts a job. Applications call `althing.streams.run` instead. */
@@ -49,6 +51,7 @@ export class StreamJob implements AsyncDisposable {
 
   private constructor(parts: JobParts, job: OpenedJob) {
     this.name = job.keys.name
+    this.#isBatch = job.settings.isBatch
     const { signal } = job.settings
     const leave = (): void => void this.close()
     const ended = sharedAbortController()
@@ -85,6 +88,15 @@ export class StreamJob implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
+  }
+
+  /** Called by `althing.drain()`. */
+  [drainWithin](budget: ShutdownBudget): Promise<void> {
+    // A running job or request may be waiting for the end of a batch run.
+    if (this.#isBatch) return Promise.resolve()
+    return budget.wait(this.close(), () => [
+      { block: 'streams', name: this.name, ids: ['the events since its last checkpoint'] },
+    ])
   }
 
   async #run(parts: JobParts, job: OpenedJob): Promise<void> {

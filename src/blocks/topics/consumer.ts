@@ -1,3 +1,4 @@
+import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
@@ -183,6 +184,19 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
   async drain(): Promise<void> {
     this.#leave()
     await keepingAlive(this.#parts.world, this.closed)
+  }
+
+  /** Called by `althing.drain()`. */
+  [drainWithin](budget: ShutdownBudget): Promise<void> {
+    const { handOverMs, hasHandOverTimeout } = this.#parts.settings
+    const owned = [...(this.#member?.owned.values() ?? [])]
+    const drained = this.drain()
+    // The timer then ends after the grace period, when `close()` has cut the wait short.
+    if (hasHandOverTimeout !== true && budget.leftMs < Infinity)
+      for (const each of owned) void each.leave(budget.leftMs + handOverMs)
+    return budget.wait(drained, () => [
+      { block: 'topics', name: this.name, ids: owned.flatMap((each) => each.unfinished ?? []) },
+    ])
   }
 
   /**

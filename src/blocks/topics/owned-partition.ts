@@ -83,6 +83,12 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     return this.#leaving !== undefined
   }
 
+  /** `PARTITION/OFFSET` of the last message that was handed out, until the application has finished it. */
+  get unfinished(): string | undefined {
+    const isBusy = this.#isAtWork || this.#transactions.length > 0
+    return isBusy ? `${this.#parts.of.partition}/${this.#handed - 1}` : undefined
+  }
+
   /** While it leaves: the wait for the application. */
   get workEnded(): Promise<void> {
     return this.#workEnded ?? Promise.resolve()
@@ -148,8 +154,8 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   }
 
   /** Frees the partition once the application has finished its work, or has had its time. Resolves with whether the position was committed. */
-  leave(): Promise<boolean> {
-    this.#leaving ??= detached(() => this.#leave())
+  leave(waitMs = this.#parts.settings.handOverMs): Promise<boolean> {
+    this.#leaving ??= detached(() => this.#leave(waitMs))
     return this.#leaving
   }
 
@@ -263,13 +269,13 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     })
   }
 
-  async #leave(): Promise<boolean> {
+  async #leave(waitMs: number): Promise<boolean> {
     const { world, settings, offset, of } = this.#parts
     const { signal } = this.#ended
     this.#reader.stop()
     if (this.#isAtWork || this.#transactions.length > 0) {
       this.#idle = createDeferred()
-      this.#workEnded = settledWithin(world, this.#idle.promise, settings.handOverMs, false)
+      this.#workEnded = settledWithin(world, this.#idle.promise, waitMs, false)
       await this.#workEnded
     }
     this.#isOver = true

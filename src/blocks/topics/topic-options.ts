@@ -76,7 +76,7 @@ const consumeDefaults: Required<Omit<ConsumeOptions, 'signal'>> = {
   from: 'start',
   batchSize: 500,
   ttl: '10s',
-  handOverTimeout: '30s',
+  handOverTimeout: '5m',
   unreadable: 'fail',
 }
 
@@ -85,6 +85,8 @@ export interface ConsumeSettings
   readonly commitEveryMs: number
   readonly ttlMs: number
   readonly handOverMs: number
+  /** The user has set `handOverTimeout`, so a longer grace period does not extend it. */
+  readonly hasHandOverTimeout?: boolean
 }
 
 export function consumeSettings(options: ConsumeOptions): ConsumeSettings {
@@ -106,6 +108,7 @@ export function consumeSettings(options: ConsumeOptions): ConsumeSettings {
     commitEveryMs: durationArgument('commitEvery', given.commitEvery),
     ttlMs: leaseTtlMs('ttl', given.ttl),
     handOverMs: durationArgument('handOverTimeout', given.handOverTimeout),
+    hasHandOverTimeout: options.handOverTimeout !== undefined,
   }
 }
 

@@ -190,7 +190,7 @@ export interface ConsumeOptions {
   /** How long it can take for another process to take over if this one crashes. Default: 10 s. */
   readonly ttl?: Duration
   /**
-   * How long a rebalance waits for the current message or batch before moving its partition. Default: 30 s.
+   * How long a rebalance waits for the current message or batch before moving its partition. Default: 5 minutes, or a shutdown's grace period if that is longer.
    */
   readonly handOverTimeout?: Duration
   /**

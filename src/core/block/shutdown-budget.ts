@@ -68,3 +68,11 @@ export class ShutdownBudget {
     return [...merged.values()]
   }
 }
+
+const maxShownIds = 5
+
+/** One line for the log. */
+export function unfinishedText({ block, name, ids }: UnfinishedWork): string {
+  const more = ids.length > maxShownIds ? ` and ${ids.length - maxShownIds} more` : ''
+  return `interrupted in ${block} '${name}': ${ids.slice(0, maxShownIds).join(', ')}${more}`
+}

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import type { FastifyInstance } from 'fastify'
-import { settledWithin } from '../../core/contracts/waiting.ts'
+import { unfinishedText } from '../../core/block/shutdown-budget.ts'
 import type { Althing } from '../../blocks/althing.ts'
 import { createFastifyMiddleware, type FastifyMiddleware } from './fastify-plugin.ts'
 import { drainMs, type MiddlewareOptions } from '../request-guard.ts'
@@ -27,7 +27,10 @@ export function createFastifyPlugin<Native = { readonly raw: IncomingMessage }>(
     // Before the `onClose` hooks, which close the databases that jobs need.
     app.addHook('preClose', async () => {
       // `shutdown` has given the jobs their time already.
-      if (!althing.isLeaving) await settledWithin(althing.world, althing.drain(), drainMs)
+      if (althing.isLeaving) return
+      const report = await althing.drain({ grace: drainMs }).catch(() => undefined)
+      for (const work of report?.unfinished ?? [])
+        althing.world.logger.log('error', 'the shutdown was not clean', { problem: unfinishedText(work) })
     })
     middleware(instance, given, done)
   }

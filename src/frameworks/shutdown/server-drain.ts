@@ -50,12 +50,19 @@ export class ServerDrain {
       )
   }
 
-  /** Requests under way, without streams of events. A session of HTTP/2 counts as one. */
+  /** Requests in flight, without event feeds. An HTTP/2 session counts as one. */
   get requests(): number {
-    const open = [...this.#responses.values()].filter(
-      (each) => !each.writableFinished && !isEventStream(each),
-    )
-    return open.length + this.#sessions.size
+    return this.#open.length + this.#sessions.size
+  }
+
+  /** The method and path of each. Queries are left out, because they can hold secrets. */
+  get unanswered(): string[] {
+    const requests = this.#open.map(({ req }) => `${req.method} ${req.url?.split('?')[0]}`)
+    return [...requests, ...Array.from(this.#sessions, () => 'an HTTP/2 session')]
+  }
+
+  get #open(): ServerResponse[] {
+    return [...this.#responses.values()].filter((each) => !each.writableFinished && !isEventFeed(each))
   }
 
   /** From now on each answer tells its client not to use the connection again. */
@@ -79,7 +86,7 @@ export class ServerDrain {
     }
     await pollUntil(this.#world, isAnswered, { everyMs: lookMs, timeoutMs: Infinity, signal })
     // Not `response.end()`: the handler's next write would then be an uncaught error.
-    for (const [socket, response] of this.#responses) if (isEventStream(response)) socket.destroySoon()
+    for (const [socket, response] of this.#responses) if (isEventFeed(response)) socket.destroySoon()
   }
 
   /** Closes all connections that are left, WebSockets too. */
@@ -113,7 +120,9 @@ function makeLast(response: ServerResponse): void {
   if (!response.headersSent) response.shouldKeepAlive = false
 }
 
-/** `getHeader` does not know the fields that were given to `writeHead`. Only the text of the head has them all. */
-function isEventStream(response: ServerResponse): boolean {
+/** An `EventSource` uses GET, and reconnects. Events in reply to another method are an answer, which no client resumes. */
+function isEventFeed(response: ServerResponse): boolean {
+  if (response.req.method !== 'GET') return false
+  // `getHeader` does not know the fields that were given to `writeHead`. Only the text of the head has them all.
   return /\r\ncontent-type: *text\/event-stream/i.test(String(Reflect.get(response, '_header')))
 }

@@ -1,3 +1,4 @@
+import { unfinishedText, type UnfinishedWork } from '../../core/block/shutdown-budget.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
@@ -8,6 +9,8 @@ import type { ServerDrain } from './server-drain.ts'
 export interface ShutdownReport {
   /** Describes each shutdown step that failed or timed out. They are also logged. */
   readonly problems: readonly string[]
+  /** The requests, jobs and other work that outlasted the grace period. Absent if there were none. */
+  readonly cut?: readonly UnfinishedWork[]
 }
 
 export interface Step {
@@ -28,6 +31,7 @@ export interface ShutdownPlan {
 const leaveMs = 2_000
 /** After the grace time: for the user's `close` steps together, and again for `althing`. */
 const closeMs = 2_000
+const timerSlackMs = 50
 
 /** The order of a shutdown. A step that fails or hangs is reported, and the later ones still run. */
 export class ShutdownSteps {
@@ -37,6 +41,8 @@ export class ShutdownSteps {
   readonly #over = new AbortController()
   readonly #underWay = new Set<string>()
   readonly #problems: string[] = []
+  readonly #cut: UnfinishedWork[] = []
+  #draining: Promise<void> | undefined
   #endMs = Infinity
 
   constructor(plan: ShutdownPlan) {
@@ -62,6 +68,9 @@ export class ShutdownSteps {
     await untilAborted(this.#finish(), this.#over.signal).catch(() => {})
     timer.cancel()
     this.#over.abort()
+    // Returns at once now. After an early second signal, the blocks have yet to say what they are running.
+    await this.#drainBlocks()
+    for (const work of this.#cut) this.#report(unfinishedText(work))
     for (const server of servers) server.cut()
     const { borrowed } = althing.raw
     // The last step reports a failure of `althing.close()`.
@@ -69,7 +78,7 @@ export class ShutdownSteps {
     await this.#close(close)
     restore?.()
     await this.#close([{ name: 'althing.close()', run: () => althing.close() }])
-    return { problems: [...this.#problems] }
+    return { problems: [...this.#problems], ...(this.#cut.length > 0 && { cut: this.#cut }) }
   }
 
   /** Ends the grace time now. */
@@ -78,6 +87,8 @@ export class ShutdownSteps {
     const requests = this.#plan.servers.reduce((sum, server) => sum + server.requests, 0)
     const unfinished = [...(requests > 0 ? [`requests (${requests})`] : []), ...this.#underWay]
     this.#report(unfinished.length === 0 ? reason : `${reason}; not finished: ${unfinished.join(', ')}`)
+    const ids = this.#plan.servers.flatMap((server) => server.unanswered)
+    if (ids.length > 0) this.#cut.push({ block: 'http', name: 'requests', ids })
     this.#endMs = 0
     this.#over.abort()
   }
@@ -101,8 +112,18 @@ export class ShutdownSteps {
     // A request may wait for a job of this process. But one that never ends must leave the jobs their time.
     await settledWithin(althing.world, requests, this.#leftMs / 2)
     if (signal.aborted) return
-    const jobs = { name: 'althing.drain()', run: () => althing.drain() }
-    await Promise.all([requests, ...[jobs, ...drain].map((step) => this.#attempt(step))])
+    await Promise.all([requests, this.#drainBlocks(), ...drain.map((step) => this.#attempt(step))])
+  }
+
+  #drainBlocks(): Promise<void> {
+    const run = async (): Promise<void> => {
+      // The signal must come first, so that the report names the reason.
+      const grace = Math.ceil(this.#leftMs) + timerSlackMs
+      const { unfinished } = await this.#plan.althing.drain({ grace, signal: this.#over.signal })
+      this.#cut.push(...unfinished)
+    }
+    this.#draining ??= this.#attempt({ name: 'althing.drain()', run })
+    return this.#draining
   }
 
   async #close(steps: readonly Step[]): Promise<void> {

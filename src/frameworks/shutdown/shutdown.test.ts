@@ -263,3 +263,30 @@ test.each([
 ])('refuses wrong options (%#)', (options, message) => {
   expect(() => shutdown({ althing, ...options } as never)).toThrow(message)
 })
+
+test('finishes a stream of events that answers a POST', async () => {
+  const rest = createDeferred<void>()
+  const { stop, url } = await serving((request, response) => {
+    response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: 1\n\n')
+    if (request.method === 'POST') void rest.promise.then(() => response.end('data: 2\n\n'))
+  })
+  const answer = await fetch(url, { method: 'POST' })
+  const stopped = stop()
+  // Feeds are closed after one second.
+  setTimeout(rest.resolve, 1_300)
+  expect([await answer.text(), await stopped]).toEqual(['data: 1\n\ndata: 2\n\n', clean])
+})
+
+test('names the requests and jobs that it cut', async () => {
+  const { stop, url } = await serving((_, response) => response.write('a'), { grace: '300ms' })
+  const queue = althing.queues.open('mails')
+  await queue.add(1, { id: 'to/ada' })
+  await queue.receive()
+  await fetch(`${url}/chat?token=secret`, { method: 'POST' })
+  const { cut, problems } = await stop()
+  expect(cut).toEqual([
+    { block: 'http', name: 'requests', ids: ['POST /chat'] },
+    { block: 'queues', name: 'mails', ids: ['to/ada'] },
+  ])
+  expect(problems).toContain("interrupted in queues 'mails': to/ada")
+})

@@ -18,6 +18,12 @@ export type Exception = {
 
 export const exceptions: readonly Exception[] = [
   {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'cache/peer-reports.test.ts',
+    tests: ['a load that never ends does not block later callers'],
+    corrects: 'A live load counted as hung after five seconds, so slow loads were repeated many times.',
+  },
+  {
     releases: ['9de544b'],
     file: 'streams/streams.test.ts',
     tests: ['tumbling windows include their start'],

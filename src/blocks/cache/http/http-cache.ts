@@ -20,7 +20,7 @@ export interface HttpCacheOptions {
   readonly bodyBytesMax?: number
   /**
    * How long a request waits for a concurrent load of the same page before it calls the handler itself.
-   * Default `'10s'`.
+   * Default `'5m'`.
    */
   readonly loadWait?: Duration
 }
@@ -29,7 +29,7 @@ export interface HttpCacheOptions {
 export const httpCacheDefaults = {
   bytesMax: 64 * 1024 * 1024,
   bodyBytesMax: 1024 * 1024,
-  loadWait: '10s',
+  loadWait: '5m',
 } as const
 
 /** Keeps responses for as long as their own `Cache-Control` says (RFC 9111), for all clients. */

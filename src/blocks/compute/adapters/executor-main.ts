@@ -47,6 +47,7 @@ async function run(performer: Performer, call: TaskCall): Promise<void> {
       return await reply.promise
     }
   const services = {
+    setWaiting: ask('setWaiting'),
     save: ask('save'),
     shelve: ask('shelve'),
     fetch: ask('fetch'),

@@ -124,7 +124,11 @@ export class Executor {
     else if (message?.althing === 'ask' && this.#current !== undefined) {
       const { id, method, args } = message
       const { services } = this.#current
-      const answer: Promise<unknown> = Reflect.apply(services[method], services, args)
+      const answer: Promise<unknown> = Reflect.apply(
+        (services as Required<TaskServices>)[method],
+        services,
+        args,
+      )
       answer.then(
         (value) => this.#send({ althing: 'reply', id, value }),
         (error: unknown) => this.#send({ althing: 'reply', id, error: asAlthingError(error).toJSON() }),

@@ -2,6 +2,7 @@ import { grouped } from '../../../core/base/grouped.ts'
 import { membersOf } from '../compute-keys.ts'
 import { dominantShare, noResources, plus, type Resources } from '../resources.ts'
 import { Heap } from '../../../core/base/heap.ts'
+import { CoreLoans } from './core-loans.ts'
 import { type FitScore, pack, spread } from './fit-score.ts'
 import { isActive, type Line, type Pool, type Run, type Task } from './pool.ts'
 import { victimsFor } from './preemption.ts'
@@ -68,7 +69,7 @@ export class Plan {
       if (isActive(run)) this.shares.add(run.tenant, run.needs)
     }
     for (const room of this.rooms) room.limitToMeasured()
-    this.#takeTurns()
+    this.#takeTurns(this.#lendCores())
   }
 
   /** Starts a second copy on another worker, if room is left over. */
@@ -81,12 +82,32 @@ export class Plan {
     if (room !== undefined) this.starts.push([this.#book(task, room)])
   }
 
-  #takeTurns(): void {
-    const firsts = [...this.#pool.lines.values()].map((line) => ({
-      line,
-      place: 0,
-      task: line.tasks[0] as Task,
-    }))
+  /** Starts nested tasks on the cores of waiting ones, deepest first. Returns how many of each line have started. */
+  #lendCores(): Map<Line, number> {
+    const started = new Map<Line, number>()
+    const depthOf = ({ tasks }: Line): number => tasks[0]?.depth ?? 0
+    const nested = [...this.#pool.lines.values()].filter((line) => depthOf(line) > 0)
+    const loans = new CoreLoans(this.#pool, this.rooms, this.shares)
+    for (const line of nested.sort((a, b) => depthOf(b) - depthOf(a)))
+      for (const [place, task] of line.tasks.entries()) {
+        const room = task.gang === undefined && !this.#isPaused(task) ? loans.borrow(task) : undefined
+        if (room === undefined) break
+        this.starts.push([this.#book(task, room)])
+        started.set(line, place + 1)
+      }
+    return started
+  }
+
+  #isPaused({ retry, sinceMs }: Task): boolean {
+    return retry !== undefined && this.#nowMs < sinceMs + retry.pauseMs
+  }
+
+  #takeTurns(started: ReadonlyMap<Line, number>): void {
+    const firsts = [...this.#pool.lines.values()].flatMap((line) => {
+      const place = started.get(line) ?? 0
+      const task = line.tasks[place]
+      return task === undefined ? [] : { line, place, task }
+    })
     const isBefore = ({ task: a }: Turn, { task: b }: Turn, byRank = 0): boolean =>
       (b.priority - a.priority || byRank || a.order - b.order) < 0
     const tenants = new Heap<{ readonly turns: Heap<Turn>; readonly first: Turn; readonly rank: number }>(
@@ -119,8 +140,7 @@ export class Plan {
   #decide(tasks: readonly Task[], firstSinceMs: number): WaitReason | undefined {
     const { settings, runs } = this.#pool
     const first = tasks[0] as Task
-    if (tasks.some(({ retry, sinceMs }) => retry !== undefined && this.#nowMs < sinceMs + retry.pauseMs))
-      return 'retry-pause'
+    if (tasks.some((task) => this.#isPaused(task))) return 'retry-pause'
     if (membersOf(first.id, first).some((id) => runs.has(id))) return 'gang'
     if (!this.shares.allows(first.tenant, plus(noResources, first.needs, tasks.length))) return 'tenant-limit'
     const rooms = this.#wanted(first)

@@ -85,6 +85,7 @@ export class Pool {
       service?.name,
       retry?.workers,
       retry?.pauseMs,
+      record.depth,
     ]
     const shape = gang?.id ?? JSON.stringify(traits)
     const sinceMs = this.#timeOf(retry?.atMs ?? record.atMs)

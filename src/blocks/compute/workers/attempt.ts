@@ -25,6 +25,8 @@ export interface AttemptParts {
   readonly worker: string
   readonly host: string
   files(): FileService
+  /** {@link Attempt.isWaiting} has changed. */
+  onWaiting(): void
   /** Fires when the store need not be told anything more. */
   readonly gone: AbortSignal
 }
@@ -36,6 +38,8 @@ export class Attempt {
   readonly #id: string
   readonly #run: RunRecord
   readonly #stop = new AbortController()
+  /** The task is waiting for other tasks. */
+  isWaiting = false
   #isService = false
   #isDraining = false
 
@@ -44,6 +48,10 @@ export class Attempt {
     this.fence = { key: kv.key, token: kv.createRevision }
     this.#id = kv.key.slice(kv.key.lastIndexOf('/') + 1)
     this.#run = recordIn(kv)
+  }
+
+  get id(): string {
+    return this.#id
   }
 
   /** Ends it without a result. This is no failure of the task. */
@@ -107,6 +115,10 @@ export class Attempt {
       )
     const timer = timeoutMs === undefined ? undefined : expire(timeoutMs)
     const services: TaskServices = {
+      setWaiting: async (isWaiting) => {
+        this.isWaiting = isWaiting
+        this.#parts.onWaiting()
+      },
       save: async (value) => {
         const put = { op: 'put', key: keys.saved + call.id, value } as const
         if (!(await this.#write([fenceCompare(this.fence), isSame], [put]))) throw staleToken(this.fence)

@@ -89,6 +89,8 @@ export interface ShelfFile {
 
 /** The worker functions that a running task can call, even from a child process. */
 export interface TaskServices {
+  /** Says whether the task is waiting for other tasks. */
+  setWaiting?(isWaiting: boolean): Promise<void>
   /** Saves a checkpoint from which a later attempt can resume. */
   save(state: Uint8Array): Promise<void>
   /** Appends a chunk of intermediate output to the file of the current task attempt. */

@@ -1,3 +1,4 @@
+import { RunningTask } from '../running-task.ts'
 import { stackOf } from '../../../core/base/error-text.ts'
 import type { Operation, Compare } from '../../../core/contracts/store.ts'
 import { pause, untilFired } from '../../../core/contracts/waiting.ts'
@@ -93,7 +94,8 @@ export async function perform(
         checks.push(assertSameStore(operations, context.fence))
       },
     }
-    const result = boundedResult('result', await exported(input, context))
+    const running = new RunningTask(task.depth ?? 0, (is) => void services.setWaiting?.(is).catch(() => {}))
+    const result = boundedResult('result', await running.run(() => exported(input, context)))
     for (const check of checks) await check
     return { result, writes, compare }
   } catch (error) {

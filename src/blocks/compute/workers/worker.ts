@@ -1,3 +1,4 @@
+import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
@@ -14,7 +15,7 @@ import { putJson, recordIn } from '../../../core/block/key-operations.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import { onOwnLease } from '../../../core/leases/own-lease.ts'
-import { checkedName, leaseTtlMs, randomId } from '../../../core/block/names.ts'
+import { checkedName, leaseTtlMs, nameOfSegment, randomId } from '../../../core/block/names.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import type { FileService } from '../../files/file-service.ts'
 import { keys, runKey } from '../compute-keys.ts'
@@ -117,6 +118,17 @@ export class ComputeWorker {
     return untilAborted(this.#drain(), signal)
   }
 
+  /** Called by `althing.drain()`. */
+  [drainWithin](budget: ShutdownBudget): Promise<void> {
+    return budget.wait(this.#drain(), () => [
+      {
+        block: 'compute',
+        name: this.#facts.name,
+        ids: Array.from(this.#running.keys(), ({ id }) => nameOfSegment(id)),
+      },
+    ])
+  }
+
   async #drain(): Promise<void> {
     this.#leave()
     while (this.#running.size > 0) await Promise.all(this.#running.values())
@@ -154,7 +166,8 @@ export class ComputeWorker {
     const over = sharedAbortController()
     ended.addEventListener('abort', () => over.abort(), { once: true })
     if (ended.aborted) return
-    const parts = { ...this.#parts, shelf: this.#shelf, commands, worker, host, gone: over.signal }
+    const onWaiting = (): void => this.#hurry.abort()
+    const parts = { ...this.#parts, onWaiting, shelf: this.#shelf, commands, worker, host, gone: over.signal }
     const known = new Map<string, Attempt>()
     // A run whose end the store refuses would stay for ever. A new lease frees it.
     const onState = (state: RangeState): void => this.#onRuns(state, known, parts, () => over.abort())
@@ -202,10 +215,12 @@ export class ComputeWorker {
     signal.addEventListener('abort', () => this.#hurry.abort(), { once: true })
     for (let told = ''; !signal.aborted; await pause(world, measureMs, this.#hurry.signal, true)) {
       this.#hurry = new AbortController()
+      const waiting = [...this.#running.keys()].filter((each) => each.isWaiting).map(({ id }) => id)
       const record: WorkerRecord = {
         ...this.#facts,
         host,
         isDraining: this.#isDraining,
+        waiting: waiting.length > 0 ? waiting : undefined,
         measured: machine.measure(),
       }
       if (gistOf(record) === told) continue
@@ -252,6 +267,7 @@ function gistOf(record: WorkerRecord): string {
   const delay = Math.round(measured.loopDelayMs / 50)
   return JSON.stringify([
     isDraining,
+    record.waiting,
     alarmsOf(record),
     twentieths(measured.use),
     twentieths(measured.available),

@@ -1,3 +1,4 @@
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { Command } from 'commander'
 import { jsonMistake } from '../../../core/base/json-mistake.ts'
 import { isLoopback } from '../../../core/contracts/address.ts'
@@ -36,6 +37,7 @@ const takes = {
   '--cookie-secrets <file>':
     'file with secrets for sticky-session cookies, one per line; the first one signs',
   '--token-keys <file>': "file with the public keys (JWK set or PEM) that verify users' JWTs",
+  '--grace <duration>': ['how long requests in flight may take to finish after SIGTERM', '25s'],
 } as const
 
 const more = `
@@ -105,6 +107,7 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
     data,
     balancer: balancer satisfies BalancerName,
     trustedProxies,
+    graceMs: durationArgument('--grace', options.grace),
     traces: tracesOf(options),
     ...(routes === undefined ? {} : { routes: await rulesIn(routes) }),
     ...(certificates === undefined ? {} : { tls: { certificates } }),

@@ -30,6 +30,8 @@ export interface GatewayServerOptions extends Omit<GatewayOptions, 'service'> {
   readonly admin?: string
   /** A folder that keeps the last good rules and the instances, so that the gateway starts while the store (`althing://`) is away. Default: none. */
   readonly data?: string
+  /** How long `close` waits for requests in flight. Default 25,000. */
+  readonly graceMs?: number
   /** Traces requests, as `open` does. */
   readonly traces?: OpenOptions['traces']
 }
@@ -53,6 +55,7 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     config,
     admin: adminAddress = '127.0.0.1:0',
     data,
+    graceMs = 25_000,
     traces: wish = false,
     ...gatewayOptions
   } = options
@@ -79,7 +82,7 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     })
     // Without a folder there is no start without the store.
     if (data === undefined) await registering
-    return openGateway(althing, gateway, admin, ending, registering)
+    return openGateway(althing, gateway, admin, { ending, graceMs }, registering)
   } catch (error) {
     await admin?.close()
     await gateway?.close()
@@ -110,7 +113,7 @@ function openGateway(
   althing: Althing,
   gateway: Gateway,
   admin: HttpListener,
-  ending: AbortController,
+  { ending, graceMs }: { readonly ending: AbortController; readonly graceMs: number },
   registering: Promise<Registration | undefined>,
 ): GatewayServer {
   registering.catch((error: unknown) =>
@@ -126,7 +129,7 @@ function openGateway(
           error: errorText(error),
         }),
       )
-      await gateway.drain({ within: '5s' })
+      await gateway.drain({ within: graceMs })
       await registration?.deregister()
     } finally {
       await gateway.close()

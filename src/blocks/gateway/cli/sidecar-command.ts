@@ -1,3 +1,4 @@
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { Command } from 'commander'
 import { isLoopback } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -12,6 +13,7 @@ const takes = {
     'URL of the store that holds the service registry (or $ALTHING_URL; default: the store that runs in this project)',
   '--listen <address>': ['address to listen on for requests', '127.0.0.1:7481'],
   '--insecure': 'accept other machines: whoever reaches the address can call every service',
+  '--grace <duration>': ['how long requests in flight may take to finish after SIGTERM', '25s'],
 } as const
 
 const more = `
@@ -28,6 +30,7 @@ export function registerSidecarCommand(program: Command): void {
 
 async function runSidecar(options: Typed<typeof takes>): Promise<void> {
   const { listen } = options
+  const graceMs = durationArgument('--grace', options.grace)
   if (!isLoopback(listen) && options.insecure !== true)
     throw invalidArgument(
       '--listen',
@@ -39,5 +42,5 @@ async function runSidecar(options: Typed<typeof takes>): Promise<void> {
   )
   process.stdout.write(`${JSON.stringify({ event: 'listening', address: sidecar.address })}\n`)
   await untilStopped()
-  await sidecar.close()
+  await sidecar.close(graceMs)
 }

@@ -23,7 +23,6 @@ export interface SidecarOptions {
 }
 
 const firstStateMs = 5_000
-const drainMs = 5_000
 
 /** Calls services for programs on the same machine that cannot use `althing.calls`: `/SERVICE/PATH`, or the service as the host. */
 export class Sidecar implements ProxyHandler {
@@ -80,13 +79,13 @@ export class Sidecar implements ProxyHandler {
   }
 
   /** Lets requests under way finish, then ends. Idempotent. */
-  close(): Promise<void> {
-    this.#ending ??= this.#end()
+  close(graceMs = 25_000): Promise<void> {
+    this.#ending ??= this.#end(graceMs)
     return this.#ending
   }
 
-  async #end(): Promise<void> {
-    await this.#server?.drain(drainMs)
+  async #end(graceMs: number): Promise<void> {
+    await this.#server?.drain(graceMs)
     await this.#services.close()
     await this.#althing.close()
   }

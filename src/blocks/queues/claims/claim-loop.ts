@@ -87,6 +87,11 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     return this.#running.size
   }
 
+  /** The ids of the jobs whose handlers have started, and whose outcomes are not stored yet. */
+  get runningIds(): string[] {
+    return Array.from(this.#begun, ({ job }) => nameOfSegment(job.id))
+  }
+
   /** Sets how many jobs may run at once. Zero pauses the worker. */
   setConcurrency(slots: number): void {
     this.#concurrency = slots

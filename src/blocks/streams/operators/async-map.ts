@@ -18,8 +18,10 @@ interface Calls {
   readonly timeoutMs: number
 }
 
-/** A batch is so many rounds of calls: enough that a slow call costs little, and few enough that commits keep coming. */
-const rounds = 16
+/** A batch is at most so many rounds of calls: enough that a slow call costs little, and few enough that commits keep coming. */
+const maxRounds = 16
+/** Slow calls get fewer rounds, because a shutdown or rebalance waits for the whole batch. */
+const targetBatchMs = 4_000
 
 /** Throws `invalid-argument`. */
 export function asyncMap(change: AsyncChange, options: AsyncMapOptions): Step {
@@ -39,14 +41,14 @@ export function asyncMap(change: AsyncChange, options: AsyncMapOptions): Step {
 
 /** Gathers the events of a batch. No call is in flight at a checkpoint. */
 class AsyncMap implements WaitingStep {
-  readonly batchMax: number
+  batchMax: number
   readonly events: StreamEvent[] = []
   readonly #calls: Calls
   readonly #next: Emit
   readonly #context: StepContext
 
   constructor(calls: Calls, next: Emit, context: StepContext) {
-    this.batchMax = rounds * calls.concurrency
+    this.batchMax = calls.concurrency
     this.#calls = calls
     this.#next = next
     this.#context = context
@@ -55,13 +57,15 @@ class AsyncMap implements WaitingStep {
   /** Rejects with an outage that a call has met: the instance then goes back to its checkpoint. */
   async drain(): Promise<void> {
     while (this.events.length > 0) {
-      const events = this.events.splice(0, this.batchMax)
+      const events = this.events.splice(0, maxRounds * this.#calls.concurrency)
       const outcomes: Outcome[] = []
       const left = events.entries()
+      const startMs = this.#context.world.clock.monotonicMs()
       const work = async (): Promise<void> => {
         for (const [i, event] of left) outcomes[i] = await this.#call(event)
       }
       await Promise.all(Array.from({ length: Math.min(this.#calls.concurrency, events.length) }, work))
+      this.#resize(events.length, this.#context.world.clock.monotonicMs() - startMs)
       for (const [i, event] of events.entries()) {
         const outcome = outcomes[i] as Outcome
         if ('data' in outcome) this.#next(withData(event, outcome.data))
@@ -69,6 +73,12 @@ class AsyncMap implements WaitingStep {
         else this.#context.reject(event, outcome.error)
       }
     }
+  }
+
+  #resize(calls: number, elapsedMs: number): void {
+    const { concurrency } = this.#calls
+    const roundMs = elapsedMs / Math.ceil(calls / concurrency)
+    this.batchMax = concurrency * Math.max(1, Math.min(maxRounds, Math.floor(targetBatchMs / roundMs)))
   }
 
   async #call({ data, key, timeMs }: StreamEvent): Promise<Outcome> {

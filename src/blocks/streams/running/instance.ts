@@ -316,7 +316,7 @@ export class Instance {
       settings: direct.source.settings,
       steps: direct.steps,
       lostEvents: this.#lostEvents,
-      batchMax: this.#outputs.batchMax,
+      batchMax: () => this.#outputs.batchMax,
       end: job.ends?.find(([name]) => name === topic)?.[1][partition],
       keyedOver: stage.operator === undefined ? undefined : id.stage.partitions,
     })

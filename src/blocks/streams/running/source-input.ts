@@ -20,7 +20,7 @@ export interface SourceParts extends InputParts {
   readonly steps: readonly Step[]
   readonly lostEvents: LostEvents
   /** Of the steps that come after its own. */
-  readonly batchMax: number
+  batchMax(): number
   /** Of a batch run. */
   readonly end: number | undefined
   /** Where an operator relies on it: the number of partitions that the messages are spread over by their keys. */
@@ -48,7 +48,6 @@ export class SourceInput implements Input {
   readonly #time: SourceTime
   readonly #emit: Emit
   readonly #waiting: WaitingStep[] = []
-  readonly #batchMax: number
   #taken: StreamEvent[] = []
   #heardMs: number
 
@@ -63,7 +62,6 @@ export class SourceInput implements Input {
       reject,
       waiting: this.#waiting,
     })
-    this.#batchMax = Math.min(batchSize, parts.batchMax, ...this.#waiting.map(({ batchMax }) => batchMax))
     const decode = (bytes: Uint8Array | undefined): ReturnType<typeof format.decode> => {
       try {
         const decoded = format.decode(bytes)
@@ -100,7 +98,9 @@ export class SourceInput implements Input {
   }
 
   async take(): Promise<readonly StreamEvent[]> {
-    const messages = this.#reader.takeMany(this.#batchMax)
+    const messages = this.#reader.takeMany(
+      Math.min(batchSize, this.#parts.batchMax(), ...this.#waiting.map(({ batchMax }) => batchMax)),
+    )
     this.#checkPartition(messages[0] as TopicMessage<unknown>)
     this.#heardMs = this.#parts.world.clock.monotonicMs()
     this.#taken = []
