@@ -126,3 +126,21 @@ test('nested tasks borrow the cores of waiting ones, and no more', () =>
     const roots = Array.from({ length: 8 }, () => compute.run('count', 2, { memory: '1GiB' }))
     expect([await Promise.all(roots), leaves.max]).toEqual([Array(8).fill(9), 2])
   }))
+
+test.each([
+  ['ends late', 20_000, 20_000],
+  ['hangs', 10 * minuteMs, 55_000],
+])('the retry of a job waits for a timed-out handler that %s', (_, workMs, expectedMs) =>
+  simulated(async ({ queues, world }) => {
+    const queue = queues.open<number, number>('a')
+    const startMs = world.clock.monotonicMs()
+    queue.process(
+      async ({ attempt }) => {
+        if (attempt === 1) await sleep(world, workMs)
+        return world.clock.monotonicMs() - startMs
+      },
+      { timeout: '5s' },
+    )
+    expect(await (await queue.add(1)).result()).toBeCloseTo(expectedMs, -3)
+  }),
+)

@@ -58,6 +58,8 @@ export async function describeRecipesOn(name: string, runner: BedRunner, concurr
     await import('../../src/blocks/bus/live/live-stream.test.ts')
     await import('../../src/blocks/queues/queue.test.ts')
     await import('../../src/blocks/queues/queue-overview.test.ts')
+    await import('../../src/blocks/queues/queue-holds.test.ts')
+    await import('../../src/blocks/resilience/reservations.test.ts')
     await import('../../src/blocks/transactions/transactions.test.ts')
     await import('../../src/core/block/shared-reads.test.ts')
     await import('../../src/blocks/compute/compute.test.ts')

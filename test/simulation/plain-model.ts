@@ -13,6 +13,7 @@ interface Item {
   /** Each with its expiry. */
   readonly members?: Map<string, number>
   readonly fullAtUs?: number
+  readonly isOverdrawn?: boolean
   /** Issued with the write that created the key. Only invariants read it. */
   readonly token?: number
 }
@@ -79,16 +80,20 @@ export class PlainModel {
     return [revision, ...results]
   }
 
-  take(key: string, { calls, everyMs, wanted, unused, state }: TokenRequest): TakenTokens {
+  take(key: string, { calls, everyMs, wanted, unused, state, mode }: TokenRequest): TakenTokens {
     const [nowUs, everyUs] = [this.#nowUs(), everyMs * 1_000]
     const eachUs = everyUs / calls
     let fullAtUs = this.item(key)?.fullAtUs ?? 0
     if (fullAtUs === state) fullAtUs -= Math.floor(unused * eachUs)
-    let debtUs = Math.min(everyUs, Math.max(0, fullAtUs - nowUs))
-    const taken = Math.min(wanted, Math.floor((everyUs - debtUs) / eachUs + 1e-6))
-    debtUs += Math.floor(taken * eachUs)
+    let debtUs = Math.min(
+      this.item(key)?.isOverdrawn === true ? 2 * everyUs : everyUs,
+      Math.max(0, fullAtUs - nowUs),
+    )
+    const left = Math.max(0, Math.floor((everyUs - debtUs) / eachUs + 1e-6))
+    const taken = mode === 'force' || wanted <= left ? wanted : mode === 'all' ? 0 : left
+    debtUs = Math.max(0, Math.min(2 * everyUs, debtUs + Math.floor(taken * eachUs)))
     fullAtUs = nowUs + debtUs
-    this.items.set(key, { untilMs: fullAtUs / 1_000 + 2, fullAtUs })
+    this.items.set(key, { untilMs: fullAtUs / 1_000 + 2, fullAtUs, isOverdrawn: debtUs > everyUs })
     return { taken, left: (calls * (everyUs - debtUs)) / everyUs, state: fullAtUs }
   }
 

@@ -22,6 +22,7 @@ import {
 import type { World } from '../../core/contracts/world.ts'
 import { openJobs } from './adapters/open-jobs.ts'
 import { JobBatcher, type StepOutcome } from './job-batcher.ts'
+import { QueueHolds } from './queue-holds.ts'
 import { QueueKeys } from './queue-keys.ts'
 import { UpgradingJobs } from './upgrade/upgrading-jobs.ts'
 
@@ -106,6 +107,7 @@ export class QueueLink {
   /** The name that identifies the queue in the job store. */
   readonly queue: string
   readonly batcher: JobBatcher
+  readonly holds: QueueHolds = new QueueHolds(this)
   /** Its new workers store state that version 0.1.0 cannot read, so old workers get no job after the first new one has started. */
   excludesOldWorkers = false
   /** The most recent `add`, which closing waits for. */

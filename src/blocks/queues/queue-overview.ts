@@ -12,7 +12,7 @@ import { inChunks } from '../../core/messages/in-chunks.ts'
 import { dataText } from '../../core/messages/message.ts'
 import { storedNames } from '../../core/messages/stored-names.ts'
 import { catchUp, emptyInbox, stepBytesMax } from './inbox.ts'
-import { additionOf } from './job-addition.ts'
+import { additionOf, startOf } from './job-addition.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { cancellation, hasEnded } from './job-end.ts'
 import {
@@ -118,6 +118,29 @@ export class QueueOverview {
       if (cancelled === undefined) await knownJob(link, id, call)
       return cancelled !== undefined
     })
+  }
+
+  /** Changes when a job may start. Returns false if it is unknown, is running or has ended. */
+  reschedule(
+    queue: string,
+    id: string,
+    start: { readonly notBeforeMs?: number | undefined; readonly delayMs?: number | undefined },
+    options: CallOptions = {},
+  ): Promise<boolean> {
+    const moving: Change = ({ world }, job) => {
+      if (job.state === 'active' || hasEnded(job)) return undefined
+      const header = { ...headerIn(job.body), ...start }
+      // A job that waits for others gets its time from the header once they have ended.
+      const due = job.state === 'blocked' ? {} : startOf(header, world.clock.wallMs(), true)
+      return {
+        change: { id: job.id, ifVersion: job.version, body: jobBody(header, dataTextIn(job.body)), ...due },
+      }
+    }
+    return this.#on(
+      queue,
+      options,
+      async (link) => (await changeJobs(link, [id], moving, options)).length > 0,
+    )
   }
 
   /** Pauses or resumes a queue for all workers. */

@@ -3,7 +3,7 @@ import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-txn.ts'
 import { resolveAliases } from '../../core/contracts/option-aliases.ts'
-import { warnOfIgnoredOption, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import { assertKnownOptions, warnOfIgnoredOption, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -16,7 +16,7 @@ import { abortedError, keepingAlive, pause } from '../../core/contracts/waiting.
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import { deleteKey, isPresent } from '../../core/block/key-operations.ts'
-import { keySegment, shortText } from '../../core/block/names.ts'
+import { checkedName, keySegment, shortText } from '../../core/block/names.ts'
 import { dataText } from '../../core/messages/message.ts'
 import { checkedData } from '../../core/messages/types/checked-data.ts'
 import { declareType } from '../../core/messages/types/declared-types.ts'
@@ -67,8 +67,8 @@ export interface ProcessOptions {
    */
   readonly prefetch?: number
   /**
-   * The time limit for each attempt. When it expires, the attempt fails and `job.signal` fires. Default: no
-   * limit.
+   * The time limit for each attempt. When it expires, the attempt fails and `job.signal` fires. The retry
+   * waits for the handler to end, for up to ten times the limit and at most a minute. Default: no limit.
    */
   readonly timeout?: Duration
 }
@@ -79,6 +79,11 @@ interface InTransaction {
    * added only if it commits. Requires the PostgreSQL engine, on the same database.
    */
   readonly transaction?: SqlTransaction
+}
+
+interface HoldTarget extends WriteOptions {
+  /** Applies only to the jobs with this `key`. Default: the whole queue. */
+  readonly key?: string | undefined
 }
 
 /** A job that was added. */
@@ -128,6 +133,8 @@ export interface QueueParts {
 /** Leaves room for `@TIME` in the id of each job. */
 const repeatIdCharsMax = 242
 const settingNames = ['concurrency', 'rate', 'perKey', 'attempts', 'backoff', 'results']
+const writeOptionNames = ['signal', 'timeoutMs', 'fence']
+const maxHoldMs = 30 * 86_400_000
 const lookMs = 50
 /** Without counting again a tenth of the free places is filled, for a second at most. */
 const freeShare = 0.1
@@ -373,6 +380,50 @@ export class Queue<Payload = unknown, Result = unknown> {
     }
   }
 
+  /**
+   * Moves a job that has not started, or awaits a retry, to a new time: after `delay`, or `at` a date. Returns
+   * false if the job is unknown, is running or has ended.
+   * @throws `invalid-argument` unless exactly one valid `delay` or `at` is given.
+   *
+   * @example
+   * ```ts
+   * await althing.queues.open('mail').reschedule('reminder-ada', { delay: '1d' })
+   * ```
+   */
+  async reschedule(id: string, options: Pick<JobOptions, 'delay' | 'at'> & WriteOptions): Promise<boolean> {
+    this.#assertOpen()
+    const { delay, at, ...call } = options ?? {}
+    if ((delay === undefined) === (at === undefined))
+      throw invalidArgument('options', options, 'either { delay } or { at }')
+    assertKnownOptions(options, ['delay', 'at', ...writeOptionNames])
+    const { notBeforeMs, delayMs } = headerFrom({ delay, at }, this.#parts.link.world.clock.wallMs())
+    return await this.#overview.reschedule(this.name, id, { notBeforeMs, delayMs }, call)
+  }
+
+  /**
+   * Stops all workers from starting jobs, or jobs with one `key`, for up to 30 days. Running jobs continue. A
+   * longer hold that is already in place stays.
+   * @throws `invalid-argument` for an invalid duration or key, or `overloaded` if 1,000 other keys are on hold.
+   *
+   * @example
+   * ```ts
+   * await althing.queues.open('prompts').hold('30s', { key: 'tenant-7' })
+   * ```
+   */
+  async hold(duration: Duration, options: HoldTarget = {}): Promise<void> {
+    this.#assertOpen()
+    const forMs = durationArgument('duration', duration)
+    if (forMs > maxHoldMs)
+      throw invalidArgument('duration', duration, 'at most 30 days; use pause() for longer')
+    await this.#parts.link.holds.place(heldKeyOf(options), forMs, options)
+  }
+
+  /** Ends a {@link hold} early. Jobs that it has already postponed keep their time; see {@link reschedule}. */
+  async liftHold(options: HoldTarget = {}): Promise<void> {
+    this.#assertOpen()
+    await this.#parts.link.holds.lift(heldKeyOf(options), options)
+  }
+
   /** Stops all workers from starting jobs until {@link resume}. Running jobs continue. */
   async pause(options?: WriteOptions): Promise<void> {
     this.#assertOpen()
@@ -494,4 +545,9 @@ export class Queue<Payload = unknown, Result = unknown> {
       if (signal?.aborted === true) throw abortedError(signal)
     }
   }
+}
+
+function heldKeyOf(options: HoldTarget): string {
+  assertKnownOptions(options, ['key', ...writeOptionNames])
+  return options.key === undefined ? '' : encodeURIComponent(checkedName('key', options.key))
 }

@@ -19,6 +19,7 @@ import { ActiveDelivery, type ActiveJob, type Delivery } from './delivery.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { cancellation, completion, death, failure, resultText } from './job-end.ts'
 import { expired, failureFrom, retryAfter, wishOf } from './job-errors.ts'
+import { failAndAwait, failAndHold, type Overrun, postponeIfHeld } from './job-postponement.ts'
 import { noteOf } from './job-record.ts'
 import { jobScope } from './job-scope.ts'
 import { type JobUpdate, type QueueLink, withWrites } from './queue-link.ts'
@@ -53,6 +54,9 @@ export interface WorkerOptions<Payload> {
 
 const vetoRetryMs = 500
 const newerAfterMs = 10_000
+/** A retry waits this many timeouts for a handler that ignores its signal, up to `maxOverrunMs`. */
+const overrunTimeouts = 10
+const maxOverrunMs = 60_000
 const mistakes = new Set([
   'invalid-argument',
   'too-large',
@@ -71,6 +75,7 @@ export class JobWorker<Payload = unknown> {
   readonly #interop: WorkerInterop
   readonly #closed: Promise<void>
   #upkeep: ((status: QueueStatus) => void) | undefined
+  readonly #overruns = new WeakMap<Claim, Overrun>()
   #isDraining = false
 
   constructor(parts: WorkerParts, handler: JobHandler<Payload>, options: WorkerOptions<Payload>) {
@@ -177,6 +182,7 @@ export class JobWorker<Payload = unknown> {
   async #work(claim: Claim): Promise<void> {
     const link = this.#link
     if (this.#interop.mayVeto(claim) && (await this.#isVetoed(claim))) return
+    if (link.holds.mayApply(claim.job) && (await postponeIfHeld(link, claim))) return
     let delivery: ActiveDelivery<Payload>
     try {
       delivery = new ActiveDelivery(link, claim, this.#settings)
@@ -289,8 +295,15 @@ export class JobWorker<Payload = unknown> {
     const failed = failureFrom(error, claim.job.worker, this.#link.world)
     const decide = (job: StoredJob): JobUpdate =>
       failure(this.#link, job, this.#settings, failed, wishOf(error))
-    this.#logFailure(delivery, error, decide(claim.job).change.state === 'dead')
-    await claim.end(decide)
+    const { change } = decide(claim.job)
+    this.#logFailure(delivery, error, change.state === 'dead')
+    const { hold, delayMs: forMs = change.delayMs ?? 0 } = wishOf(error)
+    const key = hold === 'key' ? claim.job.key : ''
+    const overrun = this.#overruns.get(claim)
+    if (overrun !== undefined) await failAndAwait(this.#link, claim, decide, overrun)
+    else if (forMs > 0 && (hold === 'queue' || key !== ''))
+      await failAndHold(this.#link, claim, decide, { key, forMs })
+    else await claim.end(decide)
     return undefined
   }
 
@@ -324,7 +337,7 @@ export class JobWorker<Payload = unknown> {
     const done = (): void => {
       isDone = true
     }
-    work.then(done, done)
+    const ended = work.then(done, done)
     const leftMs = (): number => Math.max(0, delivery.endMs - world.clock.monotonicMs())
     do await settledWithin(world, work, leftMs(), false)
     while (!isDone && leftMs() > 0)
@@ -336,6 +349,10 @@ export class JobWorker<Payload = unknown> {
     work.catch((error: unknown) => {
       if (!isAbortOf(delivery.signal, error)) this.#logFailure(delivery, error, false)
     })
+    // Most handlers stop within this turn of the event loop.
+    await settledWithin(world, ended, 0)
+    const maxWaitMs = Math.min(maxOverrunMs, Math.ceil(overrunTimeouts * (this.#options.timeoutMs ?? 0)))
+    if (!isDone) this.#overruns.set(claim, { ended, maxWaitMs })
     throw late
   }
 

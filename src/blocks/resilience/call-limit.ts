@@ -1,5 +1,10 @@
+import { TokenBucket } from '../../core/base/token-bucket.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { abortedError, pause } from '../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
-import type { PolicyLimit } from './rate-limit.ts'
+import { type Charge, chargeBucket, type Charged, type PolicyLimit } from './rate-limit.ts'
 
 /** A rate limiter's decision about one call. */
 export interface Allowance {
@@ -9,12 +14,27 @@ export interface Allowance {
   readonly left: number
 }
 
+/** A rate limiter's decision about a call with a cost. The cost was taken only if `waitMs` is 0. */
+export interface Reservation extends Allowance {
+  /**
+   * Replaces the estimate with the actual cost: refunds the rest, or charges the excess. Only the first call
+   * counts, and it does nothing after a refusal. If the store fails, that is logged and the estimate stands.
+   * @throws `invalid-argument` unless `cost` is an integer, 0 or more.
+   */
+  settle(cost: number): Promise<void>
+}
+
+type LimitWorld = Pick<World, 'clock'> & Partial<Pick<World, 'timers'>>
+
+/** A waiting caller asks again this often, because others may have been refunded. */
+const recheckMs = 1_000
+
 /** A standalone rate limiter, such as for a server's incoming requests. */
 export class CallLimit {
-  readonly #world: Pick<World, 'clock'>
+  readonly #world: LimitWorld
   readonly #limit: PolicyLimit
 
-  constructor(world: Pick<World, 'clock'>, limit: PolicyLimit) {
+  constructor(world: LimitWorld, limit: PolicyLimit) {
     this.#world = world
     this.#limit = limit
   }
@@ -45,5 +65,57 @@ export class CallLimit {
     if (waitMs === 0 || tokens.borrow?.(nowMs) === true) return 0
     void tokens.ask?.(nowMs)
     return waitMs
+  }
+
+  /**
+   * Takes an estimated cost, such as a number of tokens, from the limit: all of it or nothing. It waits for
+   * capacity for up to the limit's `wait`. Each `key` has its own limit.
+   * @throws `invalid-argument` unless `cost` is an integer from 1 to `calls` and the limit is a token bucket,
+   * or `aborted` if the signal fires.
+   *
+   * @example
+   * ```ts
+   * const tokens = althing.resilience.limit('model', { calls: 90_000, every: '1m', shared: true })
+   * const reservation = await tokens.reserve(4_000, { key: 'tenant-7' })
+   * if (reservation.waitMs > 0) throw new Error(`Try again in ${reservation.waitMs} ms`)
+   * await reservation.settle(1_250)
+   * ```
+   */
+  async reserve(
+    cost: number,
+    options: { readonly key?: string | undefined; readonly signal?: AbortSignal | undefined } = {},
+  ): Promise<Reservation> {
+    wholeNumber('cost', cost, 1, this.#limit.calls)
+    assertKnownOptions(options, ['key', 'signal'])
+    const { key, signal } = options
+    const { clock, timers } = this.#world
+    const endMs = clock.monotonicMs() + this.#limit.waitMs
+    for (;;) {
+      if (signal?.aborted === true) throw abortedError(signal)
+      const charged = await this.#charge(key, { cost, isCorrection: false })
+      const pauseMs = Math.min(charged.waitMs, recheckMs, endMs - clock.monotonicMs())
+      if (pauseMs <= 0 || timers === undefined) return this.#reservation(key, cost, charged)
+      await pause({ timers }, Math.ceil(pauseMs), signal, true)
+    }
+  }
+
+  #reservation(key: string | undefined, estimate: number, { waitMs, left, correct }: Charged): Reservation {
+    let isOpen = waitMs === 0
+    const settle = async (actual: number): Promise<void> => {
+      const cost = wholeNumber('cost', actual, 0, 1e12) - estimate
+      if (!isOpen) return
+      isOpen = false
+      if (correct !== undefined) correct(cost)
+      else if (cost !== 0) await this.#charge(key, { cost, isCorrection: true })
+    }
+    return { waitMs: Math.ceil(waitMs), left: Math.max(0, left), settle }
+  }
+
+  async #charge(key: string | undefined, charge: Charge): Promise<Charged> {
+    const limit = this.#limit.of(key)
+    if (limit.charge !== undefined) return await limit.charge(charge)
+    if (limit instanceof TokenBucket)
+      return chargeBucket(limit, this.#limit.calls, charge, this.#world.clock.monotonicMs())
+    throw invalidArgument('limit.kind', 'sliding-window', 'token-bucket for a limit that takes costs')
   }
 }

@@ -5,7 +5,7 @@ import type { PolicyRules } from './policy-rules.ts'
 import { Policy, type PolicyOptions } from './policy.ts'
 
 export type { CallContext, Work } from './attempt.ts'
-export type { Allowance, CallLimit } from './call-limit.ts'
+export type { Allowance, CallLimit, Reservation } from './call-limit.ts'
 export { type CallScope, currentScope, withinScope } from '../../core/block/call-scope.ts'
 export type { BreakerRules, BreakerState } from './circuit-breaker.ts'
 export type { BulkheadRules } from './bulkhead.ts'

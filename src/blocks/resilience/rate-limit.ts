@@ -8,7 +8,7 @@ import { RollingCounts } from './rolling-counts.ts'
 
 /** Limits the number of calls per period. */
 export interface LimitRules {
-  /** The number of calls allowed in each period. */
+  /** The number of calls allowed in each period, or their total cost if you use `reserve`. */
   readonly calls: number
   /** The period of the rate limit. Default: `'1s'`. */
   readonly every?: Duration
@@ -42,17 +42,46 @@ export interface RateLimit {
   ask?(nowMs: number): Promise<void> | undefined
   /** Takes one call on credit, without waiting for {@link ask}. Returns whether that was allowed. */
   borrow?(nowMs: number): boolean
+  /** Charges a cost to a shared limit. Never rejects. */
+  charge?(charge: Charge): Promise<Charged>
+}
+
+export interface Charge {
+  readonly cost: number
+  /** A correction may be negative, and is never refused. It can overdraw the bucket by its size. */
+  readonly isCorrection: boolean
+}
+
+export interface Charged {
+  readonly waitMs: number
+  readonly left: number
+  /** Set if the store did not count the cost, so that a correction must not go there. */
+  readonly correct?: (difference: number) => void
+}
+
+/** Charges a bucket of this process, which holds at most `size` tokens. */
+export function chargeBucket(
+  bucket: TokenBucket,
+  size: number,
+  { cost, isCorrection }: Charge,
+  nowMs: number,
+): Charged {
+  if (isCorrection) bucket.add(-Math.min(cost, bucket.left(nowMs) + size))
+  return { waitMs: isCorrection ? 0 : bucket.take(nowMs, cost), left: bucket.left(nowMs) }
 }
 
 /** The limits of a policy: one for all calls without a key, and one for each key. */
 export class PolicyLimit {
   readonly waitMs: number
+  /** The capacity of each limit. */
+  readonly calls: number
   /** Of the calls without a key. */
   readonly limit: RateLimit
   readonly #create: (key?: string) => RateLimit
   readonly #byKey = new Map<string, RateLimit>()
 
-  constructor(create: (key?: string) => RateLimit, waitMs: number) {
+  constructor(create: (key?: string) => RateLimit, waitMs: number, calls = Infinity) {
+    this.calls = calls
     this.#create = create
     this.limit = create()
     this.waitMs = waitMs
@@ -132,7 +161,7 @@ export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): Policy
       kind === 'token-bucket'
         ? new TokenBucket({ tokensMax: calls, tokensPerMs: calls / everyMs })
         : new SlidingWindow(calls, everyMs)
-    return new PolicyLimit(create, waitMs)
+    return new PolicyLimit(create, waitMs, calls)
   }
   if (share === undefined)
     throw invalidArgument(
@@ -146,5 +175,5 @@ export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): Policy
     throw invalidArgument('limit.aloneShare', aloneShare, 'a number from 0 to 1')
   const { failOpen = false } = rules
   if (typeof failOpen !== 'boolean') throw invalidArgument('limit.failOpen', failOpen, 'true or false')
-  return new PolicyLimit((key) => share({ calls, everyMs, aloneShare, failOpen }, key), waitMs)
+  return new PolicyLimit((key) => share({ calls, everyMs, aloneShare, failOpen }, key), waitMs, calls)
 }

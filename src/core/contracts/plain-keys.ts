@@ -78,6 +78,11 @@ export interface TokenRequest {
   readonly everyMs: number
   readonly wanted: number
   /**
+   * `'all'` takes `wanted` tokens or none. `'force'` always takes them, overdrawing the bucket by at most its
+   * size, or returns them if `wanted` is negative. Default: as many as there are.
+   */
+  readonly mode?: 'all' | 'force'
+  /**
    * The number of unused tokens to return to the bucket before taking new ones. They are returned only if the
    * bucket still matches `state`.
    */

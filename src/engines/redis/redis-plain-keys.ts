@@ -129,6 +129,7 @@ export class RedisPlainKeys implements PlainKeys {
     const { prefix, takes } = this.#at(this.partitionOf(key))
     const everyUs = Math.round(everyMs * 1_000)
     const numbers = [calls, everyUs, wanted, unused, unused === 0 ? 0 : request.state]
+    if (request.mode !== undefined) numbers.push(request.mode === 'all' ? 1 : 2)
     const [taken, debtUs, state] = await takes.submit([prefix + key, numbers], options)
     return { taken, left: (calls * (everyUs - debtUs)) / everyUs, state }
   }

@@ -8,7 +8,8 @@ import { settledWithin } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { EntryLeases } from '../../../core/leases/entry-leases.ts'
 import { TokenBucket } from '../../../core/base/token-bucket.ts'
-import type { RateLimit } from '../rate-limit.ts'
+import { type Charge, chargeBucket, type Charged, type RateLimit } from '../rate-limit.ts'
+import { SharedCosts } from './shared-costs.ts'
 import { type TokenBounds, TokenLedger, type TokenRecord } from './token-ledger.ts'
 
 export interface SharedLimitParts {
@@ -73,6 +74,7 @@ export class SharedLimit implements RateLimit {
   #pausedUntilMs = 0
   #isAway = false
   #crowd = 1
+  #costs: SharedCosts | undefined
 
   constructor(parts: SharedLimitParts, key: string, rules: SharedLimitRules) {
     const { calls, everyMs, aloneShare } = rules
@@ -126,7 +128,7 @@ export class SharedLimit implements RateLimit {
 
   /** As far as this instance knows. */
   left(nowMs: number): number {
-    return this.#ledger.left(nowMs) + (nowMs < this.#leftUntilMs ? this.#left : 0)
+    return Math.max(0, this.#ledger.left(nowMs)) + (nowMs < this.#leftUntilMs ? this.#left : 0)
   }
 
   /** Asks the store for more. `undefined`: not now, {@link take} says when. Resolves in any case, within half a second. */
@@ -134,6 +136,39 @@ export class SharedLimit implements RateLimit {
     if (this.#asking === undefined && nowMs < this.#pausedUntilMs) return undefined
     this.#waiting += 1
     return this.#fetch()
+  }
+
+  async charge(charge: Charge): Promise<Charged> {
+    const isResting = this.#isAway && this.#parts.world.clock.monotonicMs() < this.#pausedUntilMs
+    if (isResting && !charge.isCorrection) return this.#chargeAlone(charge)
+    this.#costs ??= new SharedCosts(this.#parts, this.#key, {
+      calls: this.#calls,
+      everyMs: this.#everyMs,
+      recordMs: this.#recordMs,
+      trustsWallClock: this.#alone !== undefined,
+    })
+    try {
+      const charged = await this.#costs.charge(charge)
+      this.#isAway = false
+      return charged
+    } catch (error) {
+      this.#goAlone(error)
+      // A refund belongs to the shared bucket.
+      return this.#chargeAlone({ ...charge, cost: Math.max(0, charge.cost) })
+    }
+  }
+
+  #chargeAlone(charge: Charge): Charged {
+    const correct = (cost: number): void => void this.#chargeAlone({ cost, isCorrection: true })
+    if (this.#failsOpen || this.#alone === undefined)
+      return { waitMs: this.#failsOpen ? 0 : awayMs, left: 0, correct }
+    const { waitMs, left } = chargeBucket(
+      this.#alone,
+      this.#maxOwed,
+      charge,
+      this.#parts.world.clock.monotonicMs(),
+    )
+    return { waitMs: Math.min(waitMs, awayMs), left, correct }
   }
 
   #fetch(): Promise<void> {

@@ -72,7 +72,7 @@ export class TokenLedger {
     } = (kv && objectFromBytes<TokenRecord>(kv.value)) ?? {}
     const aheadMs = atMs - nowMs
     const wallAgeMs = wallMs === undefined || nowWallMs === undefined ? 0 : Math.max(0, nowWallMs - wallMs)
-    const ageMs = Math.min(wallAgeMs, everyMs, nowMs - this.#seen.atMs)
+    const ageMs = Math.min(wallAgeMs, tokens < 0 ? 2 * everyMs : everyMs, nowMs - this.#seen.atMs)
     const createRevision = kv?.createRevision ?? 0
     const version = kv?.version ?? 0
     if (nowMs > this.#seen.atMs) {
@@ -115,18 +115,24 @@ export class TokenLedger {
     nowMs: number,
     nowWallMs: number,
   ): { readonly taken: number; readonly record: TokenRecord } | undefined {
-    const { tokens, atMs, fillings } = this.#now(nowMs)
     const taken = Math.min(want, this.left(nowMs))
     if (taken < 1) return undefined
-    const left = Math.max(0, tokens - taken)
+    return { taken, record: this.withTokens(Math.max(0, this.tokens(nowMs) - taken), nowMs, nowWallMs) }
+  }
+
+  /** Below zero after a cost was corrected upwards. */
+  tokens(nowMs: number): number {
+    return this.#now(nowMs).tokens
+  }
+
+  /** The record to write so that `left` tokens remain. */
+  withTokens(left: number, nowMs: number, nowWallMs: number): TokenRecord {
+    const { tokens, atMs, fillings } = this.#now(nowMs)
     const wallMs = Math.max(nowWallMs, (this.#record.wallMs ?? -Infinity) + atMs - this.#record.atMs)
-    const isHigh = tokens >= this.#bounds.calls / 2
-    return {
-      taken,
-      record: isHigh
-        ? { tokens: left, atMs: 0, fillings: fillings + 1, wallMs }
-        : { tokens: left, atMs, fillings, wallMs },
-    }
+    const isHigh = Math.max(tokens, left) >= this.#bounds.calls / 2
+    return isHigh
+      ? { tokens: left, atMs: 0, fillings: fillings + 1, wallMs }
+      : { tokens: left, atMs, fillings, wallMs }
   }
 
   /** If nobody has taken any since the last look. */

@@ -91,13 +91,17 @@ export const takeScript = script(
 local time, answer = call('TIME'), {}
 local now = time[1] * 1000000 + time[2]
 for i, request in ipairs(cjson.decode(ARGV[1])) do
-  local calls, every, wanted, unused, state = unpack(request)
-  local fullAt, each = tonumber(call('GET', KEYS[i]) or 0), every / calls
+  local calls, every, wanted, unused, state, mode = unpack(request)
+  local stored = call('GET', KEYS[i]) or '0'
+  local fullAt, each = tonumber(stored), every / calls
   if fullAt == state then fullAt = fullAt - floor(unused * each) end
-  local debt = min(every, math.max(0, fullAt - now))
-  local taken = min(wanted, floor((every - debt) / each + 1e-6))
-  debt = debt + floor(taken * each)
-  call('SET', KEYS[i], format('%d', now + debt), 'PX', format('%d', debt / 1000 + 2))
+  -- The suffix .0 tells an overdraft from a clock that was set back. Earlier releases read the same number.
+  local debt = min(string.sub(stored, -2) == '.0' and 2 * every or every, math.max(0, fullAt - now))
+  local taken = min(wanted, math.max(0, floor((every - debt) / each + 1e-6)))
+  -- Mode 1 is 'all', and 2 is 'force'.
+  if mode == 2 then taken = wanted elseif mode == 1 and taken < wanted then taken = 0 end
+  debt = math.max(0, min(2 * every, debt + floor(taken * each)))
+  call('SET', KEYS[i], format(debt > every and '%d.0' or '%d', now + debt), 'PX', format('%d', debt / 1000 + 2))
   answer[i] = { taken, debt, now + debt }
 end
 return answer

@@ -1,0 +1,73 @@
+// The ways in which a worker makes a job wait longer than its backoff.
+import { reportFailure } from '../../core/contracts/background-failure.ts'
+import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
+import type { Claim } from './claims/claim.ts'
+import type { JobUpdate, QueueLink } from './queue-link.ts'
+import { unclaimed } from './upgrade/job-lender.ts'
+
+/** A handler that is still running after its timeout. */
+export interface Overrun {
+  readonly ended: Promise<unknown>
+  /** The handler may hang, so its retry waits no longer than this. */
+  readonly maxWaitMs: number
+}
+
+/** Returns a claimed job until its hold ends, without using up an attempt. False if the job can start. */
+export async function postponeIfHeld(link: QueueLink, claim: Claim): Promise<boolean> {
+  const atMs = await link.holds.endFor(claim.job)
+  if (atMs === undefined && !claim.lost.fired) return false
+  const changes: JobChange[] = [unclaimed(claim.job)]
+  // A single change from `active` to `delayed` would count as a failed attempt.
+  if (atMs !== undefined) changes.push({ id: claim.job.id, ifState: ['waiting'], state: 'delayed', atMs })
+  try {
+    await link.run({
+      commands: changes.map((each) => ({ queue: link.queue, type: 'change', changes: [each] })),
+    })
+    claim.isOver = true
+  } catch {
+    await claim.end((job) => ({ change: unclaimed(job) }))
+  }
+  return true
+}
+
+/** Holds a key, or the queue for `''`. The failed job is due when the hold ends, so it keeps its place. */
+export async function failAndHold(
+  link: QueueLink,
+  claim: Claim,
+  decide: (job: StoredJob) => JobUpdate,
+  { key, forMs }: { readonly key: string; readonly forMs: number },
+): Promise<void> {
+  const atMs = await link.holds.place(key, forMs).catch((error: unknown) => {
+    reportFailure(link.world, 'could not put a queue or key on hold', error, { queue: link.keys.name })
+    return undefined
+  })
+  await claim.end((job) => (atMs === undefined ? decide(job) : due(decide(job), { atMs })))
+}
+
+/** Fails the attempt at once, which fences its writes, but keeps the retry from running beside it. */
+export async function failAndAwait(
+  link: QueueLink,
+  claim: Claim,
+  decide: (job: StoredJob) => JobUpdate,
+  { ended, maxWaitMs }: Overrun,
+): Promise<void> {
+  const { delayMs = Infinity, attempts } = decide(claim.job).change
+  if (delayMs >= maxWaitMs) return void (await claim.end(decide))
+  await claim.end((job) => due(decide(job), { delayMs: maxWaitMs }))
+  const advance = async (): Promise<void> => {
+    const job = await link.get(claim.job.id)
+    if (job?.state !== 'delayed' || job.attempts !== attempts) return
+    await ended
+    const atMs = job.atMs - maxWaitMs + delayMs
+    await link.update({
+      change: { id: job.id, ifVersion: job.version, ifState: ['delayed'], state: 'delayed', atMs },
+    })
+  }
+  // If this fails, the retry comes after `maxWaitMs`.
+  advance().catch(() => {})
+}
+
+function due(update: JobUpdate, time: Pick<JobChange, 'delayMs' | 'atMs'>): JobUpdate {
+  const { delayMs: _, ...change } = update.change
+  return change.state === 'delayed' ? { ...update, change: { ...change, ...time } } : update
+}

@@ -1,0 +1,138 @@
+import { detached } from '../../core/base/async-context.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { JobStep, QueueChange, QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
+import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+
+interface HeldQueue {
+  readonly world: World
+  readonly queue: string
+  status(call?: CallOptions): Promise<QueueStatus>
+  run(step: JobStep, options?: WriteOptions): Promise<unknown>
+}
+
+interface Hold {
+  readonly entry: string
+  /** A job key as it is stored, or empty for the whole queue. */
+  readonly key: string
+  /** On the engine's clock. */
+  readonly untilMs: number
+}
+
+/** A worker trusts a reading of the holds for this long, so every worker knows of a new hold this long after its write. */
+const freshMs = 250
+/** Ends are rounded up, so that a burst of refusals makes few entries. */
+const stepMs = 100
+export const maxHeldKeys = 1_000
+
+/**
+ * Holds on a queue and its keys. Each is an entry `hold/UNTIL/KEY` in the queue's metadata. The end is part of the name,
+ * so concurrent holds never overwrite each other, and the latest end applies.
+ *
+ * The engine enforces a hold on the whole queue. A hold on a key is enforced by workers, which postpone its jobs.
+ */
+export class QueueHolds {
+  readonly #link: HeldQueue
+  #ends = new Map<string, number>()
+  #readAtMs = -Infinity
+  #reading: { readonly sinceMs: number; readonly done: Promise<unknown> } | undefined
+
+  constructor(link: HeldQueue) {
+    this.#link = link
+  }
+
+  /** False if the job can start without a call of {@link endFor}. */
+  mayApply(job: StoredJob): boolean {
+    return (job.key !== '' && this.#nowMs - this.#readAtMs > freshMs) || this.#knownEnd(job) !== undefined
+  }
+
+  /** The end of the hold under which the job was claimed, if there is one. Never rejects. */
+  async endFor(job: StoredJob): Promise<number | undefined> {
+    const sinceMs = this.#nowMs
+    if (this.#reading === undefined || sinceMs - this.#reading.sinceMs > freshMs) {
+      const { world, queue } = this.#link
+      const done = detached(() => this.#read({})).catch((error: unknown) =>
+        reportFailure(world, 'could not read the holds of a queue', error, { queue }),
+      )
+      this.#reading = { sinceMs, done }
+    }
+    await this.#reading.done
+    return this.#knownEnd(job)
+  }
+
+  /** Resolves with the end of the hold, once all workers respect it. Never shortens an earlier hold. */
+  async place(key: string, forMs: number, options: WriteOptions = {}): Promise<number> {
+    const { nowMs, holds } = await this.#read(options)
+    const untilMs = Math.max(endOf(holds, key), Math.ceil((nowMs + forMs) / stepMs) * stepMs)
+    const isObsolete = (hold: Hold): boolean => hold.untilMs < (hold.key === key ? untilMs : nowMs)
+    const keys = new Set(holds.filter((hold) => !isObsolete(hold)).map((hold) => hold.key)).add(key)
+    keys.delete('')
+    if (key !== '' && keys.size > maxHeldKeys)
+      throw refusal(
+        'overloaded',
+        `${maxHeldKeys} keys of the queue are on hold; hold the whole queue instead`,
+      )
+    const meta = { ...removalOf(holds.filter(isObsolete)), [`hold/${untilMs}/${key}`]: '1' }
+    await this.#configure({ meta, ...(key === '' && { holdMs: Math.max(1, untilMs - nowMs) }) }, options)
+    await this.#confirm(key, untilMs, options)
+    return untilMs
+  }
+
+  async lift(key: string, options: WriteOptions = {}): Promise<void> {
+    const { holds } = await this.#read(options)
+    const meta = removalOf(holds.filter((hold) => hold.key === key))
+    // A hold of 0 would also reset the queue's rate limit.
+    await this.#configure({ meta, ...(key === '' && { holdMs: 1 }) }, options)
+    await pause(this.#link.world, freshMs, undefined, true)
+  }
+
+  /** The engine keeps the last hold of a queue, so a writer that has replaced a longer one restores it. */
+  async #confirm(key: string, writtenMs: number, options: WriteOptions): Promise<void> {
+    const { nowMs, holds } = await this.#read(options)
+    if (key !== '') return await pause(this.#link.world, freshMs, undefined, true)
+    const untilMs = endOf(holds, key)
+    if (untilMs <= Math.max(writtenMs, nowMs)) return
+    await this.#configure({ holdMs: untilMs - nowMs }, options)
+    await this.#confirm(key, untilMs, options)
+  }
+
+  /** Goes by the time of the claim, so that no job overtakes a postponed one as the hold ends. */
+  #knownEnd({ key, atMs }: StoredJob): number | undefined {
+    if (this.#ends.size === 0) return undefined
+    const untilMs = Math.max(this.#ends.get('') ?? 0, this.#ends.get(key) ?? 0)
+    return untilMs > atMs ? untilMs : undefined
+  }
+
+  async #read({ signal, timeoutMs }: CallOptions): Promise<{ nowMs: number; holds: Hold[] }> {
+    const startMs = this.#nowMs
+    const { nowMs, meta } = await this.#link.status({ signal, timeoutMs })
+    const holds = Object.keys(meta).flatMap((entry) => {
+      const [, until, key] = /^hold\/(\d+)\/(.*)$/.exec(entry) ?? []
+      return key === undefined ? [] : { entry, key, untilMs: Number(until) }
+    })
+    holds.sort((a, b) => a.untilMs - b.untilMs)
+    if (startMs >= this.#readAtMs) {
+      this.#readAtMs = startMs
+      this.#ends = new Map(holds.map(({ key, untilMs }) => [key, untilMs]))
+    }
+    return { nowMs, holds }
+  }
+
+  async #configure(change: QueueChange, options: WriteOptions): Promise<void> {
+    await this.#link.run({ commands: [{ queue: this.#link.queue, type: 'configure', ...change }] }, options)
+  }
+
+  get #nowMs(): number {
+    return this.#link.world.clock.monotonicMs()
+  }
+}
+
+function endOf(holds: readonly Hold[], key: string): number {
+  return holds.findLast((hold) => hold.key === key)?.untilMs ?? 0
+}
+
+function removalOf(holds: readonly Hold[]): Record<string, null> {
+  return Object.fromEntries(holds.map(({ entry }) => [entry, null]))
+}
