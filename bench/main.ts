@@ -41,6 +41,8 @@ import { benchStreams } from './areas/streams.ts'
 import { benchStoreSize } from './areas/store-size.ts'
 import { benchTopic } from './areas/topic.ts'
 import { benchTopicSize } from './areas/topic-size.ts'
+import { benchPostgresLog } from './areas/postgres-log.ts'
+import { benchPostgresRetention } from './areas/postgres-retention.ts'
 import { benchKafka } from './areas/kafka.ts'
 import { benchTransactions } from './areas/transactions.ts'
 import { benchWatchers } from './areas/watchers.ts'
@@ -78,6 +80,8 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'store-size') return benchStoreSize(options, print)
   if (area === 'topic') return benchTopic(options, print)
   if (area === 'topic-size') return benchTopicSize(options, print)
+  if (area === 'postgres-log') return benchPostgresLog(options, print)
+  if (area === 'postgres-retention') return benchPostgresRetention(options, print)
   if (area === 'kafka') return benchKafka(options, print)
   if (area === 'streams') return benchStreams(options, print)
   if (area === 'stream-size') return benchStreamSize(print)

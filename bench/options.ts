@@ -22,6 +22,8 @@ export const areas = [
   'topic',
   'topic-size',
   'kafka',
+  'postgres-log',
+  'postgres-retention',
   'streams',
   'stream-size',
   'nexmark',
@@ -178,6 +180,8 @@ Areas
   topic               batches, single messages, consumption and delay: embedded, one node and three beside Redis Streams and NATS
   topic-size          10 million messages (10 GiB) on one node: memory, restart, and what a reader from the start costs the others
   kafka               the load of topic on a Kafka broker, beside the bare client
+  postgres-log        topics on PostgreSQL beside hand-written SQL, and event appends beside Emmett
+  postgres-retention  the size of PostgreSQL's tables under a steady load with retention, for --minutes
   streams             a windowed count and a join, rate and delay, beside the same written by hand over Redis Streams
   stream-size         the cost of an event with 10,000, 1,000,000 and 10,000,000 keys of state
   nexmark             seven of Nexmark's queries beside Apache Flink: equal rows, events per CPU second, memory

@@ -47,6 +47,8 @@ export async function runTopics({ target, measuredMs }: TopicsRequest): Promise<
 
 function openDriver({ kind, url, replicas = 1 }: TopicTarget, name: string): Promise<TopicDriver> {
   if (kind === 'althing') return openOurTopic(url, name)
+  if (kind === 'postgres')
+    return import('../topics/postgres-table.ts').then(({ openPostgresTable }) => openPostgresTable(url, name))
   if (kind === 'kafka')
     return import('../topics/kafka-client.ts').then(({ openKafkaClient }) => openKafkaClient(url, name))
   return kind === 'redis' ? openRedisStream(url, name) : openNatsStream(url, name, replicas)

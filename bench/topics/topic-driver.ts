@@ -1,6 +1,6 @@
 /** How a load process reaches a topic. `file:` stands for a folder of its own. */
 export interface TopicTarget {
-  readonly kind: 'althing' | 'redis' | 'nats' | 'kafka'
+  readonly kind: 'althing' | 'redis' | 'nats' | 'kafka' | 'postgres'
   readonly url: string
   /** Of a stream of NATS. */
   readonly replicas?: number
