@@ -16,6 +16,7 @@ const runElsewhere = [
   'fencing-postgres',
   'outbox-postgres',
   'queue-postgres',
+  'topic-postgres',
   'rabbitmq',
   's3-endpoint',
   'first-steps',

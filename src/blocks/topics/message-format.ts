@@ -106,7 +106,7 @@ export class MessageFormat<Data> {
   }
 }
 
-function outgoing(message: NewTopicMessage<unknown>, value: Uint8Array | undefined): Outgoing {
+export function outgoing(message: NewTopicMessage<unknown>, value: Uint8Array | undefined): Outgoing {
   const { key } = message
   if (key !== undefined && (typeof key !== 'string' || loneSurrogate.test(key)))
     throw invalidArgument('key', key, 'well-formed text')

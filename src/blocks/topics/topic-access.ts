@@ -11,6 +11,8 @@ export interface TopicAccess {
   readonly store: Store
   readonly world: World
   readonly catalog: TopicCatalog
+  /** Whether the log is the store's own, and not one that was paired with it. */
+  readonly isOwnLog: boolean
   /** Fires when the service is closed. */
   readonly closing: AbortSignal
   /** What the service closes. */

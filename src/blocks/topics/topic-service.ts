@@ -54,6 +54,7 @@ export interface TopicInternals {
  */
 export class TopicService extends Service {
   readonly #program: string
+  readonly #isOwnLog: boolean
   readonly #catalog: TopicCatalog
   readonly #transactions: Transactions
   /** Handles that publish alike share one, so a handle costs nothing. */
@@ -65,6 +66,7 @@ export class TopicService extends Service {
     super('topics', topicRequirements, options, [Topic, Consumer, EventStore])
     const { store, world, program = '', openLog = store.openLog?.bind(store) } = options
     this.#program = program
+    this.#isOwnLog = options.openLog === undefined
     this.#catalog = new TopicCatalog(openLog, world)
     this.#transactions = new Transactions({
       store,
@@ -197,6 +199,7 @@ export class TopicService extends Service {
   get #access(): TopicAccess {
     const { store, world, closing, held } = this
     return {
+      isOwnLog: this.#isOwnLog,
       store,
       world,
       closing,

@@ -1,6 +1,7 @@
 import type { Duration } from '../../core/base/duration.ts'
 import type { ByteSize } from '../../core/contracts/byte-size.ts'
 import type { Acks } from '../../core/contracts/log.ts'
+import type { SqlTransaction } from '../../core/contracts/sql-transaction.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { Codec } from '../../core/store/codecs.ts'
@@ -73,14 +74,23 @@ export interface NewTopicMessage<Data> extends TopicMessageOptions {
   readonly data: Data
 }
 
+/** Options for `topic.publishMany`. */
+export interface PublishManyOptions extends CallOptions {
+  /**
+   * Publishes within your open SQL transaction, so readers see the messages only if it commits. The topic must
+   * be stored in the same PostgreSQL database. Not available with a named `producer`.
+   */
+  readonly transaction?: SqlTransaction
+}
+
 /** Options for `topic.publish`. */
-export interface TopicPublishOptions extends TopicMessageOptions, CallOptions {}
+export interface TopicPublishOptions extends TopicMessageOptions, PublishManyOptions {}
 
 /** Where a published message was stored. */
 export interface Published {
   /** The partition number, from 0. */
   readonly partition: number
-  /** The message's offset. It can be `undefined` unless `acks` is `'quorum'`. */
+  /** The message's offset. It can be `undefined` unless `acks` is `'quorum'`, and always is with `transaction`. */
   readonly offset: number | undefined
 }
 

@@ -1,6 +1,7 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { joinTransaction } from '../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { annotate, isTraced } from '../../core/contracts/tracing.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
@@ -13,6 +14,7 @@ import { PlainRead } from './plain-read.ts'
 import { checkPosition, offsetOf, partitionsAt } from './positions.ts'
 import type { Producer } from './producer.ts'
 import { PublishCall } from './publish-call.ts'
+import { stageMessages } from './stage-messages.ts'
 import type { TopicCatalog, WantedTopic } from './topic-catalog.ts'
 import { GroupKeys, topicPrefix } from './topic-keys.ts'
 import {
@@ -29,10 +31,12 @@ import type {
   NewTopicMessage,
   OffsetChange,
   Published,
+  PublishManyOptions,
   ResetOptions,
   TopicConfiguration,
   TopicDescription,
   TopicMessage,
+  TopicOptions,
   TopicPosition,
   TopicPublishOptions,
   TopicReadOptions,
@@ -43,7 +47,7 @@ export interface TopicParts<Data> {
   readonly world: World
   readonly catalog: TopicCatalog
   readonly name: string
-  readonly wanted: WantedTopic
+  readonly wanted: WantedTopic & Pick<TopicOptions<never>, 'compression' | 'producer'>
   readonly format: MessageFormat<Data>
   /** Of the service. */
   readonly closing: AbortSignal
@@ -52,7 +56,8 @@ export interface TopicParts<Data> {
   consumer(group: string, options: ConsumeOptions): Consumer<Data>
 }
 
-const publishOptionNames = [...messageOptionNames, ...callOptionNames]
+const sendOptionNames = [...callOptionNames, 'transaction']
+const publishOptionNames = [...messageOptionNames, ...sendOptionNames]
 const messageFieldNames = ['data', ...messageOptionNames]
 const noOptions = {}
 
@@ -103,11 +108,11 @@ export class Topic<Data = unknown> {
    */
   publishMany(
     messages: readonly NewTopicMessage<Data>[],
-    options: CallOptions = noOptions,
+    options: PublishManyOptions = noOptions,
   ): Promise<Published[]> {
     const encoded: Soon<Outgoing>[] = []
     try {
-      this.#assertMayPublish(options, callOptionNames)
+      this.#assertMayPublish(options, sendOptionNames)
       if (!Array.isArray(messages)) throw invalidArgument('messages', messages, 'a list of { data, key }')
       if (messages.length === 0) return Promise.resolve([])
       if (isTraced()) annotate({ 'messaging.batch.message_count': messages.length })
@@ -126,7 +131,7 @@ export class Topic<Data = unknown> {
 
   /** Publishes a tombstone for a key. A compacted topic then drops the key's earlier messages. */
   async forget(key: string, options: Omit<TopicPublishOptions, 'key'> = {}): Promise<Published> {
-    this.#assertMayPublish(options, ['headers', 'partition', ...callOptionNames])
+    this.#assertMayPublish(options, ['headers', 'partition', ...sendOptionNames])
     const { headers, partition } = options
     const outgoing = this.#parts.format.forgetting({ data: undefined, key, headers, partition })
     return await this.#send([outgoing], undefined, options)
@@ -260,12 +265,24 @@ export class Topic<Data = unknown> {
   #send<Result>(
     messages: Soon<readonly Outgoing[]>,
     count: number | undefined,
-    call: CallOptions,
+    call: PublishManyOptions,
   ): Promise<Result> {
+    if (call.transaction !== undefined)
+      return this.#stage(messages, call).then((all) => (count === undefined ? all[0] : all) as Result)
     const publishing = new PublishCall(this.#parts.world, count, call)
     this.#producer ??= this.#parts.producer()
     this.#producer.send(publishing, this.#parts, messages)
     return publishing.promise as Promise<Result>
+  }
+
+  async #stage(
+    messages: Soon<readonly Outgoing[]>,
+    { transaction, signal, timeoutMs }: PublishManyOptions,
+  ): Promise<Published[]> {
+    const checked = await messages
+    const { producer } = this.#parts.wanted
+    if (producer !== undefined) throw invalidArgument('producer', producer, 'omitted when transaction is set')
+    return await stageMessages(this.#parts, joinTransaction(transaction), checked, { signal, timeoutMs })
   }
 
   #with<T>(options: CallOptions, work: (open: overview.OpenTopic) => Promise<T>): Promise<T> {

@@ -11,6 +11,7 @@ export class Purger {
   readonly #step: string
   readonly #closing: AbortSignal
   #isRunning = false
+  #isDue = false
 
   constructor(tables: BlockTables, step: string, closing: AbortSignal) {
     this.#tables = tables
@@ -21,14 +22,17 @@ export class Purger {
   }
 
   wake(): void {
+    this.#isDue = true
     if (!this.#isRunning && this.#tables.identity !== undefined) void detached(() => this.#run())
   }
 
   async #run(): Promise<void> {
     this.#isRunning = true
     try {
-      for (let isDone = false; !isDone; )
-        isDone = await this.#tables.call<boolean>(this.#step, [], this.#closing)
+      while (this.#isDue) {
+        this.#isDue = false
+        if (!(await this.#tables.call<boolean>(this.#step, [], this.#closing))) this.#isDue = true
+      }
     } catch (error) {
       reportFailure(this.#tables.access.world, 'could not free the space of deleted data', error)
     }

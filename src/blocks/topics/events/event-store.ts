@@ -3,6 +3,7 @@ import type { ByteString } from '../../../core/base/bytes.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import type { Log } from '../../../core/contracts/log.ts'
+import { joinTransaction, type SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, WriteOptions } from '../../../core/contracts/store.ts'
 import { retry, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -42,6 +43,11 @@ export interface ExecuteOptions extends WriteOptions {
    * returns the first call's result. Default: a random ID.
    */
   readonly id?: string
+  /**
+   * Appends within your open `read committed` transaction on the store's PostgreSQL database. If another writer
+   * appends to the stream first, your commit fails with SQLSTATE 40001. Not available with `fence`.
+   */
+  readonly transaction?: SqlTransaction
 }
 
 /** Options for `EventStore.append`. */
@@ -94,13 +100,13 @@ export class EventStore<Types extends EventTypes = EventTypes> {
    * @throws `conflict` if the stream is not at `expectedVersion`. `details.actual` has its version.
    */
   async append(stream: string, events: readonly NewEvent<Types>[], options: AppendOptions): Promise<number> {
-    assertKnownOptions(options, ['expectedVersion', 'id', 'fence', ...callOptionNames])
-    const { expectedVersion, id, fence, ...call } = options
+    assertKnownOptions(options, ['expectedVersion', 'id', 'fence', 'transaction', ...callOptionNames])
+    const { expectedVersion, id, fence, transaction, ...call } = options
     wholeNumber('expectedVersion', expectedVersion, 0)
     if (events?.length === 0) throw invalidArgument('events', events, 'a list of one or more events')
     const change = { stream: checkedName('stream', stream), id: this.#idOf(id), expectedVersion }
     return await this.#whileOpen(call, (open) =>
-      this.#append(change, events, { ...open, fence }, id !== undefined),
+      this.#append(change, events, { ...open, fence, transaction }, id !== undefined),
     )
   }
 
@@ -137,9 +143,9 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     decide: Decide<Types, State>,
     options: ExecuteOptions = {},
   ): Promise<number> {
-    assertKnownOptions(options, ['id', 'fence', ...callOptionNames])
+    assertKnownOptions(options, ['id', 'fence', 'transaction', ...callOptionNames])
     if (typeof decide !== 'function') throw invalidArgument('decide', decide, 'a function')
-    const { id: given, fence, ...rest } = options
+    const { id: given, fence, transaction, ...rest } = options
     const id = this.#idOf(given)
     const attempt = async (call: CallOptions): Promise<number> => {
       const { state, head } = await this.#load(stream, fold, call)
@@ -147,7 +153,11 @@ export class EventStore<Types extends EventTypes = EventTypes> {
       if (made !== undefined) return made
       const events = await decide(state, head.version)
       if (Array.isArray(events) && events.length === 0) return head.version
-      return await this.#append({ stream, id, expectedVersion: head.version }, events, { ...call, fence })
+      return await this.#append({ stream, id, expectedVersion: head.version }, events, {
+        ...call,
+        fence,
+        transaction,
+      })
     }
     const mayRepeat = (error: unknown): boolean =>
       isAlthingError(error, 'conflict') && error.details?.stream === stream
@@ -186,16 +196,15 @@ export class EventStore<Types extends EventTypes = EventTypes> {
   async #append(
     { stream, id, expectedVersion }: { stream: string; id: string; expectedVersion: number },
     given: readonly NewEvent<Types>[],
-    { fence, ...call }: WriteOptions,
+    { fence, transaction, ...call }: ExecuteOptions,
     mayBeRepeat = false,
   ): Promise<number> {
     const events = await this.#codec.encode(given, call)
     const timeMs = Math.floor(this.#access.world.clock.wallMs())
-    return await this.#streams.append(
-      { stream, version: expectedVersion + 1, id, timeMs, events },
-      { ...call, fence },
-      mayBeRepeat,
-    )
+    const append = { stream, version: expectedVersion + 1, id, timeMs, events }
+    if (transaction === undefined) return await this.#streams.append(append, { ...call, fence }, mayBeRepeat)
+    if (fence !== undefined) throw invalidArgument('fence', fence, 'omitted when transaction is set')
+    return await this.#streams.stage(joinTransaction(transaction), append, call, mayBeRepeat)
   }
 
   async #load<State>(

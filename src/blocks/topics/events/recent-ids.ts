@@ -30,6 +30,6 @@ export function isSurelyNew(id: string, ids: RecentIds | undefined, version: num
   return isComplete && !ids.hashes.includes(hashOf(id))
 }
 
-function hashOf(id: string): string {
+export function hashOf(id: string): string {
   return createHash('sha256').update(id).digest('base64url').slice(0, hashChars)
 }

@@ -6,6 +6,8 @@
 //
 // Anyone may finish steps 2 and 3 for a writer that died, and the next append waits for them. So this needs no transactions of the log. The
 // topic may hold a message twice, but the first copies of a stream's messages are in order.
+//
+// PostgreSQL keeps both the store and the topic, so there the usual append is one commit: see `SqlLog`.
 import { type ByteString, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { objectFromBytes, jsonBytes } from '../../../core/base/json-bytes.ts'
@@ -13,6 +15,7 @@ import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
 import { writeTxn } from '../../../core/contracts/fenced-txn.ts'
 import type { Log } from '../../../core/contracts/log.ts'
+import type { SqlQuery } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, KeyValue, Store, WriteOptions } from '../../../core/contracts/store.ts'
 import { pollUntil } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -21,11 +24,15 @@ import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import type { Codec } from '../../../core/store/codecs.ts'
 import { boundedJson } from '../../../core/messages/bounded-json.ts'
+import { outgoing } from '../message-format.ts'
+import { partitionOfKey } from '../murmur2.ts'
+import { noSqlLog, type SqlEvents, type SqlLog, sqlLogOf } from '../sql-log.ts'
+import type { TopicAccess } from '../topic-access.ts'
 import type { Topic } from '../topic.ts'
 import { type Append, lastVersionOf } from './event-types.ts'
 import { idsRemembered, isSurelyNew, type RecentIds, withId } from './recent-ids.ts'
 
-export interface StreamParts {
+export interface StreamParts extends Pick<TopicAccess, 'catalog' | 'isOwnLog'> {
   readonly store: Store
   readonly world: World
   readonly topic: Topic<Append>
@@ -59,6 +66,8 @@ export interface Head extends HeadRecord {
 }
 
 const blockLinks = 16
+/** No store refuses a key of this length. */
+const shortKeyBytes = 512
 /** Time for a writer to publish its own append, before the next one does it. */
 const patience = { everyMs: 10, timeoutMs: 500 }
 
@@ -79,6 +88,77 @@ export class Streams {
   /** Resolves with the stream's version after this append, also where an earlier call with its id has made it. */
   async append(append: Append, { fence, ...call }: WriteOptions, mayBeRepeat = false): Promise<number> {
     boundedJson('events', append.events)
+    const direct =
+      fence === undefined ? await this.#direct(append, mayBeRepeat, call).catch(unchanged) : undefined
+    const outcome = await direct?.sql.appendEvents(direct.events, call)
+    if (outcome === 'appended') return lastVersionOf(append)
+    try {
+      return await this.#appendInSteps(append, { ...call, fence }, mayBeRepeat)
+    } catch (error) {
+      const isInDoubt = outcome === 'unknown' && isAlthingError(error) && error.code !== 'conflict'
+      throw isInDoubt ? withOutcome(error, 'unknown') : error
+    }
+  }
+
+  /** Like {@link append}, in the user's SQL transaction. */
+  async stage(query: SqlQuery, append: Append, call: CallOptions, mayBeRepeat: boolean): Promise<number> {
+    boundedJson('events', append.events)
+    const direct = await this.#direct(append, mayBeRepeat, call)
+    if (direct === undefined) throw noSqlLog()
+    const { stream, id } = append
+    const { topic, expected } = direct.events
+    for (let { events } = direct; ; ) {
+      const { isStaged, version, isOwn } = await direct.sql
+        .stageEvents(query, events)
+        .catch((error: unknown) => {
+          if (isAlthingError(error, 'not-found')) this.#parts.catalog.forget(topic)
+          throw error
+        })
+      if (isStaged) return version
+      const head = await this.head(stream, call)
+      await this.#publish(head, call)
+      const repeated = mayBeRepeat ? await this.versionOf(id, head, call) : undefined
+      if (repeated !== undefined) return repeated
+      if (version !== expected)
+        throw (isOwn === true ? appendedBefore : wrongVersion)(stream, expected, version)
+      events = { ...events, newAt: head.version }
+    }
+  }
+
+  /** `undefined` unless the store and the topic share a SQL database. */
+  async #direct(
+    append: Append,
+    mayBeRepeat: boolean,
+    call: CallOptions,
+  ): Promise<{ readonly sql: SqlLog; readonly events: SqlEvents } | undefined> {
+    const { catalog, isOwnLog, topic } = this.#parts
+    const sql = sqlLogOf(await this.#parts.log(call))
+    if (sql === undefined || !isOwnLog) return undefined
+    const { partitions } =
+      catalog.known(topic.name, {}) ?? (await catalog.find(topic.name, { create: false }, call))
+    const keys = this.#keysOf(append.stream)
+    if (keys[1].length > shortKeyBytes) await this.head(append.stream, call)
+    const value = appendCodec.encode(append)
+    const { record } = outgoing({ data: append, key: append.stream }, value)
+    const expected = append.version - 1
+    const events = {
+      topic: topic.name,
+      partition: partitionOfKey(record.key as Uint8Array, partitions),
+      keys,
+      expected,
+      version: lastVersionOf(append),
+      id: append.id,
+      newAt: mayBeRepeat ? 0 : expected,
+      record: { ...record, value },
+    }
+    return { sql, events }
+  }
+
+  async #appendInSteps(
+    append: Append,
+    { fence, ...call }: WriteOptions,
+    mayBeRepeat: boolean,
+  ): Promise<number> {
     const { stream, id } = append
     const expected = append.version - 1
     for (;;) {
@@ -225,6 +305,12 @@ function unchanged(error: unknown): never {
 function wrongVersion(stream: string, expected: number, actual: number): AlthingError {
   const message = `stream ${stream} is at version ${actual}, not ${expected}: load it and decide again`
   return refusal('conflict', message, { stream, expected, actual })
+}
+
+/** It has no `details.stream`, so `execute` does not retry: another load would miss those events too. */
+function appendedBefore(stream: string, expected: number, actual: number): AlthingError {
+  const message = `this transaction has already moved stream ${stream} to version ${actual}, not ${expected}; continue with append and that expectedVersion`
+  return refusal('conflict', message, { expected, actual })
 }
 
 /** Only Althing writes a topic of events, so a long number in an old event stays a number. */

@@ -1,7 +1,9 @@
 import type { BlockSchema } from '../../../../engines/postgres/block-tables.ts'
 import { appending } from './sql/appending.ts'
 import { deleting } from './sql/deleting.ts'
+import { events } from './sql/events.ts'
 import { reading } from './sql/reading.ts'
+import { staging } from './sql/staging.ts'
 import { tables } from './sql/tables.ts'
 
 /** Numbered apart from the store's migrations, so releases without topics still open the schema. */
@@ -13,8 +15,8 @@ export const logSchema: BlockSchema = {
     {
       version: 1,
       name: 'topics, their messages and the functions that change them',
-      sql: (schema) =>
-        `set local search_path = ${schema}, pg_temp;${tables}${appending}${reading}${deleting}`,
+      sql: (schema, channel) =>
+        `set local search_path = ${schema}, pg_temp;${tables}${appending}${reading}${deleting}${events(channel)}${staging}`,
     },
   ],
 }

@@ -11,6 +11,7 @@ import type {
   TopicSettings,
   TransactionMarker,
 } from '../../../../core/contracts/log.ts'
+import { checkTopic } from '../../../../core/contracts/log-arguments.ts'
 import { BlockTables } from '../../../../engines/postgres/block-tables.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
 import { postgresError } from '../../../../engines/postgres/postgres-errors.ts'
@@ -28,6 +29,7 @@ import { ServerLog } from '../server-log/server-log.ts'
 import { AppendNotices } from './append-notices.ts'
 import { compactTopic } from './compact-topic.ts'
 import { logSchema } from './log-schema.ts'
+import { PostgresSqlLog } from './postgres-sql-log.ts'
 import { batchOf, readPage, recordsIn } from './stored-batches.ts'
 
 interface PartitionRow extends Record<'start' | 'high' | 'bytes', number> {
@@ -41,7 +43,7 @@ export async function postgresLog(access: PostgresAccess): Promise<Log> {
   const server = new PostgresTopics(tables)
   const log = new ServerLog(new LogCalls(access.world, access.timeoutMs, postgresError), server)
   access.closing.addEventListener('abort', () => void log.close(), { signal: server.closing })
-  return log
+  return Object.assign(log, { sql: new PostgresSqlLog(tables, server.notices, server.closing) })
 }
 
 /** Topics in tables of their own, changed by functions in the server. Start reading at `sql/tables.ts`. */
@@ -83,7 +85,9 @@ class PostgresTopics implements LogServer {
   async topics(): Promise<readonly TopicSettings[]> {
     if (!(await this.#tables.exist())) return []
     const text = `select settings from ${this.#tables.access.place.schema}.log_topics`
-    return (await this.#tables.run({ text })).map(({ settings }) => settings as TopicSettings)
+    return (await this.#tables.run({ text })).map(({ settings }) =>
+      checkTopic(settings as TopicSettings, this.capabilities),
+    )
   }
 
   async remove(topic: string, call: LogCall): Promise<void> {

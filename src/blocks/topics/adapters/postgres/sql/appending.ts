@@ -24,9 +24,9 @@ declare
 begin
   ${commitDurably}
   select * into p from log_partitions where topic = p_topic and number = p_number for no key update;
-  if not exists (select from log_staged where part = p.id) then return p; end if;
+  if not exists (select from log_staged s where s.topic = p.topic and s.number = p.number) then return p; end if;
   p.time_ms := greatest(p.time_ms, ${nowMs});
-  with taken as (delete from log_staged where part = p.id returning *), added as (
+  with taken as (delete from log_staged s where s.topic = p.topic and s.number = p.number returning *), added as (
     insert into log_batches select p.id, p.high + sum(count) over w, p.high + sum(count) over w - count, p.time_ms, null, data
     from taken window w as (order by seq) returning high, octet_length(data) as size
   )

@@ -55,6 +55,7 @@ begin
   delete from log_topics where name = p_topic;
   if not found then return false; end if;
   update log_partitions set topic = null where topic = p_topic;
+  delete from log_staged where topic = p_topic;
   return true;
 end $$;
 
@@ -66,7 +67,7 @@ begin
   if not has_table_privilege('log_batches', 'delete') then return true; end if;
   select * into p from log_partitions where topic is null limit 1 for update skip locked;
   if not found then
-    delete from log_staged s where not exists (select from log_partitions where id = s.part);
+    delete from log_staged s where not exists (select from log_partitions where topic = s.topic and number = s.number);
     return true;
   end if;
   if log_cut(p, p.high, null, null) then delete from log_partitions where id = p.id; end if;

@@ -7,7 +7,7 @@ declare
   p log_partitions;
 begin
   select * into p from log_partitions where topic = p_topic and number = p_number;
-  if exists (select from log_staged where part = p.id) then return log_hold(p_topic, p_number); end if;
+  if exists (select from log_staged s where s.topic = p.topic and s.number = p.number) then return log_hold(p_topic, p_number); end if;
   return p;
 end $$;
 
@@ -63,6 +63,6 @@ begin
     select coalesce(jsonb_agg(w.i - 1), '[]') from unnest(p_topics, p_numbers, p_offsets) with ordinality w(topic, number, at, i)
     where not exists (
       select from log_partitions p where p.topic = w.topic and p.number = w.number and w.at between greatest(p.start, p.stable) and p.high
-        and not exists (select from log_staged where part = p.id)));
+        and not exists (select from log_staged s where s.topic = p.topic and s.number = p.number)));
 end $$;
 `

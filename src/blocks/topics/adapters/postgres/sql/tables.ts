@@ -39,8 +39,14 @@ create table log_producers (
 
 -- Batches from users' transactions, which have no offsets yet.
 create table log_staged (
-  part bigint, seq bigint generated always as identity, count int not null, data bytea not null, primary key (part, seq)
+  topic text collate "C", number int, seq bigint generated always as identity, count int not null, data bytea not null,
+  primary key (topic, number, seq)
 ) with (${oftenVacuumed});
 
-${grantLikeKeys('log_migrations, log_topics, log_partitions, log_batches, log_producers, log_staged')}
+-- Events from users' open transactions. The commit deletes each row, so only its own transaction ever sees it.
+create table log_staged_events (head bytea not null, version bigint not null, append jsonb not null) with (${oftenVacuumed});
+alter table log_staged_events replica identity full;
+create index log_staged_events_by_head on log_staged_events (head);
+
+${grantLikeKeys('log_migrations, log_topics, log_partitions, log_batches, log_producers, log_staged, log_staged_events')}
 `

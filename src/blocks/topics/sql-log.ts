@@ -1,0 +1,59 @@
+import type { ByteString } from '../../core/base/bytes.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Log, NewRecord, Partition } from '../../core/contracts/log.ts'
+import type { SqlQuery } from '../../core/contracts/sql-transaction.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import type { Compression } from './model/batch.ts'
+
+/** What a log adds when it shares a SQL database with its store, and with the application. */
+export interface SqlLog {
+  /** Appends the batches when the user's transaction commits. */
+  stage(
+    query: SqlQuery,
+    topic: string,
+    batches: readonly StagedBatch[],
+    compression?: Compression,
+  ): Promise<void>
+  /**
+   * Publishes events and moves their stream's head, in one commit. It declines all but the plain case: the expected
+   * version, a new id, and nothing pending. With `'unknown'`, an earlier attempt may have appended them.
+   */
+  appendEvents(events: SqlEvents, call: CallOptions): Promise<'appended' | 'declined' | 'unknown'>
+  /** The same, during the commit of the user's transaction. That commit fails if the stream has changed meanwhile. */
+  stageEvents(query: SqlQuery, events: SqlEvents): Promise<StagedEvents>
+}
+
+export interface StagedBatch {
+  readonly partition: number
+  readonly records: readonly NewRecord[]
+}
+
+/** The partition applies only to a new stream. */
+export interface SqlEvents extends Partition {
+  readonly keys: readonly [head: ByteString, pending: ByteString]
+  readonly expected: number
+  readonly version: number
+  readonly id: string
+  /** The stream version at which the id is known to be new. */
+  readonly newAt: number
+  /** Its value is a JSON object. */
+  readonly record: NewRecord & { readonly value: Uint8Array }
+}
+
+export interface StagedEvents {
+  readonly isStaged: boolean
+  /** The stream's version, as the transaction sees it. */
+  readonly version: number
+  /** Whether that version comes from an earlier append in the same transaction. */
+  readonly isOwn?: boolean
+}
+
+export function sqlLogOf(log: Log): SqlLog | undefined {
+  return (log as { readonly sql?: SqlLog }).sql
+}
+
+export function noSqlLog(): AlthingError {
+  const message =
+    'the option transaction needs topics that are stored in PostgreSQL; elsewhere, use an outbox'
+  return refusal('missing-guarantee', message, { field: 'transaction' })
+}

@@ -1,0 +1,256 @@
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import { type Althing, type Blobs, open } from 'althing'
+import { Migration } from 'althing/migration'
+import { Kysely, PostgresDialect } from 'kysely'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { openOrders } from '../../docs/examples/topic-postgres.ts'
+import { migratePostgres } from '../../src/blocks/open-outside-stores.ts'
+import { all } from '../../src/blocks/topics/changed-log.test-support.ts'
+import type { Log } from '../../src/core/contracts/log.ts'
+import { bouncerUnavailable, PgBouncer } from '../engines/servers/pg-bouncer.ts'
+import { binaryFolder, PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+
+let server: PostgresServer
+let schemas = 0
+const types = { paid: {} }
+const paid = (data: unknown) => [{ type: 'paid' as const, data }]
+const upTo = (length: number) => Array.from({ length }, (_, n) => n)
+const dataOf = async (items: AsyncIterable<{ data: unknown }>) => (await all(items)).map(({ data }) => data)
+const countOf = async (table: string) =>
+  Number((await server.query(`select count(*) from s${schemas}.${table}`))[0]?.['count'])
+
+async function openStore(url = server.url, schema = ++schemas): Promise<Althing> {
+  const althing = await open(`${url}?schema=s${schema}`, { timeout: '1m' })
+  onTestFinished(() => althing.close())
+  return althing
+}
+
+async function begin(level = 'read committed', url = server.url): Promise<pg.Client> {
+  const client = new pg.Client(url)
+  await client.connect()
+  onTestFinished(() => client.end())
+  await client.query(`begin isolation level ${level}; select 1`)
+  return client
+}
+
+async function newDatabase(name: string): Promise<string> {
+  await server.query(`create database ${name}`)
+  return server.url.replace(/postgres$/, name)
+}
+
+async function fill({ topics, files }: Althing): Promise<void> {
+  await topics.topic('t').publishMany(upTo(5).map((data) => ({ data })))
+  await topics.topic('t').trim({ offsets: { 0: 2 } })
+  await topics.topic('t').resetOffsets('g', { to: { offsets: { 0: 4 } } })
+  for (const n of upTo(20)) await topics.events('e', { types }).append('a', paid(n), { expectedVersion: n })
+  await files.write('/f', 'x'.repeat(600_000))
+}
+
+async function expectFilled({ topics, files }: Althing): Promise<void> {
+  expect(await dataOf(topics.topic('t').read({ until: 'end' }))).toEqual([2, 3, 4])
+  await using consumer = topics.topic('t').consume('g')
+  expect((await consumer[Symbol.asyncIterator]().next()).value).toMatchObject({ data: 4, offset: 4 })
+  await topics.events('e', { types }).append('a', paid(20), { expectedVersion: 20 })
+  expect(await dataOf(topics.events('e', { types }).read('a'))).toEqual(upTo(21))
+  expect(Buffer.from(await files.read('/f')).toString()).toBe('x'.repeat(600_000))
+}
+
+describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
+  beforeAll(async () => void (server = await PostgresServer.start()))
+  afterAll(() => server.stop())
+
+  test.each(['read committed', 'repeatable read', 'serializable'])(
+    'an open %s transaction blocks no producer, and no reader skips it',
+    async (level) => {
+      const topic = (await openStore()).topics.topic('t')
+      const [slow, failed] = [await begin(level), await begin(level)]
+      expect(await topic.publish('slow', { transaction: slow })).toEqual({ partition: 0, offset: undefined })
+      await topic.publishMany([{ data: 'never' }], { transaction: failed })
+      await topic.publish('quick')
+      const reader = topic.read()[Symbol.asyncIterator]()
+      expect((await reader.next()).value).toMatchObject({ data: 'quick', offset: 0 })
+      await failed.query('rollback')
+      await slow.query('commit')
+      expect((await reader.next()).value).toMatchObject({ data: 'slow', offset: 1 })
+      await reader.return?.()
+      await slow.query('begin')
+      await topic.publish('before', { transaction: slow })
+      await slow.query('commit')
+      expect(await topic.publish('after')).toEqual({ partition: 0, offset: 3 })
+    },
+  )
+
+  test('a locked partition holds up neither another partition nor its own readers', async () => {
+    const topic = (await openStore()).topics.topic('t', { partitions: 2 })
+    await topic.publish(0, { partition: 0 })
+    await (await begin()).query(
+      `select from s${schemas}.log_partitions, s${schemas}.meta where number = 0 for update`,
+    )
+    await topic.publish(1, { partition: 1 })
+    expect(await dataOf(topic.read({ until: 'end' }))).toHaveLength(2)
+  })
+
+  test("the manual's example commits a row, a message and an event together", async () => {
+    const althing = await openStore()
+    await server.query('create table orders (id text)')
+    const pool = new pg.Pool({ connectionString: server.url })
+    onTestFinished(() => pool.end())
+    const place = openOrders(althing, new Kysely({ dialect: new PostgresDialect({ pool }) }))
+    await place('7')
+    await expect(place('7')).rejects.toMatchObject({ code: 'conflict', details: { actual: 1 } })
+    expect(await server.query('table orders')).toEqual([{ id: '7' }])
+    expect(await dataOf(althing.topics.topic('placed').read({ until: 'end' }))).toEqual(['7'])
+  })
+
+  test('events in a transaction count at its commit, which fails if another writer was first', async () => {
+    const events = (await openStore()).topics.events('e', { types })
+    const [transaction, loser] = [await begin(), await begin()]
+    const append = (id: string, expectedVersion: number) =>
+      events.append('a', paid(id), { id, expectedVersion, transaction })
+    await events.append('a', paid('lost'), { expectedVersion: 0, transaction: loser })
+    await events.append('a', paid('x'), { id: 'x', expectedVersion: 0 })
+    await expect(loser.query('commit')).rejects.toMatchObject({ code: '40001' })
+    expect([await append('x', 1), await append('y', 1), await append('y', 2), await append('z', 2)]).toEqual([
+      1, 2, 2, 3,
+    ])
+    await expect(append('w', 1)).rejects.toMatchObject({ code: 'conflict', details: { actual: 3 } })
+    await transaction.query('savepoint s')
+    await append('undone', 3)
+    await transaction.query('rollback to s')
+    expect(await dataOf(events.read('a'))).toEqual(['x'])
+    await transaction.query('commit')
+    expect([await dataOf(events.read('a')), await countOf('log_staged_events')]).toEqual([['x', 'y', 'z'], 0])
+  })
+
+  test('appends in one commit leave the same head and messages as on other engines', async () => {
+    await using memory = await open('memory:')
+    const stored = async ({ topics, store }: Althing) => {
+      const events = topics.events('e', { types, partitions: 3 })
+      const append = (n: number, expectedVersion = n) =>
+        events.append('a', paid('é\0'.repeat(n * 20)), { id: `id${n}`, expectedVersion })
+      for (const n of upTo(110)) await append(n)
+      expect([await append(50), await append(50, 110)]).toEqual([51, 51])
+      const messages = await all(topics.topic<object>('e').read({ until: 'end' }))
+      const head = await store.get('/althing/topics/e/events/heads/a')
+      return {
+        writes: head?.version,
+        head: head?.value,
+        messages: messages.map(({ key, data }) => ({ key, ...data, timeMs: 0 })),
+      }
+    }
+    expect(await stored(await openStore())).toEqual({ ...(await stored(memory)), writes: 110 })
+  })
+
+  test('racing writers, with and without a fence, each get one version', async () => {
+    const stores = [await openStore(), await openStore(server.url, schemas)]
+    await using lock = await stores[0]!.locks.acquire('l')
+    const fold = { initial: () => 0, apply: (count: number) => count + 1 }
+    const write = async (n: number) => {
+      const events = stores[n % 2]!.topics.events('e', { types })
+      const options = { fence: n === 0 ? lock.fence : undefined, timeoutMs: 60_000 }
+      for (let i = 0; i < 10; i++) await events.execute('a', fold, paid, options)
+    }
+    await Promise.all(upTo(4).map(write))
+    expect(await dataOf(stores[0]!.topics.events('e', { types }).read('a'))).toEqual(upTo(40))
+  })
+
+  test('a transaction that cannot be joined is refused', async () => {
+    const { topics } = await openStore()
+    const url = await newDatabase('other')
+    const invalid = { code: 'invalid-argument' }
+    const publish = (transaction: pg.Client | pg.Pool) => topics.topic('t').publish(1, { transaction })
+    await expect(publish(new pg.Pool({ connectionString: url }))).rejects.toMatchObject(invalid)
+    await expect(publish(await begin(undefined, url))).rejects.toMatchObject(invalid)
+    await (await openStore(url, schemas)).topics.topic('t').describe()
+    await expect(publish(await begin(undefined, url))).rejects.toMatchObject(invalid)
+    const transaction = await begin('serializable')
+    await expect(
+      topics.events('e', { types }).append('a', paid(1), { expectedVersion: 0, transaction }),
+    ).rejects.toThrow('read committed')
+    await (await openStore(server.url, schemas)).topics.topic('t').remove()
+    await expect(publish(await begin())).rejects.toMatchObject({ code: 'not-found' })
+    await using memory = await open('memory:')
+    await expect(memory.topics.topic('t').publish(1, { transaction })).rejects.toMatchObject({
+      code: 'missing-guarantee',
+    })
+  })
+
+  test('a role that cannot create tables is told so, and needs no new grant once they exist', async () => {
+    const { world, topics } = await openStore()
+    const schema = `s${schemas}`
+    expect(await topics.list()).toEqual([])
+    await server.query(`create role app login; grant usage on schema ${schema} to app;
+grant select, insert, update, delete on all tables in schema ${schema} to app`)
+    const app = await openStore(server.url.replace('//postgres', '//app'), schemas)
+    const refused = {
+      code: 'missing-guarantee',
+      outcome: 'none',
+      message: expect.stringContaining('migratePostgres'),
+    }
+    await expect(app.topics.topic('t').publish(1)).rejects.toMatchObject(refused)
+    await expect(app.files.write('/f', 'x')).rejects.toMatchObject(refused)
+    await migratePostgres(world, { url: server.url, schema })
+    await fill(app)
+    await expectFilled(app)
+  })
+
+  test.skipIf(bouncerUnavailable())('they work behind transaction pooling', async () => {
+    const bouncer = await PgBouncer.start(server, 'pool_mode = transaction')
+    onTestFinished(() => bouncer.stop())
+    const althing = await openStore(bouncer.url)
+    const reader = althing.topics.topic('late').read()[Symbol.asyncIterator]()
+    const next = reader.next()
+    await fill(althing)
+    await expectFilled(althing)
+    await (await openStore(bouncer.url, schemas)).topics.topic('late').publish(1)
+    expect((await next).value).toMatchObject({ data: 1 })
+    await reader.return?.()
+  })
+
+  test('they survive a migration out and back, and then pg_dump and pg_restore', async () => {
+    await using memory = await open('memory:')
+    const [first, second] = [await openStore(), await openStore()]
+    await fill(first)
+    for (const [from, to] of [
+      [first, memory],
+      [memory, second],
+    ] as const)
+      await (await Migration.begin({ from: from.raw, to: to.raw, world: first.world })).cutOver()
+    const url = await newDatabase('restored')
+    const input = execFileSync(join(binaryFolder()!, 'pg_dump'), ['-Fc', '-n', `s${schemas}`, server.url])
+    execFileSync(join(binaryFolder()!, 'pg_restore'), ['--exit-on-error', '-d', url], { input })
+    await expectFilled(await openStore(url, schemas))
+  })
+
+  test('compaction drops a tombstone after a day, together with its value', async () => {
+    const log = (await (await openStore()).raw.openLog?.()) as Log
+    const at = { topic: 't', partition: 0 }
+    const [a, b] = [Buffer.from('a'), Buffer.from('b')]
+    await log.create({ name: 't', partitions: 1 })
+    const records = [{ key: a, value: a }, { key: b, value: b }, { value: b }, { key: a }]
+    await log.append(at, { records, compression: 'gzip', original: { offset: 0, timeMs: 1 } })
+    await log.create({ name: 't', partitions: 1, compact: true })
+    await expect
+      .poll(async () => (await log.read(at, { offset: 0 })).records.map(({ offset }) => offset))
+      .toEqual([1, 2])
+  })
+
+  test('removed topics, replaced blobs and refused writes leave no rows, and damage is detected', async () => {
+    const { topics, raw } = await openStore()
+    await topics.topic('t').publishMany(upTo(20).map(() => ({ data: 'x'.repeat(900_000) })))
+    await topics.topic('t').trim({ offsets: { 0: 10 } })
+    expect(await countOf('log_batches')).toBe(10)
+    await topics.topic('t').remove()
+    const blobs = (await raw.openBlobs?.()) as Blobs
+    await blobs.put('a', randomBytes(17_000_000))
+    await expect(blobs.put('a', randomBytes(600_000), { ifAbsent: true })).rejects.toThrow('already')
+    await blobs.put('a', randomBytes(10))
+    const tables = ['log_batches', 'log_partitions', 'log_producers', 'blob_contents', 'blob_chunks']
+    await expect.poll(() => Promise.all(tables.map(countOf))).toEqual([0, 0, 0, 1, 1])
+    await server.query(`update s${schemas}.blob_chunks set data = '0123456789'`)
+    await expect(all((await blobs.get('a')).body)).rejects.toMatchObject({ code: 'corrupt' })
+  })
+})
