@@ -13,6 +13,7 @@ export const start = {
   'consistent-hashing': [[true, 3, true], [true], [2, true]],
   'counters-crdt': [[7n, 7n]],
   shutdown: [[{ problems: [] }]],
+  'slow-work': [['Re: Hello'], [{ unfinished: [] }]],
   'election-protocols': [
     [['3'], 'a leader in every part', 'a leader where a majority is'],
     ['node-1', true],

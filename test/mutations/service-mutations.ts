@@ -2,6 +2,22 @@ import type { Mutation } from './mutation.ts'
 
 export const serviceMutations: readonly Mutation[] = [
   {
+    name: 'short-hold-replaces-long-one',
+    file: 'blocks/queues/queue-holds.ts',
+    find: 'if (untilMs <= Math.max(writtenMs, nowMs)) return',
+    replace: 'if (untilMs >= 0) return',
+    source: 'two workers are refused at once, and the shorter Retry-After wins',
+    test: 'blocks/queues/queue-holds.test.ts',
+  },
+  {
+    name: 'limit-forgives-overdraft',
+    file: 'blocks/resilience/cluster/shared-costs.ts',
+    find: 'Math.max(-calls,',
+    replace: 'Math.max(0,',
+    source: 'a cost above its estimate is never repaid',
+    test: 'blocks/resilience/reservations.test.ts',
+  },
+  {
     name: 'cache-write-forgets-what-it-replaces',
     file: 'blocks/cache/replicated/entry.ts',
     find: 'seen: new Map(before?.seen).set(',
