@@ -23,15 +23,15 @@ groups:
         expr: min by (cluster) (time() - althing_fencing_refused_timestamp_seconds) < 600
         labels: { severity: ticket }
         annotations:
-          summary: 'A program wrote under a lock that it had lost, and was refused'
-          description: 'Nothing was harmed in the store. Find out what stopped that program for so long: althing_event_loop_delay_seconds, swapping, a paused machine.'
+          summary: 'A write with a stale fencing token was rejected: its process had lost the lock'
+          description: 'The store is intact. Find out why that process stalled until its lock expired: check althing_event_loop_delay_seconds, swapping and paused machines.'
           runbook_url: 'docs/operations/runbook.md#althingtokenrefused'
       - alert: AlthingProblem
         expr: max by (cluster, check) (althing_findings{severity="problem"}) > 0
         for: 120s
         labels: { severity: page }
         annotations:
-          summary: 'The doctor finds a problem: {{ $labels.check }}'
+          summary: 'althing doctor reports a problem: {{ $labels.check }}'
           description: 'althing doctor says what is wrong, since when, and what to do.'
           runbook_url: 'docs/operations/runbook.md#althingproblem'
       - alert: AlthingNodeSilent
@@ -95,7 +95,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'A durable write takes more than 100 ms (p99)'
-          description: 'Every write waits for it. See what else writes to that disk; drain the node if it stays so: althing drain ID.'
+          description: 'Every write waits for this disk. Check what else writes to it, and drain the node if it stays slow: althing drain ID.'
           runbook_url: 'docs/operations/runbook.md#althingdiskslow'
       - alert: AlthingDiskFillsUp
         expr: min by (cluster, node) (althing_disk_free_bytes) < 1073741824
@@ -103,14 +103,14 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'The disk of node {{ $labels.node }} has less than 1 GiB free'
-          description: 'Make room: the log and two snapshots must fit.'
+          description: 'Free disk space: the node needs room for its log and two snapshots.'
           runbook_url: 'docs/operations/runbook.md#althingdiskfillsup'
       - alert: AlthingDiskFull
         expr: max by (cluster, node) (althing_disk_low) > 0
         labels: { severity: page }
         annotations:
           summary: 'The disk of node {{ $labels.node }} is almost full: it does not lead, and refuses writes that need space'
-          description: 'Make room on it now; deletes are still let in. See docs/operations/troubleshooting.md, "A full disk".'
+          description: 'Free disk space now; deletes are still accepted. See docs/operations/troubleshooting.md, "A full disk".'
           runbook_url: 'docs/operations/runbook.md#althingdiskfull'
       - alert: AlthingBlocksUnreadable
         expr: max by (cluster) (althing_blob_blocks_unreadable) > 0
@@ -140,7 +140,7 @@ groups:
         for: 300s
         labels: { severity: ticket }
         annotations:
-          summary: 'Blocks take more than 85 % of the room that node {{ $labels.member }} has for them'
+          summary: 'File blocks use more than 85 % of the disk space available to them on node {{ $labels.member }}'
           description: 'Delete files, or add a node. The replicas of a lost node need room on the others.'
           runbook_url: 'docs/operations/runbook.md#althingblocksfilldisk'
       - alert: AlthingLoopHeldUp
@@ -149,7 +149,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'The event loop of node {{ $labels.node }} is lagging'
-          description: 'Give the machine more CPU, or run less beside the node. A loop that is blocked for the election timeout causes an election.'
+          description: 'Give the machine more CPU, or move other work off it. A loop that is blocked for the election timeout causes an election.'
           runbook_url: 'docs/operations/runbook.md#althingloopheldup'
       - alert: AlthingHeapNearlyFull
         expr: max by (cluster) (althing_findings{check="heap",severity="warning"}) > 0
@@ -165,7 +165,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'The store has used most of its quota'
-          description: 'Delete what is not needed, or raise the quota: althing quota SIZE. At 100 % whatever grows is refused (no-space).'
+          description: 'Delete what is not needed, or raise the quota: althing quota SIZE. At 100 % writes that need space are rejected (no-space).'
           runbook_url: 'docs/operations/runbook.md#althingstorenearlyfull'
       - alert: AlthingGroupNearlyFull
         expr: max by (cluster) (althing_groups_crowded) > 0
@@ -188,7 +188,7 @@ groups:
         for: 900s
         labels: { severity: ticket }
         annotations:
-          summary: 'Node {{ $labels.node }} refuses requests of callers past their rate limit'
+          summary: 'Node {{ $labels.node }} is rejecting requests from callers that exceed their rate limit'
           description: 'Find the caller in its log, and slow it down, or raise the limit.'
           runbook_url: 'docs/operations/runbook.md#althingratelimited'
       - alert: AlthingOverloaded
@@ -212,14 +212,14 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'The replicas of group {{ $labels.group }} have not been compared for a day'
-          description: 'althing check replicas says what is in the way.'
+          description: 'Run althing check replicas to see why the comparison fails.'
           runbook_url: 'docs/operations/runbook.md#althingreplicasunchecked'
       - alert: AlthingCertificateEnds
         expr: max by (cluster, node, file) (time() - althing_certificate_end_timestamp_seconds) > -1209600
         labels: { severity: ticket }
         annotations:
           summary: 'The certificate {{ $labels.file }} of node {{ $labels.node }} expires in less than two weeks'
-          description: 'Put a renewed one in its place: it is read again without a restart.'
+          description: 'Replace the file with a renewed certificate. It is reloaded without a restart.'
           runbook_url: 'docs/operations/runbook.md#althingcertificateends'
       - alert: AlthingAuditFails
         expr: max by (cluster, node) (althing_audit_failing) > 0
@@ -257,7 +257,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Steps of {{ $labels.name }} have been failing for ten minutes'
-          description: 'althing tx list shows which. A party in doubt may be holding locks meanwhile.'
+          description: 'althing tx list shows the failing transactions. An in-doubt participant may be holding locks meanwhile.'
           runbook_url: 'docs/operations/runbook.md#althingtransactionsfailing'
       - alert: AlthingJobsWait
         expr: max by (cluster, queue) (time() - althing_queue_due_timestamp_seconds) > 900
@@ -295,7 +295,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Stream job {{ $labels.stream }} has dropped late or bad events'
-          description: 'althing streams show {{ $labels.stream }} counts them for each stage, and the log of its program names some.'
+          description: 'althing streams show {{ $labels.stream }} counts them for each stage, and the job''s log has examples.'
           runbook_url: 'docs/operations/runbook.md#althingstreamdropsevents'
       - alert: AlthingBreakerOpen
         expr: max by (cluster, policy) (althing_policy_instances{state="open"}) > 0

@@ -25,7 +25,7 @@ const departures = new Departures([{ node: 'bob', finalCount: 1 }])
 console.log(hers.prune(departures).compare(his.prune(departures)), his.prune(departures).size)
 
 // Hybrid: about the real time, in an order that no wall clock can break.
-const clock = new HybridClock({ skewMsMax: 500 })
+const clock = new HybridClock({ maxSkewMs: 500 })
 const first = clock.now(1_700_000_000_000)
 const second = clock.now(1_699_990_000_000) // the wall clock went back by almost three hours
 console.log(formatHybrid(first) < formatHybrid(second), clock.skew().aheadMs)

@@ -4,8 +4,8 @@ import { createNodeWorld } from 'althing/world'
 const pages = createMemoryCache<string>({
   world: createNodeWorld({ dataFolder: 'data' }), // for its clock: nothing is written
   policy: 'lfu',
-  entriesMax: 10_000,
-  weightMax: 64 * 1024 * 1024,
+  maxEntries: 10_000,
+  maxWeight: 64 * 1024 * 1024,
   weigh: (page) => page.length,
   ttlMs: 60_000,
 })

@@ -101,7 +101,7 @@ describe('the status', () => {
     const cut = answer(2, { blocked: [1, 3], problem: 'no leader is known' })
     expect(statusProblems([answer(1), cut, answer(3)]).map(({ message }) => message)).toEqual([
       'node 2: no leader is known',
-      'node 2 is cut off from 1, 3 by a fault drill',
+      'node 2 is cut off from 1, 3 by an injected network partition',
     ])
   })
 })
@@ -189,9 +189,9 @@ describe('locks', () => {
 
 test('a group that has fewer copies than were asked for says so', () => {
   const created = { name: 'g', url: 'althing://h:1', replicas: 3, isServing: true }
-  const line = 'group g serves on nodes 1,2,3: althing://h:1/g\n'
+  const line = 'group g is running on nodes 1,2,3: althing://h:1/g\n'
   expect(formatCreated({ ...created, members: [1, 2, 3] })).toBe(line)
   expect(formatCreated({ ...created, members: [1] })).toBe(
-    'group g serves on nodes 1: althing://h:1/g\nIt has 1 of 3 replicas. The others follow when members join.\n',
+    'group g is running on nodes 1: althing://h:1/g\nIt has 1 of 3 replicas. The others follow when members join.\n',
   )
 })

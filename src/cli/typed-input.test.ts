@@ -106,7 +106,7 @@ describe('config set', () => {
       'althing: pin is stored as a number, in another notation; use --text to store it exactly as typed\n',
     )
     expect((await seal('{hush')).err).toMatch(
-      /^althing: pin is stored as text, .*: line 1, column 2 has another sign/,
+      /^althing: pin is stored as text, .*: line 1, column 2 has an unexpected character/,
     )
     expect((await seal('12345678901234567890')).err).toMatch(/^althing: pin is "\(a secret\)", but must be/)
   })

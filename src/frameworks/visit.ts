@@ -111,7 +111,7 @@ export class Visit<Native> implements CallScope {
     else endHttp(this.#operation, status, { route })
     this.#timer?.cancel()
     this.#onEnd(hasLeft && hasBegun !== true)
-    if (hasLeft) this.#over.abort(refusal('aborted', 'the client has left'))
+    if (hasLeft) this.#over.abort(refusal('aborted', 'the client disconnected before the response was sent'))
     this.#bounded?.release()
   }
 

@@ -291,7 +291,7 @@ function checkRegions({ regions = [], zones = [], delays, nodes }: SettledOption
   for (const region of regions) checkLocation({ region })
   for (const zone of zones) checkLocation({ zone })
   if (regions.length > nodes)
-    throw invalidArgument('regions', regions, `at most ${nodes}, as many as there are nodes`)
+    throw invalidArgument('regions', regions, `at most ${nodes}, the number of nodes`)
   if (delays === undefined) return
   if (regions.length === 0) throw invalidArgument('regions', undefined, 'given together with delays')
   const stranger = new LinkDelays('delays', delays).regions.find((region) => !regions.includes(region))

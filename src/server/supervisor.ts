@@ -79,7 +79,7 @@ export class Supervisor {
   add(spec: ProcessSpec): void {
     this.#assertNotStopping()
     if (this.#processes.has(spec.name))
-      throw new AlthingError('conflict', `there is a process ${spec.name} already`)
+      throw new AlthingError('conflict', `a process named ${spec.name} already exists`)
     const supervised: Supervised = {
       spec,
       errorTail: '',
@@ -121,7 +121,8 @@ export class Supervisor {
   /** SIGSTOP: it does nothing at all until resumed. */
   pause(name: string): void {
     const supervised = this.#find(name)
-    if (supervised.state !== 'running') throw new AlthingError('conflict', `${name} is ${supervised.state}`)
+    if (supervised.state !== 'running')
+      throw new AlthingError('conflict', `cannot pause process ${name}: it is ${supervised.state}`)
     if (!hasSignals)
       throw new AlthingError('conflict', `${name} cannot be paused on Windows: kill it instead`)
     this.#signal(supervised, 'SIGSTOP')
@@ -131,7 +132,10 @@ export class Supervisor {
   resume(name: string): void {
     const supervised = this.#find(name)
     if (supervised.state !== 'paused')
-      throw new AlthingError('conflict', `${name} is ${supervised.state}, not paused`)
+      throw new AlthingError(
+        'conflict',
+        `cannot resume process ${name}: it is ${supervised.state}, not paused`,
+      )
     this.#signal(supervised, 'SIGCONT')
     supervised.state = 'running'
   }
@@ -140,7 +144,7 @@ export class Supervisor {
   start(name: string): void {
     const supervised = this.#find(name)
     if (supervised.state !== 'stopped')
-      throw new AlthingError('conflict', `${name} is ${supervised.state} already`)
+      throw new AlthingError('conflict', `process ${name} is already ${supervised.state}`)
     this.#assertNotStopping()
     this.#spawn(supervised)
   }
@@ -148,7 +152,8 @@ export class Supervisor {
   /** Takes a process that has done its work off the list. */
   forget(name: string): void {
     const { state } = this.#find(name)
-    if (state !== 'stopped') throw new AlthingError('conflict', `${name} is ${state}`)
+    if (state !== 'stopped')
+      throw new AlthingError('conflict', `cannot remove process ${name} until it has stopped: it is ${state}`)
     this.#processes.delete(name)
   }
 
@@ -209,10 +214,14 @@ export class Supervisor {
     const log = createWriteStream(this.logFile(name), { flags: 'a' })
     // A full disk costs the log, not the supervisor.
     log.on('error', (error) => {
-      this.#world.logger.log('warn', 'could not write the log file of a child process', {
-        name,
-        reason: error.message,
-      })
+      this.#world.logger.log(
+        'warn',
+        'could not write the log file of a child process; its output is not being saved',
+        {
+          name,
+          reason: error.message,
+        },
+      )
     })
     const flags = [...runtimeFlags, '--import', endWithSupervisor]
     const child = spawn(process.execPath, [...flags, script, ...args], {

@@ -53,7 +53,10 @@ class NodeDatagramSocket implements DatagramSocket {
     this.address = formatAddress(bound.address, bound.port)
     socket.on('message', (packet, from) => this.#handler?.(packet, formatAddress(from.address, from.port)))
     socket.on('error', (error) => {
-      logger.log('warn', 'a datagram socket failed', { address: this.address, error })
+      logger.log('warn', 'a UDP socket reported an error; packets may have been lost', {
+        address: this.address,
+        error,
+      })
     })
   }
 

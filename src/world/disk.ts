@@ -92,7 +92,11 @@ export class NodeDisk implements Disk {
 
   #opening<T>(name: string, call: () => T | Promise<T>): Promise<T> {
     const report = (error: unknown): void =>
-      this.#logger?.log('warn', 'waiting for a free file descriptor', { error: fileReason(error) })
+      this.#logger?.log(
+        'warn',
+        'waiting for a free file descriptor, because this process has too many open files; raise the limit (ulimit -n)',
+        { error: fileReason(error) },
+      )
     return translated(name, () => whenDescriptorsAllow(call, report))
   }
 

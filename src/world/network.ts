@@ -162,7 +162,7 @@ class NodeListener implements Listener {
     })
     // Such an error (too many open files) concerns one connection; the listener goes on.
     this.#server.on('error', (error) => {
-      this.#logger.log('warn', 'a connection could not be accepted', { error })
+      this.#logger.log('warn', 'could not accept an incoming connection; still listening', { error })
     })
     const bound = this.#server.address() as net.AddressInfo
     this.#address = formatAddress(bound.address, bound.port)
@@ -241,7 +241,7 @@ function nameOf(socket: net.Socket): string {
 function unreachable(address: string, cause: Error | undefined, hint: string): AlthingError {
   const isForeign = isAlthingError(cause, 'corrupt')
   const reason = isForeign
-    ? `${cause.message}: ${cause.message.endsWith(speaksTls) ? secureHint : 'is it the address for HTTP?'}`
+    ? `${cause.message}: ${cause.message.endsWith(speaksTls) ? secureHint : "is this the node's HTTP address instead of its client address?"}`
     : dialReason(cause, hint)
   const isRefused = (cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
   return new AlthingError('unavailable', `${address}: ${reason}`, {
@@ -250,7 +250,7 @@ function unreachable(address: string, cause: Error | undefined, hint: string): A
   })
 }
 
-const secureHint = 'does it ask for a secret (ALTHING_SECRET_FILE) or for certificates (ALTHING_TLS_CA)?'
+const secureHint = 'does the server require a secret (ALTHING_SECRET_FILE) or certificates (ALTHING_TLS_CA)?'
 const peerHint = 'has it restarted, does it use another secret, or does another program listen there?'
 const callerHint = 'check that the caller uses TLS, with the same secret or a certificate from a trusted CA'
 

@@ -78,7 +78,7 @@ class NodeThread extends MessageChannel implements Thread {
     worker.on('message', (message: unknown) => this.deliver(message))
     worker.once('error', (error: Error) => this.#exited(error))
     worker.once('exit', (code) =>
-      this.#exited(code === 0 ? undefined : new Error(`the thread ended with code ${code}`)),
+      this.#exited(code === 0 ? undefined : new Error(`a worker thread exited with code ${code}`)),
     )
   }
 

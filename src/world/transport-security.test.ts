@@ -201,7 +201,7 @@ describe.skipIf(!hasOpenssl)('connections secured by certificates', () => {
     expect(await refusal({ caFile: stranger.caFile }, server)).toContain(
       'is the CA file (--tls-ca, ALTHING_TLS_CA)',
     )
-    expect(await refusal({ caFile }, server)).toContain('does it ask for a certificate')
+    expect(await refusal({ caFile }, server)).toContain('does the server require a certificate')
     expect(await refusal({ ...nodeTls, serverName: 'db' }, server)).toContain(
       'use a name that the certificate has',
     )

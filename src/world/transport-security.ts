@@ -96,7 +96,11 @@ class SecretSecurity implements TransportSecurity {
   #keyFor(role: KeyRole): SharedKey {
     const key = this.#keys.value.find((each) => each.role === role)
     if (key !== undefined) return key
-    throw invalidArgument('secret', 'a client secret', 'the cluster secret: this is a node')
+    throw invalidArgument(
+      'secret',
+      'a client secret',
+      'the cluster secret, because a node cannot use a client secret',
+    )
   }
 }
 
@@ -203,7 +207,7 @@ class CertificateSecurity implements TransportSecurity {
 
   refusalHint(): string {
     const { own } = this.#files.value
-    if (own === undefined) return 'does it ask for a certificate (ALTHING_TLS_CERT, ALTHING_TLS_KEY)?'
+    if (own === undefined) return 'does the server require a certificate (ALTHING_TLS_CERT, ALTHING_TLS_KEY)?'
     const { certFile } = this.#options
     const trouble = troubleWith(own)
     return trouble === undefined ? `does it accept the certificate in ${certFile}?` : `${certFile} ${trouble}`

@@ -62,7 +62,7 @@ describe('the conversion of format 1', () => {
     for (const file of readdirSync(values).map((name) => join(values, name)))
       writeFileSync(file, readFileSync(file, 'latin1').replaceAll('first 123', 'first 321'), 'latin1')
     await expect(expectWhole('1/flushed', createNodeWorld({ dataFolder }))).rejects.toThrow(
-      'a value was lost',
+      'a value is unreadable',
     )
   })
 })

@@ -109,7 +109,7 @@ if (unavailable === undefined) {
       vi.stubEnv('AWS_ACCESS_KEY_ID', s3Login.user)
       vi.stubEnv('AWS_SECRET_ACCESS_KEY', s3Login.password)
       const findings = await examineServer(server.url('doctor'), world, () => expect.unreachable())
-      expect(JSON.stringify(findings)).toMatch(/safe here: files.*refuse ifMatch/)
+      expect(JSON.stringify(findings)).toMatch(/safe for files.*refuse ifMatch/)
     })
   })
 } else describeUntested('MinIO', unavailable, 'blobs')

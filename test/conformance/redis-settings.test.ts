@@ -40,7 +40,7 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
     expect(await visit({ client, prefix })).toEqual([3, ''])
     expect(await visit({ url: `${server.url}?prefix=${prefix}` })).toEqual([4, ''])
     expect(await visit({ url: server.url })).toEqual([1, ''])
-    expect(await visit({ client })).toEqual([5, expect.stringContaining('default store exists too')])
+    expect(await visit({ client })).toEqual([5, expect.stringContaining('has two Althing stores')])
   })
 
   test.each([undefined, 'shop'])('data stored without keyPrefix is found, with prefix %s', async (prefix) => {
@@ -73,7 +73,7 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
       let admitted = 0
       for (let i = 0; i < 150; i++) if ((await limit.take('ada')).waitMs === 0) admitted += 1
       expect(admitted).toBe(expected)
-      await expect.poll(() => limit.take('ada').then(warnings)).toMatch(/shared limit.*maxmemory/)
+      await expect.poll(() => limit.take('ada').then(warnings)).toMatch(/shared rate limit.*maxmemory/)
       await server.command('config', 'set', 'maxmemory', '0')
       await expect.poll(async () => (await limit.take('ada')).waitMs === 0, { interval: 5 }).toBe(!failOpen)
     },

@@ -45,12 +45,14 @@ describe.skipIf((etcdUnavailable() ?? natsUnavailable()) !== undefined)('etcd an
       discard: 'new',
     })
     await connection.close()
-    expect(await doctor(`${url}/ram?sync=always`)).toMatch(/file storage.*start with a warning[^"]* lock/)
+    expect(await doctor(`${url}/ram?sync=always`)).toMatch(
+      /file storage.*can lose their acknowledged writes[^"]* lock/,
+    )
     expect(await doctor(url)).toMatch(/sync_interval.*lock needs 'fencing'/)
     const report = await doctor(`${url}?sync=always`)
-    expect(report).toMatch(/safe here[^"]* lock[^"]* topic/)
-    expect(report).not.toMatch(/safe here[^"]* (files|shards)/)
-    expect(report).toContain('only with `blobs` beside this store: files')
+    expect(report).toMatch(/safe on this engine[^"]* lock[^"]* topic/)
+    expect(report).not.toMatch(/safe on this engine[^"]* (files|shards)/)
+    expect(report).toContain('only with separate blob storage (the `blobs` option): files')
   })
 
   test('the doctor notices members of etcd that the URL leaves out', { tags: 'long' }, async () => {

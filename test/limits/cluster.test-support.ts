@@ -47,7 +47,7 @@ const nodes = table(simulated, [
   limit(
     'clients of a node',
     { max: 10_000, isCostly: true },
-    overloaded('too many clients'),
+    overloaded('limit of client connections'),
     async ({ world, raw, node }, n) => {
       await raw.close()
       await pass(world, 100)
@@ -116,7 +116,7 @@ const nodes = table(simulated, [
   limit(
     'groups',
     { max: 1_000, isCostly: true },
-    refused('conflict', 'may be 1000'),
+    refused('conflict', 'the limit is 1000'),
     async ({ topics }, n) => {
       for (let left = n; left > 0; left -= 100)
         await topics.topic(`t${left}`, { partitions: Math.min(100, left) }).publish(1)

@@ -50,7 +50,7 @@ const locks = table(simulated, [
       await waiting(world, n, () => semaphores.acquire('a', { limit: 1 }))
     },
   ),
-  limit('leases of a client', { max: 4_096, isCostly: true }, overloaded('leasesMax'), ({ locks }, n) =>
+  limit('leases of a client', { max: 4_096, isCostly: true }, overloaded('maxLeases'), ({ locks }, n) =>
     inTurn(n, (i) => locks.acquire(`${i}`), 500),
   ),
   limit('permits of a semaphore', { max: 1_000_000 }, invalid('permits'), ({ semaphores }, n) =>
@@ -198,7 +198,7 @@ const tree = table(simulated, [
   limit(
     'tries of a sequential creation',
     { max: 200, isCostly: true },
-    refused('conflict', '200 times'),
+    refused('conflict', '200 attempts'),
     (app, n) => {
       const create = ({ tree }: Althing) => tree.create('/a', bytes(0), { sequential: true })
       return create(contended(app.world, n - 1, () => create(app)))

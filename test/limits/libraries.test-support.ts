@@ -125,13 +125,18 @@ const timed = table(simulated, [
     for (const i of upTo(n)) socket.send(i)
   }),
   // The time of expiry counts too.
-  limit('bytes of a web session', { max: 64 * KiB, step: 100 }, tooLarge('may have 65536'), (althing, n) => {
-    const sessions = createSessionStore({ althing })
-    const session = { cookie: {}, a: text(n - 100) }
-    return new Promise<void>((resolve, reject) =>
-      sessions.set('a', session, (error) => (error ? reject(error) : resolve())),
-    )
-  }),
+  limit(
+    'bytes of a web session',
+    { max: 64 * KiB, step: 100 },
+    tooLarge('the limit is 65536'),
+    (althing, n) => {
+      const sessions = createSessionStore({ althing })
+      const session = { cookie: {}, a: text(n - 100) }
+      return new Promise<void>((resolve, reject) =>
+        sessions.set('a', session, (error) => (error ? reject(error) : resolve())),
+      )
+    },
+  ),
 ])
 
 export const libraries = [plain, timed]

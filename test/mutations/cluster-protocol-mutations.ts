@@ -16,7 +16,7 @@ export const clusterProtocolMutations: readonly Mutation[] = [
   {
     name: 'cluster-on-zab-damage-cut-as-torn',
     file: 'cluster/wal/segment-scan.ts',
-    find: "return corrupt('the record fails its checksum, and is not the last')",
+    find: "return corrupt('the record has a checksum mismatch, and is not the last')",
     replace: "return { kind: 'torn' }",
     source: 'NATS issue 7549; Alagappan et al., FAST 2018',
     expected: ['damage-is-found'],

@@ -119,7 +119,7 @@ describe('a backup', () => {
     for (const { revision } of statuses)
       expect(revision).toBeGreaterThanOrEqual(taken.groups[0].revision + 1_000_000)
     expect((await run(fresh.url, 'put', 'after', 'restore')).code).toBe(0)
-    expect((await run(fresh.url, 'check', 'replicas')).out.match(/: the same/g)).toHaveLength(3)
+    expect((await run(fresh.url, 'check', 'replicas')).out.match(/: matches/g)).toHaveLength(3)
 
     expect(await nextOrder(fresh.url)).toMatchObject({ offset: 1, data: 'unread' })
     expect(film.equals(await withFiles(fresh.url, (files) => files.read('/film')))).toBe(true)

@@ -179,7 +179,7 @@ test('status and doctor know all members', async () => {
 })
 
 test('quota shows how full the store is, and sets the quota for all members', async () => {
-  expect((await run('quota')).out).toMatch(/ of 8 GiB \(0 %\), of it .* history$/)
+  expect((await run('quota')).out).toMatch(/ of 8 GiB \(0 %\), including .* of history$/)
   expect(await run('quota', '64MiB')).toMatchObject({ code: 0, out: 'the quota is 64 MiB now' })
   await eventually('every member knows it', async () => {
     const spaces = await Promise.all(

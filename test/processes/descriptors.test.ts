@@ -19,7 +19,7 @@ async function logOf(scenario: string, url: string, options = {}): Promise<unkno
 
 test.concurrent.each([
   ['blocks', 'the first line'],
-  ['keys on disk', 'waiting for a free file descriptor'],
+  ['keys on disk', expect.stringMatching(/^waiting for a free file descriptor/)],
 ])('%s work after a shortage of file descriptors', async (scenario, msg) => {
   expect(await logOf(scenario, 'file:store')).toContainEqual(expect.objectContaining({ level: 40, msg }))
 })

@@ -60,7 +60,7 @@ describe('groups beside the store of a cluster that serves', () => {
     }
     for (const [i, name] of names.entries()) expect((await storeOf(name).store.get('who'))?.value).toBe(i)
     const again = await operator(cluster, 'group', 'create', 'shard-0').catch(String)
-    expect(again).toContain('there is a group shard-0 already')
+    expect(again).toContain('group shard-0 already exists')
   })
 
   test('have their leaders spread over the nodes', async () => {

@@ -115,8 +115,8 @@ describe("a node's port", () => {
   })
 
   test.each<[string, Uint8Array, RegExp]>([
-    ['whose message is no message', pack(['vote for me']), /malformed frame of raft messages/],
-    ['that sends nonsense', random.bytes(500), /malformed frame of raft messages/],
+    ['whose message is no message', pack(['vote for me']), /malformed batch of Raft messages/],
+    ['that sends nonsense', random.bytes(500), /malformed batch of Raft messages/],
     [
       'that speaks for another',
       encodeFrame({ from: 3, to: 1, messages: [] }),

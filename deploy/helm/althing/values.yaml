@@ -25,7 +25,8 @@ http:
   # No TLS. Until access control is on, every pod may then do everything.
   insecure: false
 
-doors:
+# The etcd and ZooKeeper APIs. The older name `doors` works too.
+endpoints:
   etcd: false
   zookeeper: false
   # A Secret with tls.crt and tls.key. Not needed with security.certificates.

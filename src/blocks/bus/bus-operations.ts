@@ -41,7 +41,7 @@ const binding = {
     .string()
     .optional()
     .describe(
-      'a subject or pattern; for kind headers JSON such as {"all":{"format":"pdf"}}; none for fanout',
+      'which messages the queue receives: a subject or pattern, or JSON such as {"all":{"format":"pdf"}} for a headers exchange; omit it for fanout',
     ),
 }
 const messageBytesMax = 1_024 * 1_024
@@ -56,7 +56,7 @@ export const operations = {
     run: (bus, _, call) => bus.exchanges(call),
     show: (found) =>
       found.length === 0
-        ? 'nothing is bound to an exchange\n'
+        ? 'no queue is bound to an exchange\n'
         : formatTable([
             ['EXCHANGE', 'KIND', 'QUEUE', 'RULE'],
             ...found.flatMap(({ name, kind, bindings }) =>
@@ -71,7 +71,7 @@ export const operations = {
     run: (bus, _, call) => bus.repliers(call),
     show: (found) =>
       found.length === 0
-        ? 'nobody answers requests\n'
+        ? 'no reply handlers are registered\n'
         : formatTable([['PATTERN', 'PROGRAM'], ...found.map(({ pattern, program }) => [pattern, program])]),
   }),
   publish: change({

@@ -2,6 +2,7 @@ import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { type Place, placeOf } from '../../core/admission/places.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -51,6 +52,8 @@ export interface SubscribeOptions {
   /** The maximum number of messages handled at once. Default 1. */
   readonly concurrency?: number
   /** The maximum number of messages buffered for the handler. Further messages are dropped. Default 1,000. */
+  readonly maxMessages?: number
+  /** Older name of `maxMessages`. */
   readonly messagesMax?: number
   /** Cancels the wait while subscribing. It does not end an established subscription. */
   readonly signal?: AbortSignal
@@ -270,11 +273,12 @@ export class BusService extends Service {
 
   #inbox(
     pattern: string,
-    options: SubscribeOptions,
+    given: SubscribeOptions,
     handle: (message: BusMessage) => unknown,
     place?: Place,
   ): Inbox {
     this.assertOpen()
+    const options = resolveAliases(given, { maxMessages: 'messagesMax' })
     warnOfUnknownOptions(options, ['concurrency', 'messagesMax', 'signal'])
     const { concurrency, messagesMax } = withDefaults({ concurrency: 1, messagesMax: 1_000 }, options)
     return new Inbox({

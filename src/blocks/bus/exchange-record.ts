@@ -24,7 +24,7 @@ export function exchangeIn(
   if (kv === undefined) return undefined
   const record = objectFromBytes<ExchangeRecord>(kv.value)
   if (!exchangeKinds.includes(record?.kind as ExchangeKind) || !Array.isArray(record?.bindings))
-    throw new AlthingError('corrupt', `the bindings of exchange ${name} cannot be read`)
+    throw new AlthingError('corrupt', `the bindings of exchange ${name} are stored in a malformed record`)
   if (kind !== undefined && record.kind !== kind)
     throw refusal('conflict', `exchange ${name} is of kind ${record.kind}, not ${kind}`, {
       kind: record.kind,

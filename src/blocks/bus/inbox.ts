@@ -154,7 +154,11 @@ export class Inbox {
     } catch (error) {
       this.failed++
       const { subject, id } = message.header
-      logUserError(world, 'warn', 'a subscriber failed', error, { pattern, subject, id })
+      logUserError(world, 'warn', "a bus subscriber's handler threw; the message is not redelivered", error, {
+        pattern,
+        subject,
+        id,
+      })
     }
     this.#slots[slot] = undefined
     this.#freeSlots.push(slot)
@@ -181,10 +185,14 @@ export class Inbox {
     const nowMs = world.clock.monotonicMs()
     if (nowMs - this.#loggedMs < logEveryMs) return
     this.#loggedMs = nowMs
-    world.logger.log('warn', 'a subscriber is too slow: messages are dropped', {
-      pattern,
-      dropped: this.dropped,
-    })
+    world.logger.log(
+      'warn',
+      'a bus subscriber is too slow, so messages are dropped; raise its concurrency or maxMessages',
+      {
+        pattern,
+        dropped: this.dropped,
+      },
+    )
   }
 }
 

@@ -69,7 +69,10 @@ export class Requests {
     const work = async (): Promise<BusMessage> => {
       for (;;) {
         const found = await repliers.find(subject, gone, { signal: limit.signal })
-        if (found.length === 0) throw refusal('unavailable', `nobody replies to ${subject}`, { subject })
+        if (found.length === 0)
+          throw refusal('unavailable', `no reply handler is subscribed to the subject ${subject}`, {
+            subject,
+          })
         const to = found[this.#turn++ % found.length] as string
         outcome = 'unknown'
         const leftMs = Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs())
@@ -122,7 +125,13 @@ export class Requests {
       await this.#answer(question, data)
     } catch (error) {
       const { subject, id } = question.header
-      logUserError(this.#parts.world, 'warn', 'a replier failed', error, { subject, id })
+      logUserError(
+        this.#parts.world,
+        'warn',
+        'a bus reply handler threw; the error is sent to the requester',
+        error,
+        { subject, id },
+      )
       await this.#answer(question, '', { error: sentError(error).toJSON() })
     }
   }
@@ -149,7 +158,7 @@ export class Requests {
     } catch (cause) {
       // Too large, say: the asker is told of it.
       if (failure === undefined && asAlthingError(cause).outcome === 'none') throw cause
-      world.logger.log('warn', 'could not send the reply to a bus request', {
+      world.logger.log('warn', 'could not send the reply to a bus request; the request will time out', {
         subject,
         error: errorText(cause),
       })

@@ -110,7 +110,7 @@ export class StoredBroadcast implements Broadcast {
         const error = asAlthingError(cause)
         listening.reject(error)
         if (error.code === 'closed') return
-        await loopFailed(this.#world, signal, 'could not read messages from the bus', error)
+        await loopFailed(this.#world, signal, 'could not read messages from the bus; retrying', error)
       }
       await pause(this.#world, backoff.nextMs(), signal)
     }
@@ -122,9 +122,13 @@ export class StoredBroadcast implements Broadcast {
         if (event.type === 'put') for (const message of messagesIn(event.kv.value)) hear(message)
     } else if (batch.kind === 'resync') {
       // What is there may have been heard before.
-      this.#world.logger.log('warn', 'missed messages on the bus because they arrived too fast', {
-        reason: batch.reason,
-      })
+      this.#world.logger.log(
+        'warn',
+        'missed messages on the bus because they arrived too fast; they are not redelivered',
+        {
+          reason: batch.reason,
+        },
+      )
     }
   }
 }

@@ -68,7 +68,7 @@ export function wordsOf(field: string, subject: string, mayBePattern: boolean): 
     return /^[^\s.*>\p{Cc}]+$/u.test(word)
   })
   if (isRight && words.length > 0 && words.length <= depthMax) return words
-  const form = `1 to ${depthMax} words with dots between, such as orders.eu.placed`
+  const form = `1 to ${depthMax} dot-separated words, such as orders.eu.placed`
   throw invalidArgument(
     field,
     subject,

@@ -12,9 +12,9 @@ const cacheSummary = z
   .object({
     name: z.string(),
     processes: whole.describe('processes that have the cache open'),
-    entries: whole.describe('entries in the shared level'),
+    entries: whole.describe('number of entries in the shared cache, which all processes read'),
     hits: whole.describe('reads served from process memory'),
-    sharedHits: whole.describe('reads served by the shared level or by a load in another process'),
+    sharedHits: whole.describe('reads served by the shared cache or by a load in another process'),
     misses: whole,
     loads: whole,
     loadsAlone: whole.describe('loads that bypassed stampede protection after a timeout'),
@@ -81,7 +81,7 @@ export const operations = {
 }
 
 function formatCaches(caches: readonly CacheSummary[]): string {
-  if (caches.length === 0) return 'there is no cache\n'
+  if (caches.length === 0) return 'there are no caches\n'
   return formatTable([
     ['CACHE', 'PROCESSES', 'ENTRIES', 'HITS', 'SHARED HITS', 'LOADS', 'FAILED', 'STALENESS', 'HOTTEST KEY'],
     ...caches.map((cache) => {

@@ -93,7 +93,8 @@ export class CacheService extends Service {
     shared: SharedLevel<Value>,
   ): WriteBehind<Value> | undefined {
     if (behind !== true) return undefined
-    if (save === undefined) throw invalidArgument('save', save, 'a function, where `behind` is set')
+    if (save === undefined)
+      throw invalidArgument('save', save, 'a function when the write-behind option (`behind`) is set')
     if (this.#queues === undefined) {
       this.#queues = new QueueService({ ...this.#options, keeper: this.keeper })
       this.held.set(this.#queues, () => this.#queues?.close())

@@ -91,7 +91,7 @@ export class ChangeFeed {
         await this.#followOnce(() => backoff.reset())
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'closed')) return
-        await loopFailed(world, signal, 'could not watch for cache invalidations', error)
+        await loopFailed(world, signal, 'could not watch for cache invalidations; retrying', error)
       }
       await pause(world, backoff.nextMs(), signal)
     }

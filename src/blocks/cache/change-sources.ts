@@ -97,7 +97,7 @@ export class PlainChanges implements ChangeSource {
     this.#storeVersion = Infinity
     this.#world.logger.log(
       'error',
-      "a client without plain keys uses this store's caches, and shares no invalidations with this one: upgrade it, or open the store with '?plainKeys=false'",
+      "another client stores this Redis store's caches in the older format, so the two miss each other's invalidations: upgrade it, or open the store with '?plainKeys=false'",
     )
   }
 }

@@ -273,7 +273,13 @@ export class Flight<Value> {
       if (claim !== undefined) await shared.giveUp(claim)
       const isUnseen = spared !== undefined || (this.#waiting === 0 && !isRefresh)
       if (isUnseen && !isAbortOf(signal, error))
-        logUserError(world, 'warn', 'the loader of a cache failed', error, { cache: name, key })
+        logUserError(
+          world,
+          'warn',
+          "a cache's load function threw; any waiting callers get the stale value",
+          error,
+          { cache: name, key },
+        )
       if (spared !== undefined) return spared
       throw error
     }
@@ -339,7 +345,11 @@ export class Flight<Value> {
           this.#putLocally(local.entryOf({ ...found, revision }, asOfMs, epoch))
       } catch (error) {
         if (isAlthingError(error, 'invalid-argument')) throw error
-        world.logger.log('warn', 'could not store a loaded value in the cache', { key, error: String(error) })
+        world.logger.log(
+          'warn',
+          'could not store a loaded value in the cache; the caller still gets the value',
+          { key, error: String(error) },
+        )
       }
     }
   }

@@ -41,7 +41,13 @@ export class Flights<Value> {
     const { name, world } = this.#parts
     this.#start({ key, load, keep: keptAs({}, options), isRefresh: true }).result.catch((error: unknown) => {
       if (isAlthingError(error, 'closed')) return
-      logUserError(world, 'warn', 'could not refresh a cached value', error, { cache: name, key })
+      logUserError(
+        world,
+        'warn',
+        'could not refresh a cached value; the old value is served until it expires',
+        error,
+        { cache: name, key },
+      )
     })
   }
 

@@ -40,7 +40,7 @@ export class LocalEntries<Value> {
     this.#feed = feed
     this.#settings = settings
     if (memory === false) return
-    warnOfUnknownOptions(memory, ['policy', 'entriesMax', 'weightMax', 'weigh'])
+    warnOfUnknownOptions(memory, ['policy', 'maxEntries', 'maxWeight', 'entriesMax', 'weightMax', 'weigh'])
     const { weigh, ...bounds } = memory
     this.#memory = createMemoryCache<LocalEntry<Value>>({
       ...bounds,

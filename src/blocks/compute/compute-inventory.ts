@@ -2,7 +2,7 @@ import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 
 export const computeInventory: BlockData = {
-  toFree: 'start a worker, or run althing compute cancel ID; results go after keepFor',
+  toFree: 'start a worker, or run althing compute cancel ID; results are deleted after keepFor',
   keys: [
     { prefix: '/althing/compute/', lifetime: 'durable' },
     { prefix: '/althing/compute/live/', lifetime: 'durable', decode: recordIn },

@@ -20,13 +20,20 @@ const share = (what: string) => z.number().optional().describe(what)
 const input = z.string().optional().describe('input of the task, as JSON')
 
 const taskFields = {
-  task: text(256).describe("a function of the workers' module, or a program with --args"),
-  args: z.string().optional().describe('makes the task a program, with this JSON list of arguments'),
+  task: text(256).describe(
+    "name of a function that the workers' task module exports, or of a program if you pass --args",
+  ),
+  args: z
+    .string()
+    .optional()
+    .describe('run the task as an external program, with this JSON array of arguments'),
   cpu: z.number().optional().describe('CPU cores that the task needs (default 1)'),
   memory: size('memory that the task needs (default 256MiB)'),
   disk: size('disk space that the task needs'),
   priority: whole.optional().describe('priority of the task; higher priorities start first'),
-  tenant: text(256).optional().describe('tenant whose share of the pool the task uses'),
+  tenant: text(256)
+    .optional()
+    .describe('tenant to charge the task to, when workers are shared between tenants'),
   labels: z.string().optional().describe('JSON object of labels that its worker must have'),
 }
 
@@ -66,7 +73,7 @@ export const operations = {
   }),
   submit: change({
     http: 'POST /compute/tasks',
-    summary: 'add a task',
+    summary: 'submit a task to the worker pool',
     input: { ...taskFields, input, id: id.optional(), timeout: size('timeout for each attempt, such as 5m') },
     bytesMax: 1024 * 1024,
     isAudited: false,
@@ -115,7 +122,7 @@ export const operations = {
   }),
   deploy: change({
     http: 'PUT /compute/services/{name}',
-    summary: 'keep instances of a task running',
+    summary: 'deploy a task as a service, and keep its instances running',
     input: {
       name: service,
       ...taskFields,
@@ -156,7 +163,10 @@ export const operations = {
         .enum(['on', 'off'])
         .optional()
         .describe('preempt running tasks for more urgent ones: on or off'),
-      patience: size('how long small tasks may overtake a large one'),
+      reserveAfter: size(
+        'reserve a worker for a large task once smaller ones have overtaken it for this long',
+      ),
+      patience: size('older name of --reserve-after'),
       localityWait: size('how long a task waits for the worker that it prefers'),
     },
     answer: schedulerSettings,
@@ -165,12 +175,13 @@ export const operations = {
   }),
   tenant: change({
     http: 'PUT /compute/tenants/{name}',
-    summary: "replace a tenant's weight and shares",
+    summary: "set a tenant's scheduling weight, and its guaranteed and maximum share of the worker pool",
     input: {
       name: text(256).describe('name of the tenant'),
       weight: share('relative weight of the tenant under the fair policy (default 1)'),
       guaranteed: share('guaranteed share of the pool under the capacity policy, from 0 to 1'),
-      most: share('maximum share of the pool, from 0 to 1'),
+      max: share('maximum share of the worker pool that the tenant may use, from 0 to 1'),
+      most: share('older name of --max'),
     },
     answer: schedulerSettings,
     run: (compute, { name, ...rules }, call) => compute.configure({ tenants: { [name]: rules } }, call),

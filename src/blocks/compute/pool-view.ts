@@ -137,7 +137,7 @@ export class PoolView {
     const status = this.#statusOf(task)
     const { reason, workers } = status
     if (reason === undefined)
-      return { ...status, summary: `It runs on ${workers.join(' and ')}.`, obstacles: [] }
+      return { ...status, summary: `The task is running on ${workers.join(' and ')}.`, obstacles: [] }
     const obstacles =
       workers.length > 0 ? [] : this.#plan.rooms.flatMap((room) => obstacleAt(room, task) ?? [])
     return { ...status, summary: sentenceOf(reason, task, workers, obstacles), obstacles }
@@ -202,9 +202,9 @@ function endReport(id: string, kv: KeyValue | undefined): TaskReport {
   if (kv === undefined) throw unknownTask(id)
   const { status: state, name, atMs, worker, failure } = recordIn<EndRecord>(kv)
   const summary = {
-    completed: 'It has completed.',
-    cancelled: 'It was cancelled.',
-    failed: `It failed: ${failure?.message}`,
+    completed: 'The task has completed.',
+    cancelled: 'The task was cancelled.',
+    failed: `The task failed: ${failure?.message}`,
   }[state]
   return {
     id: nameOfSegment(id),

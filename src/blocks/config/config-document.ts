@@ -57,7 +57,8 @@ export function changedContent(
         `there is no value ${key} to unset${instance === undefined ? '' : ` at instance ${instance}`}`,
         { field: key },
       )
-    if (Object.hasOwn(set, key)) throw invalidArgument(key, 'set and unset', 'one of the two')
+    if (Object.hasOwn(set, key))
+      throw invalidArgument(key, 'set and unset', 'either set or unset in one change, not both')
   }
   const gone = new Set(unset)
   const layer = Object.fromEntries(Object.entries({ ...old, ...set }).filter(([key]) => !gone.has(key)))

@@ -147,7 +147,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
 
   async close(): Promise<void> {
     if (this.#closing.signal.aborted) return
-    const closed = refusal('closed', 'the reader of the configuration was closed')
+    const closed = refusal('closed', 'this configuration was closed; open it again to read it')
     this.#closing.abort(closed)
     this.#silence.stop()
     this.#states.end()
@@ -190,10 +190,14 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       },
     })
     following.catch((error: unknown) => {
-      world.logger.log('error', 'stopped watching a configuration after an error', {
-        service: this.service,
-        error: String(error),
-      })
+      world.logger.log(
+        'error',
+        'stopped watching a configuration after an error; changes may no longer reach this process',
+        {
+          service: this.service,
+          error: String(error),
+        },
+      )
       this.#ready.reject(error)
       this.#mark(true)
       if (isAlthingError(error, 'closed')) this.#states.end()
@@ -207,7 +211,9 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       await pause(world, pullEveryMs, signal)
       if (signal.aborted) return
       await this.pull().catch((error: unknown) => {
-        reportFailure(world, 'could not poll a configuration', error, { service: this.service })
+        reportFailure(world, 'could not poll a configuration; trying again at the next interval', error, {
+          service: this.service,
+        })
       })
     }
   }
@@ -358,10 +364,14 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     localCopy.write({ service, records: this.#run.records, confirmedAtMs: world.clock.wallMs() }, (error) => {
       const message = `the local copy cannot be written: ${asAlthingError(error).message}`
       this.#copyProblem = { kind: 'local-copy', message }
-      world.logger.log('error', 'the local copy of a configuration cannot be written', {
-        service,
-        error: String(error),
-      })
+      world.logger.log(
+        'error',
+        'could not write the local copy of a configuration, which is needed to start while the store is down; check the disk',
+        {
+          service,
+          error: String(error),
+        },
+      )
       this.#tell()
     })
   }

@@ -22,7 +22,9 @@ export const about = 'manage the settings of services: versions, releases, secre
 const stale = z
   .literal(true)
   .optional()
-  .describe('there is no quorum: this is the last state that one replica knew')
+  .describe(
+    'true if the cluster has no quorum, so the response comes from one replica and may be out of date',
+  )
 const anyJson = z.any()
 const labels = z.record(z.string(), z.string())
 
@@ -165,7 +167,7 @@ const signature = {
 
 const releaseRule = {
   share: z.number().optional().describe('percentage of the instances that get the staged version'),
-  match: labels.optional().describe('instances that have all these labels'),
+  match: labels.optional().describe('release the version to the instances that have all these labels'),
 }
 
 const release = z
@@ -281,7 +283,7 @@ export const operations = {
     input: {
       scope,
       limit: wholeFrom(0).optional().describe('maximum number of versions, from 1 to 1000 (default 20)'),
-      before: wholeFrom(0).optional().describe('only versions below this'),
+      before: wholeFrom(0).optional().describe('list only versions older than this version number'),
     },
     answer: z.array(historyItem),
     show: formatHistory,
@@ -309,7 +311,7 @@ export const operations = {
     id: 'changeConfig',
     summary: 'set and remove values atomically, in one new version',
     description:
-      'A value that does not fit the schema is refused: `details.field` names it, `details.issues` lists all that is wrong. Secrets need the master keys in the environment of the node.',
+      'A value that does not fit the schema is refused: `details.field` names it, `details.issues` lists every violation. Secrets need the master keys in the environment of the node.',
     input: {
       scope,
       set: z.record(z.string(), z.unknown()).optional(),
@@ -360,7 +362,7 @@ export const operations = {
     run: async (config, { scope, share, match, ...rest }, call) =>
       config.service.release(scope, { share, match }, config.signed(rest, call)),
   }),
-  promote: endOfRelease('promote', 'release the staged version to all instances'),
+  promote: endOfRelease('promote', 'finish a staged rollout: release the staged version to all instances'),
   abort: endOfRelease(
     'abort',
     'withdraw the staged version, and republish the stable values as a new version',

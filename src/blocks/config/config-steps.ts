@@ -90,7 +90,8 @@ function stepOf(step: ReleaseStep['step'], rule: ReleaseRule, signature: Signatu
 }
 
 function stagedOf({ staged }: ConfigRecord): NonNullable<ConfigRecord['staged']> {
-  if (staged === undefined) throw refusal('not-found', 'no version is being released in stages')
+  if (staged === undefined)
+    throw refusal('not-found', 'this configuration has no staged version to release, promote or abort')
   return staged
 }
 

@@ -87,5 +87,5 @@ function sealedMessage(merged: MergedValues, sealed: readonly string[]): string 
     const stored = merged.get(key)?.stored
     return stored !== undefined && 'secret' in stored ? `${key} (key ${stored.secret.key})` : key
   })
-  return `no key of this process opens ${named.join(', ')}`
+  return `this process has no key to decrypt ${named.join(', ')}`
 }

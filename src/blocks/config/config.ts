@@ -1,4 +1,5 @@
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
@@ -91,6 +92,8 @@ export interface ConfigServiceOptions extends ServiceOptions {
    */
   readonly secrets?: SecretKeys
   /** How many versions of each scope to retain when this process writes, from 2 to 1,000. Default: 100. */
+  readonly maxHistory?: number
+  /** Older name of `maxHistory`. */
   readonly historyMax?: number
 }
 
@@ -132,11 +135,12 @@ export class ConfigService extends Service {
     super('config', configRequirements, options)
     preloadValidator()
     const { store, world } = this
+    const { historyMax } = resolveAliases(options, { maxHistory: 'historyMax' })
     this.#parts = {
       store,
       world,
       box: new SecretBox(options.secrets, world.random),
-      historyMax: wholeNumber('historyMax', options.historyMax ?? configDefaults.historyMax, 2, 1_000),
+      historyMax: wholeNumber('historyMax', historyMax ?? configDefaults.historyMax, 2, 1_000),
     }
   }
 
@@ -207,7 +211,7 @@ export class ConfigService extends Service {
     )
     const unset = change.unset ?? []
     if (set.length === 0 && unset.length === 0)
-      throw invalidArgument('change', change, 'something to set or to unset')
+      throw invalidArgument('change', change, 'an object with at least one value to set or unset')
     const { instance } = change
     if (instance !== undefined && scope === globalScope)
       throw invalidArgument('instance', instance, 'left out for the global layer')
@@ -436,7 +440,11 @@ export class ConfigService extends Service {
   async rotateKeys(options: CallOptions & { readonly scope?: string } = {}): Promise<Rotation> {
     const { scope, ...call } = options
     if (!this.#parts.box.hasKeys)
-      throw invalidArgument('keys', 'none', 'at least one: this process has no keys for secrets')
+      throw invalidArgument(
+        'keys',
+        'none',
+        'at least one master key for secrets: set ALTHING_CONFIG_KEYS_FILE',
+      )
     const scopes =
       scope === undefined ? (await this.#scopes(call)).map((each) => each.scope) : [checkedScope(scope)]
     let total: Rotation = { resealed: 0, unchanged: 0 }

@@ -35,7 +35,7 @@ describe('staged release', () => {
     const rule = checkedRule({ share: 10, match: { zone: 'north', tier: '1' } })
     expect(widenedRule(rule, { share: 20 })).toEqual({ share: 20, match: { zone: 'north', tier: '1' } })
     expect(widenedRule(rule, { match: { zone: 'north' } })).toEqual({ share: 10, match: { zone: 'north' } })
-    expect(() => widenedRule(rule, { share: 5 })).toThrow(/only grows/)
+    expect(() => widenedRule(rule, { share: 5 })).toThrow(/rollout cannot shrink/)
     expect(() => widenedRule(rule, { match: { zone: 'south' } })).toThrow(/current labels or a subset/)
     expect(() => checkedRule({ share: 0 })).toThrow(/release is/)
     expect(() => checkedRule({ share: 101 })).toThrow(/release.share is 101/)

@@ -77,7 +77,7 @@ export function widenedRule(
     throw invalidArgument(
       'release.share',
       share,
-      `${before.share} or more: a share only grows; abort the release to take it back`,
+      `${before.share} or more: a staged rollout cannot shrink; abort it to start again`,
     )
   const isKept = before.match === undefined || isWider(next.match ?? {}, before.match)
   if (!isKept)

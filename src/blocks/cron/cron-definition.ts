@@ -1,4 +1,5 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -25,7 +26,13 @@ const everyMsMin = 1_000
 const everyMsMax = 365 * 86_400_000
 
 /** Throws `invalid-argument`, naming the option. */
-export function cronDefinition(options: ScheduleOptions): CronDefinition {
+export function cronDefinition(given: ScheduleOptions): CronDefinition {
+  const options = resolveAliases(given, {
+    maxMissed: 'missedMax',
+    maxRuns: 'runsMax',
+    maxAttempts: 'attemptsMax',
+    maxHistory: 'historyMax',
+  })
   warnOfUnknownOptions(options, [
     'name',
     'schedule',

@@ -104,10 +104,14 @@ export class CronOffice {
       const reply = await writeChange(this.#store, name, change, kv.modRevision)
       if (reply.succeeded) return
     }
-    throw new AlthingError('conflict', `schedule "${name}" was changed by others ${attemptsMax} times`, {
-      outcome: 'none',
-      retryable: true,
-    })
+    throw new AlthingError(
+      'conflict',
+      `could not update schedule "${name}": all ${attemptsMax} attempts conflicted with other writers; try again`,
+      {
+        outcome: 'none',
+        retryable: true,
+      },
+    )
   }
 }
 

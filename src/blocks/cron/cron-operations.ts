@@ -6,13 +6,13 @@ import { CronOffice } from './cron-office.ts'
 import type { CronActive, CronOverview, CronPending, CronRecord } from './cron-types.ts'
 import { formatHistory, formatSchedules } from './format-cron.ts'
 
-export const about = 'manage schedules that run once for all instances'
+export const about = 'manage cron schedules; each occurrence runs on one instance of your application'
 export const tag = 'coordination'
 
 const kind = z.enum(['scheduled', 'missed', 'manual'])
 
 const pending = {
-  id: z.string().describe('the time of the occurrence, or `manual-…`'),
+  id: z.string().describe('id of the run: its scheduled time, or `manual-…` if it was started by hand'),
   kind,
   scheduledMs: z.number(),
   attempt: whole,
@@ -45,7 +45,7 @@ const cronSchedule = z
       ttlMs: z.number(),
       historyMax: whole,
     }),
-    nextMs: z.number().optional().describe('when it is due next; absent while it is paused'),
+    nextMs: z.number().optional().describe('when the next run is due; absent while the schedule is paused'),
     decidedUntilMs: z.number(),
     paused: z.object({ by: z.string(), reason: z.string().optional(), atMs: z.number() }).optional(),
     running: z.array(cronActive),
@@ -59,7 +59,7 @@ const cronRecord = z
     kind,
     scheduledMs: z.number(),
     outcome: z.enum(['succeeded', 'failed', 'timed-out', 'interrupted', 'missed', 'skipped']),
-    count: whole.describe('the number of occurrences in this record'),
+    count: whole.describe('number of scheduled occurrences that this history entry covers'),
     attempt: whole.optional(),
     by: z.string().optional(),
     startedMs: z.number().optional(),
@@ -85,7 +85,7 @@ export const operations = {
   history: read({
     id: 'scheduleHistory',
     summary: 'show the last runs of a schedule and how they ended, newest first',
-    input: { name, limit: wholeFrom(1, 1_000).default(20).describe('show at most this many') },
+    input: { name, limit: wholeFrom(1, 1_000).default(20).describe('maximum number of runs to show') },
     answer: z.array(cronRecord),
     run: (cron, { name, limit }, call) => cron.history(name, { ...call, limit }),
     show: formatHistory,
@@ -126,7 +126,7 @@ export const operations = {
       id: z.string().describe('the id of the run, as shown in the history'),
     }),
     run: async (cron, { name }) => ({ name, id: await cron.runNow(name) }),
-    show: ({ id }) => textLines([`${id} waits for an instance that takes it`]),
+    show: ({ id }) => textLines([`queued run ${id}; the next available instance will start it`]),
   }),
   remove: change({
     id: 'removeSchedule',

@@ -158,7 +158,7 @@ export class CronParticipant {
         backoff.reset()
       } catch (error) {
         if (this.#isFinal(error)) break
-        await loopFailed(world, this.#stopping.signal, 'could not run a schedule', error, { name })
+        await loopFailed(world, this.#stopping.signal, 'could not run a schedule; retrying', error, { name })
         waitMs = backoff.nextMs()
       }
       await this.#sleep(waitMs)

@@ -91,11 +91,17 @@ async function settle({ world, name, run }: PerformOptions, handle: CronRun): Pr
     return { outcome: 'succeeded', result: text }
   } catch (error) {
     if (!isAbortOf(handle.signal, error))
-      logUserError(world, 'warn', 'a run of a schedule has failed', error, {
-        name,
-        run: handle.id,
-        outcome: 'failed',
-      })
+      logUserError(
+        world,
+        'warn',
+        'a cron handler threw; the run is recorded as failed, and the schedule continues',
+        error,
+        {
+          name,
+          run: handle.id,
+          outcome: 'failed',
+        },
+      )
     return { outcome: 'failed', error: shortText(error) }
   }
 }
@@ -112,7 +118,7 @@ async function givenUp(
     else stop.addEventListener('abort', () => resolve(), { once: true, signal: ended })
   })
   if (!lost.aborted) await pause(world, stopGraceMs, anySignal([lost, ended]))
-  return { outcome: 'interrupted', error: `it went on after ${shortText(stop.reason)}` }
+  return { outcome: 'interrupted', error: `the handler kept running after ${shortText(stop.reason)}` }
 }
 
 /** A run that was out of time is told of as such, however it ended; one that was closed and ended well has ended well. */

@@ -102,7 +102,11 @@ export class CronRunner {
       const end = await perform({ world, name, active, hold, timeoutMs, closing, run })
       if (end.outcome === 'timed-out') {
         const { outcome, error = '' } = end
-        world.logger.log('warn', 'a run of a schedule has failed', { name, run: active.id, outcome, error })
+        world.logger.log(
+          'warn',
+          'a cron run exceeded its timeout; it is recorded as timed out, and the schedule continues',
+          { name, run: active.id, outcome, error },
+        )
       }
       await recordEnd({ store, world, name, active, hold, end })
     } catch (error) {

@@ -6,22 +6,22 @@ import type { KeyRight } from '../../core/block/right.ts'
  * running.
  * - `'skip'` only records their number in the history.
  * - `'run-once'` runs once for all of them, with their number in `run.missed`.
- * - `'run-all'` runs the latest `missedMax` of them, oldest first.
+ * - `'run-all'` runs the latest `maxMissed` of them, oldest first.
  */
 export type MissedPolicy = 'skip' | 'run-once' | 'run-all'
 
 /**
  * How to handle an occurrence while an earlier run is still running or queued on any instance.
  * - `'skip'` records it as skipped.
- * - `'queue'` runs it after the earlier ones. Beyond `runsMax` queued runs, it is skipped.
- * - `'allow'` runs it concurrently. Beyond `runsMax` concurrent runs, it is skipped.
+ * - `'queue'` runs it after the earlier ones. Beyond `maxRuns` queued runs, it is skipped.
+ * - `'allow'` runs it concurrently. Beyond `maxRuns` concurrent runs, it is skipped.
  */
 export type OverlapPolicy = 'skip' | 'queue' | 'allow'
 
 /**
  * How to handle a run whose instance crashes, loses its lease or closes. A run that throws is never retried.
  * - `'at-most-once'` records it as interrupted.
- * - `'at-least-once'` runs it again on any instance, up to `attemptsMax` attempts in total.
+ * - `'at-least-once'` runs it again on any instance, up to `maxAttempts` attempts in total.
  */
 export type CronDelivery = 'at-most-once' | 'at-least-once'
 
@@ -42,6 +42,8 @@ export interface ScheduleOptions {
   /** How to handle missed occurrences. Default `'run-once'`. */
   readonly missed?: MissedPolicy
   /** The maximum number of missed occurrences that `'run-all'` catches up on, from 1 to 500. Default 100. */
+  readonly maxMissed?: number
+  /** Older name of `maxMissed`. */
   readonly missedMax?: number
   /**
    * An occurrence counts as missed if it has not started this long after its scheduled time. Default `'1m'`.
@@ -50,10 +52,14 @@ export interface ScheduleOptions {
   /** How to handle an occurrence while an earlier run is unfinished. Default `'skip'`. */
   readonly overlap?: OverlapPolicy
   /** The maximum number of queued or concurrent runs (see `overlap`), from 1 to 100. Default 10. */
+  readonly maxRuns?: number
+  /** Older name of `maxRuns`. */
   readonly runsMax?: number
   /** Whether an interrupted run is repeated. Default `'at-most-once'`. */
   readonly delivery?: CronDelivery
   /** The maximum number of attempts with `'at-least-once'`, from 1 to 100. Default 3. */
+  readonly maxAttempts?: number
+  /** Older name of `maxAttempts`. */
   readonly attemptsMax?: number
   /**
    * The time limit for a run. When it expires, `run.signal` fires, and ten seconds later the run loses its
@@ -66,6 +72,8 @@ export interface ScheduleOptions {
    */
   readonly ttl?: Duration
   /** The number of history records to keep, from 1 to 1,000. Default 50. */
+  readonly maxHistory?: number
+  /** Older name of `maxHistory`. */
   readonly historyMax?: number
   /** Cancels the registration with `aborted` while it waits for the store. */
   readonly signal?: AbortSignal

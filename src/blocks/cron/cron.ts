@@ -194,7 +194,14 @@ export class CronService extends Service {
       try {
         await followRange({ store, world, range: cronRange, signal, onState })
       } catch (error) {
-        const delayMs = Math.max(minRecheckMs, reportFailure(world, 'could not watch schedules', error))
+        const delayMs = Math.max(
+          minRecheckMs,
+          reportFailure(
+            world,
+            'could not watch the cron schedules in the store; this process may miss runs until the error is fixed',
+            error,
+          ),
+        )
         if (!isPermanent(error)) {
           for (const participant of this.#participants) participant.fail(error)
           return

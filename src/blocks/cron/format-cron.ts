@@ -5,7 +5,7 @@ import { textLines } from '../../core/base/text-lines.ts'
 
 /** Each schedule with its next time, what runs and what waits. */
 export function formatSchedules(schedules: readonly CronOverview[], nowMs: number): string {
-  if (schedules.length === 0) return 'there is no schedule\n'
+  if (schedules.length === 0) return 'there are no schedules\n'
   return textLines(schedules.flatMap((schedule) => linesOf(schedule, nowMs)))
 }
 

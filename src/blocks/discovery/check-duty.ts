@@ -96,7 +96,7 @@ export class CheckDuty {
         await this.#serve(this.#leadership)
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'closed')) return
-        await loopFailed(world, signal, 'could not run health checks', error)
+        await loopFailed(world, signal, 'could not run health checks; retrying', error)
       }
       await pause(world, retryMs, signal)
     }
@@ -130,7 +130,8 @@ export class CheckDuty {
   /** An instance that is killed cannot say so itself. */
   #logChange(key: ByteString, kv: KeyValue | undefined): void {
     if (kv !== undefined && kv.version > 1) return
-    const message = kv === undefined ? 'an instance is gone' : 'an instance has registered'
+    const message =
+      kv === undefined ? 'a service instance has left the registry' : 'a service instance has registered'
     this.#options.world.logger.log('info', message, { instance: key.slice(servicesPrefix.length) })
   }
 

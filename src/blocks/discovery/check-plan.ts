@@ -1,4 +1,5 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { httpUrlArgument, parseHostPort } from '../../core/contracts/address.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -36,7 +37,8 @@ const intervalMsMin = 10
 
 /** Checked, and with its defaults. Throws `invalid-argument`. */
 export function checkTiming(schedule: CheckSchedule): CheckTiming {
-  const { interval, timeout, flap } = schedule
+  const { interval, timeout } = schedule
+  const flap = resolveAliases(schedule.flap, { maxChanges: 'changesMax' })
   const timing = {
     intervalMs: durationArgument('check.interval', interval ?? checkDefaults.intervalMs),
     timeoutMs: durationArgument('check.timeout', timeout ?? checkDefaults.timeoutMs),

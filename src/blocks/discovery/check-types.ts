@@ -11,18 +11,20 @@ export interface CheckSchedule {
   /** Successes in a row that make an unhealthy instance healthy. Default 2. */
   readonly healthyAfter?: number
   /**
-   * Flap damping. After more than `changesMax` health changes within `window`, an instance stays unhealthy
+   * Flap damping. After more than `maxChanges` health changes within `window`, an instance stays unhealthy
    * until a whole window passes without one.
    */
   readonly flap?: FlapOptions
 }
 
 /**
- * Flap damping. After more than `changesMax` health changes within `window`, an instance stays unhealthy
+ * Flap damping. After more than `maxChanges` health changes within `window`, an instance stays unhealthy
  * until a whole window passes without one.
  */
 export interface FlapOptions {
   /** The number of health changes allowed within `window`. Default: 4. */
+  readonly maxChanges?: number
+  /** Older name of `maxChanges`. */
   readonly changesMax?: number
   /** The period over which health changes are counted. Default: `'60s'`. */
   readonly window?: Duration

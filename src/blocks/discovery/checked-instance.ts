@@ -106,7 +106,7 @@ export class CheckedInstance {
           if (await this.#write()) return
         } catch (error) {
           if (isAlthingError(error, 'stale-token') || isAlthingError(error, 'lost')) return
-          await loopFailed(world, over, 'could not store the result of a health check', error, {
+          await loopFailed(world, over, 'could not store the result of a health check; retrying', error, {
             service: instance.service,
           })
           await pause(world, retryMs, over)

@@ -202,6 +202,8 @@ export class Discovery extends Service implements ServiceDirectory {
       'zone',
       'zoneShareMin',
       'version',
+      'maxPicksPerInstance',
+      'maxFailures',
       'picksPerInstanceMax',
       'loadFactor',
       'failuresMax',

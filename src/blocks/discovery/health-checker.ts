@@ -36,7 +36,12 @@ async function keepChecking(options: HealthCheckerOptions): Promise<void> {
     const { ok, note } = await runOnce(options)
     endTurn?.()
     if (signal.aborted) return
-    if (ok === undefined) world.logger.log('warn', 'a health check could not run', { error: note })
+    if (ok === undefined)
+      world.logger.log(
+        'warn',
+        'a health check could not run; the instance keeps its health status until the next check',
+        { error: note },
+      )
     else options.onResult(ok, note)
     const { intervalMs } = timing
     await pause(world, options.hasVerdict() ? intervalMs : Math.min(intervalMs, firstIntervalMs), signal)

@@ -67,7 +67,11 @@ export class OwnEntry {
       } catch (error) {
         const fields = { service, id, error: String(error) }
         if (failures++ === 0)
-          world.logger.log('warn', 'could not yet write an instance update to the service registry', fields)
+          world.logger.log(
+            'warn',
+            'could not write an instance update to the service registry; retrying',
+            fields,
+          )
         await pause(world, retryMs, signal)
       }
     }

@@ -91,10 +91,16 @@ export class RegistrationHandle implements Registration {
           return isHealthy
         } catch (error) {
           if (!signal.aborted && logged !== failureText(error))
-            logUserError(world, 'warn', 'a health check has thrown', error, {
-              service: this.service,
-              id: this.id,
-            })
+            logUserError(
+              world,
+              'warn',
+              'the health check function of a service instance threw; this counts as a failed check',
+              error,
+              {
+                service: this.service,
+                id: this.id,
+              },
+            )
           logged = failureText(error)
           throw error
         }
@@ -180,11 +186,15 @@ export class RegistrationHandle implements Registration {
   async #onLost(cause: AlthingError): Promise<void> {
     const { world, reregister, ttlMs } = this.#options
     if (this.#ending.signal.aborted) return
-    world.logger.log('warn', 'a registration was lost', {
-      service: this.service,
-      id: this.id,
-      cause: cause.message,
-    })
+    world.logger.log(
+      'warn',
+      'a service instance lost its registration; it registers again unless reregister is false',
+      {
+        service: this.service,
+        id: this.id,
+        cause: cause.message,
+      },
+    )
     if (!reregister) return this.#end(cause)
     // The old entry lasts for one TTL after the store returns.
     const maxMs = Math.max(pauses.minMs, Math.min(pauses.maxMs, ttlMs / 4))
@@ -199,9 +209,15 @@ export class RegistrationHandle implements Registration {
         if (isAlthingError(error) && ['conflict', 'closed', 'invalid-argument'].includes(error.code)) {
           return this.#end(error)
         }
-        await loopFailed(world, this.#ending.signal, 'could not re-register a service instance', error, {
-          service: this.service,
-        })
+        await loopFailed(
+          world,
+          this.#ending.signal,
+          'could not re-register a service instance; retrying',
+          error,
+          {
+            service: this.service,
+          },
+        )
         // All instances lose the store at the same time, and must not all come back at the same time.
         await pause(world, backoff.nextMs(), this.#ending.signal)
       }

@@ -195,7 +195,7 @@ describe('a balancer', () => {
       expect(balancer.pick().instance.address).toBe('a:1')
       await registration.drain()
       await eventually(world, () => expect(balancer.size).toBe(0))
-      expect(() => balancer.pick()).toThrow(/none is up/)
+      expect(() => balancer.pick()).toThrow(/none is healthy/)
     })
   })
 

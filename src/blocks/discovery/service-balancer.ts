@@ -1,4 +1,5 @@
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { HashRing, hashRingDefaults } from '../../protocols/ring/hash-ring.ts'
@@ -56,6 +57,8 @@ export interface BalancerOptions {
   /** Picks only instances whose version equals this string or passes this test. Default: any version. */
   readonly version?: string | ((version: string) => boolean)
   /** The maximum number of calls in flight per instance. Full instances are skipped. Default: unlimited. */
+  readonly maxPicksPerInstance?: number
+  /** Older name of `maxPicksPerInstance`. */
   readonly picksPerInstanceMax?: number
   /**
    * With `consistent-hash`, caps an instance's load at this multiple of its fair share. Must exceed 1.
@@ -63,6 +66,8 @@ export interface BalancerOptions {
    */
   readonly loadFactor?: number
   /** The number of consecutive failures after which an instance is temporarily ejected. Default: 5. */
+  readonly maxFailures?: number
+  /** Older name of `maxFailures`. */
   readonly failuresMax?: number
 }
 
@@ -113,7 +118,11 @@ export class ServiceBalancer {
   /** Instances of the preferred zone, usable or not. */
   #nearCount = 0
 
-  constructor(world: World, liveSet: LiveSet, hash: KeyHash, options: BalancerOptions) {
+  constructor(world: World, liveSet: LiveSet, hash: KeyHash, given: BalancerOptions) {
+    const options = resolveAliases(given, {
+      maxPicksPerInstance: 'picksPerInstanceMax',
+      maxFailures: 'failuresMax',
+    })
     this.service = liveSet.service
     this.#world = world
     this.#liveSet = liveSet
@@ -268,8 +277,8 @@ export class ServiceBalancer {
       instances.length === 0
         ? 'it has none'
         : this.#all.length === 0
-          ? 'none is up, healthy, of the version asked for and of a weight above 0'
-          : 'all are at their limit of calls in flight (picksPerInstanceMax)'
+          ? 'none is healthy, has the requested version and has a weight above 0'
+          : 'all are at their limit of calls in flight (maxPicksPerInstance)'
     return refusal('unavailable', `no instance of service "${this.service}" can be picked: ${why}`, {
       instances: instances.length,
       stale,
@@ -287,7 +296,7 @@ export function assertBalancerOptions(options: BalancerOptions): void {
     throw invalidArgument('zoneShareMin', zoneShareMin, 'a number from 0 to 1')
   }
   if (!(loadFactor > 1)) throw invalidArgument('loadFactor', loadFactor, 'a number greater than 1')
-  for (const field of ['picksPerInstanceMax', 'failuresMax'] as const) {
+  for (const field of ['maxPicksPerInstance', 'maxFailures', 'picksPerInstanceMax', 'failuresMax'] as const) {
     wholeNumber(field, options[field] ?? 1, 1, Infinity)
   }
 }

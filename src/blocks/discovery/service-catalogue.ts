@@ -63,9 +63,13 @@ export class ServiceCatalogue {
       },
     }).catch((error: unknown) => {
       if (this.#closing.signal.aborted) return
-      world.logger.log('error', 'stopped watching the service registry after an error', {
-        error: String(error),
-      })
+      world.logger.log(
+        'error',
+        'stopped watching the service registry after an error; the list of services is no longer updated',
+        {
+          error: String(error),
+        },
+      )
     })
   }
 

@@ -86,7 +86,9 @@ export const filterFields = {
   health: z
     .enum(['healthy', 'any'])
     .optional()
-    .describe("'healthy' (default for one service): up and healthy only; 'any' (default for the list)"),
+    .describe(
+      "which instances to return: 'healthy' (default for one service) or 'any' (default when listing all services)",
+    ),
   zone: z.string().optional(),
   version: z.string().optional(),
 }
@@ -158,7 +160,7 @@ export const operations = {
     id: 'listServices',
     summary: 'list all services that have instances',
     description:
-      'When the node has no quorum it answers with what it knew last, and the header `X-Althing-Stale-Ms` says how long ago that was.',
+      'Without a quorum, the node returns its last known state. The `X-Althing-Stale-Ms` header gives its age in milliseconds.',
     input: readFields,
     answer: z.array(service),
     headers: ['X-Althing-Stale-Ms'],
@@ -174,7 +176,7 @@ export const operations = {
     id: 'getService',
     summary: 'list the usable instances of a service',
     description:
-      'When the node has no quorum it answers with what it knew last: `stale` is true then, and `ageMs` says how long ago that was. `not-found` when the service has no instance at all.',
+      'Without a quorum, the node returns its last known state, with `stale` set to true and its age in `ageMs`. Fails with `not-found` if the service has no instances.',
     input: { name: place.name, ...readFields },
     answer: knownService,
     run: async ({ lookUp }, { name, ...query }, call) => {

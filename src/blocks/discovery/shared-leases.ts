@@ -211,7 +211,12 @@ export class LeaseShare implements KeptLease {
         await this.#removeOwned()
       } catch (error) {
         if (isAlthingError(error, 'closed')) return
-        await loopFailed(dependencies.world, lease.lost, 'could not remove a registration', error)
+        await loopFailed(
+          dependencies.world,
+          lease.lost,
+          'could not remove a service instance from the registry; retrying',
+          error,
+        )
       }
     }
   }

@@ -68,7 +68,7 @@ export class Campaign {
       } catch (error) {
         if (signal.aborted) throw abortedError(signal)
         if (!this.#isPassing(error)) throw error
-        reportFailure(this.#world, 'could not campaign in an election', error)
+        reportFailure(this.#world, 'could not campaign in an election; retrying', error)
       }
       await pause(this.#world, retryMs, signal)
     }
@@ -169,8 +169,12 @@ export class Campaign {
 }
 
 function alreadyStanding(request: CampaignRequest): AlthingError {
-  return refusal('conflict', `"${request.candidate}" is a candidate of "${request.election}" already`, {
-    election: request.election,
-    candidate: request.candidate,
-  })
+  return refusal(
+    'conflict',
+    `"${request.candidate}" is already a candidate in election "${request.election}"`,
+    {
+      election: request.election,
+      candidate: request.candidate,
+    },
+  )
 }

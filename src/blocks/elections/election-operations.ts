@@ -4,7 +4,7 @@ import { type Describes, operationsOn, type Sent } from '../../core/block/operat
 import { whole } from '../../core/block/operation-fields.ts'
 import { type ElectionOverview, listElections } from './election-overview.ts'
 
-export const about = 'show who leads each election, and who would follow'
+export const about = 'show the leader and the waiting candidates of each election'
 export const tag = 'coordination'
 
 const election = z
@@ -22,11 +22,11 @@ const { read } = operationsOn(({ store }) => store)
 export const operations = {
   list: read({
     id: 'listElections',
-    summary: 'Every election with its leader and its candidates',
+    summary: 'List every election with its leader and its candidates',
     answer: z.array(election),
     run: (store, _, call) => listElections(store, call),
     show: (elections) =>
-      elections.length === 0 ? 'there is no election\n' : textLines(elections.map(lineOf)),
+      elections.length === 0 ? 'there are no elections\n' : textLines(elections.map(lineOf)),
   }),
 }
 

@@ -22,7 +22,7 @@ export class Unprepared extends Error {
   readonly needs: 'count' | 'look-inside'
 
   constructor(needs: Unprepared['needs'], directory: string) {
-    super(`directory ${directory} needs a ${needs}`)
+    super(`internal: directory ${directory} must be read (${needs}) before this change can be applied`)
     this.needs = needs
     this.directory = directory
   }

@@ -113,7 +113,10 @@ export const operations = {
   }),
   check: read({
     summary: 'find files with lost or damaged data, and incorrect quota counters',
-    input: { path: directory, deep: flag('read every byte, not only the last of each block') },
+    input: {
+      path: directory,
+      deep: flag('verify all file contents; by default only the last byte of each block is read'),
+    },
     answer: fileCheck,
     run: (desk, { path, deep }, { signal }) =>
       withFiles(desk, (files) => files.check(path, { deep, signal })),
@@ -138,7 +141,7 @@ export const operations = {
       }
       return { collected: true } as const
     },
-    show: () => textLines(['all space that was due is given back']),
+    show: () => textLines(['reclaimed the space of all eligible deleted files']),
   }),
   storage: read({
     summary: 'show blob storage: its nodes, free space, damaged blocks and repairs',

@@ -100,7 +100,8 @@ export class FileReader {
     if (shared !== undefined) return shared
     for (let tried: string | undefined; ; ) {
       const pack = await this.#record(upload, signal)
-      if (pack?.slots[slot]?.isFree !== false) throw new Gone(`pack ${upload} has no slot ${slot}`)
+      if (pack?.slots[slot]?.isFree !== false)
+        throw new Gone(`the blob ${upload}, which packs several small files, has no entry ${slot}`)
       const offset = offsetOf(pack, slot)
       try {
         return await this.whole(pack.blob, { start: offset + start, end: offset + end }, signal)

@@ -288,7 +288,8 @@ export class FileService extends Service {
     checkOptions(options, ['after', 'limit'])
     const limit = wholeNumber('limit', options.limit ?? 1_000, 1, 1_000)
     const { after = '' } = options
-    if (typeof after !== 'string' || after.length > 255) throw invalidArgument('after', after, 'a name')
+    if (typeof after !== 'string' || after.length > 255)
+      throw invalidArgument('after', after, 'the name of a directory entry')
     const { reply } = await this.whileOpen(options.signal, (signal) =>
       this.#committer.read(
         (draft) => directoryAt(draft, names).entry.id,

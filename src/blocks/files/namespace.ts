@@ -159,7 +159,7 @@ export function joinExtents(draft: Draft, path: Path, parts: readonly Extent[], 
   const file = fileIn(place)
   const at = file?.extents.findIndex((extent) => isSameExtent(extent, parts[0])) ?? -1
   if (file === undefined || at < 0 || !parts.every((part, i) => isSameExtent(part, file.extents[at + i])))
-    throw conflict('changed', path, 'has changed')
+    throw conflict('changed', path, 'has changed since it was read')
   draft.garbage.extents.push(...parts)
   set(draft, place, { ...file, extents: file.extents.toSpliced(at, parts.length, joined) })
 }
@@ -296,7 +296,7 @@ function assertEmpty(draft: Draft, { path, entry }: Step, look: Look | undefined
 }
 
 function notFound(path: Path): AlthingError {
-  return refusal('not-found', `there is no ${pathText(path)}`, { path: pathText(path) })
+  return refusal('not-found', `there is no file or directory ${pathText(path)}`, { path: pathText(path) })
 }
 
 function exists(path: Path): AlthingError {

@@ -8,7 +8,9 @@ export type PathCache = Map<ByteString, KeyValue | undefined>
 const cachedMax = 10_000
 
 /** Ends a change that asks for a key which has not been fetched. One object, as it is thrown for nearly every change. */
-export const notFetched = new Error('a key has to be fetched first')
+export const notFetched = new Error(
+  "internal: a file's metadata must be fetched from the store before this change can be applied",
+)
 
 /** The keys that one call, or one batch of changes, has read. */
 export class StoreView implements Known {

@@ -41,6 +41,8 @@ export interface RoutingOptions {
   /** The addresses and CIDR ranges of proxies whose `X-Forwarded-For` is trusted. Default: none. */
   readonly trustedProxies?: readonly string[]
   /** The maximum number of attempts per request, including the first, from 1 to 10. Default: 3. */
+  readonly maxAttempts?: number
+  /** Older name of `maxAttempts`. */
   readonly attemptsMax?: number
   /**
    * The retry budget: the allowed ratio of retries to requests, which keeps retries from worsening an outage.
@@ -50,22 +52,36 @@ export interface RoutingOptions {
   /** The number of retries per second that the retry budget always allows. Default: 5. */
   readonly retriesPerSecondMin?: number
   /** The number of consecutive failures after which an instance is temporarily ejected. Default: 5. */
+  readonly maxFailures?: number
+  /** Older name of `maxFailures`. */
   readonly failuresMax?: number
   /** How long a failing instance is first ejected. Default: `'5s'`. */
   readonly ejectFor?: Duration
   /** The longest ejection of an instance that keeps failing. Default: `'60s'`. */
+  readonly maxEjectFor?: Duration
+  /** Older name of `maxEjectFor`. */
   readonly ejectForMax?: Duration
   /** The largest fraction of instances that outlier detection ejects at once. Default: 0.5. */
+  readonly maxEjectShare?: number
+  /** Older name of `maxEjectShare`. */
   readonly ejectShareMax?: number
   /** The maximum number of sticky sessions to track. Default: 200,000. */
+  readonly maxSessions?: number
+  /** Older name of `maxSessions`. */
   readonly sessionsMax?: number
   /** How long an idle sticky session is remembered. Default: `'10m'`. */
   readonly sessionIdle?: Duration
   /** The maximum number of requests in flight per service. Further ones get 503. Default: 10,000. */
+  readonly maxRequests?: number
+  /** Older name of `maxRequests`. */
   readonly requestsMax?: number
   /** The maximum number of requests in flight per instance. Full instances are skipped. Default: 2,000. */
+  readonly maxRequestsPerInstance?: number
+  /** Older name of `maxRequestsPerInstance`. */
   readonly requestsPerInstanceMax?: number
   /** The maximum number of open WebSockets per service. Further ones get 503. Default: 50,000. */
+  readonly maxTunnels?: number
+  /** Older name of `maxTunnels`. */
   readonly tunnelsMax?: number
   /**
    * Ramps up new sessions on a new or recovered instance over this time, such as `'30s'`. Default: 0 (off).
@@ -102,6 +118,8 @@ export interface RoutingOptions {
    * The maximum number of requests in flight per client (verified user, or else address). Further ones get
    * 429. Default: unlimited.
    */
+  readonly maxClientRequests?: number
+  /** Older name of `maxClientRequests`. */
   readonly clientRequestsMax?: number
   /** The rate limit per client. Further requests get 429. Default: unlimited. */
   readonly clientRequestsPerSecond?: number
@@ -111,6 +129,8 @@ export interface RoutingOptions {
    */
   readonly clientBurst?: number
   /** The maximum number of open WebSockets per client. Further ones get 429. Default: unlimited. */
+  readonly maxClientTunnels?: number
+  /** Older name of `maxClientTunnels`. */
   readonly clientTunnelsMax?: number
   /**
    * Identifies anonymous clients by a signed cookie, which also records their instance. Default: they are
@@ -147,6 +167,19 @@ export const gatewayDefaults = {
   priority: 'normal',
   routeHeaders: 'node',
 } as const satisfies RoutingOptions
+
+export const routingAliases = {
+  maxAttempts: 'attemptsMax',
+  maxFailures: 'failuresMax',
+  maxEjectFor: 'ejectForMax',
+  maxEjectShare: 'ejectShareMax',
+  maxSessions: 'sessionsMax',
+  maxRequests: 'requestsMax',
+  maxRequestsPerInstance: 'requestsPerInstanceMax',
+  maxTunnels: 'tunnelsMax',
+  maxClientRequests: 'clientRequestsMax',
+  maxClientTunnels: 'clientTunnelsMax',
+} as const
 
 /** Options as checked and completed. */
 export interface RoutingConfig {

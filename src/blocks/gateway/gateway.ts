@@ -1,4 +1,5 @@
 import { settledWithin } from '../../core/contracts/waiting.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -19,7 +20,12 @@ import { registryName } from '../discovery/instance-entry.ts'
 import { createKeyHash } from '../../protocols/ring/key-hash.ts'
 import { type ClientIdentity, identifyClient } from './clients/client-identity.ts'
 import type { GatewayMetrics } from './gateway-metrics.ts'
-import { parseRoutingOptions, type RoutingConfig, type RoutingOptions } from './gateway-options.ts'
+import {
+  parseRoutingOptions,
+  routingAliases,
+  type RoutingConfig,
+  type RoutingOptions,
+} from './gateway-options.ts'
 import { type GatewayPlan, gatewayPlan } from './rules/gateway-plan.ts'
 import type { InstanceView, Route } from './balancing/gateway-policy.ts'
 import type { GatewayRule } from './rules/gateway-rule.ts'
@@ -65,6 +71,8 @@ export interface GatewayOptions extends RoutingOptions {
   /** Enables HTTPS with HTTP/2 and HTTP/1.1. Default: unencrypted HTTP/1.1. */
   readonly tls?: ServerTls
   /** How many routes {@link Gateway.recentRoutes} remembers: 0..10,000. Default 256. */
+  readonly maxRecentRoutes?: number
+  /** Older name of `maxRecentRoutes`. */
   readonly recentRoutesMax?: number
 }
 
@@ -186,8 +194,9 @@ const optionNames = [
  */
 export async function createGateway(
   dependencies: GatewayDependencies,
-  options: GatewayOptions | RoutedGatewayOptions,
+  given: GatewayOptions | RoutedGatewayOptions,
 ): Promise<Gateway> {
+  const options = resolveAliases(given, { ...routingAliases, maxRecentRoutes: 'recentRoutesMax' })
   warnOfUnknownOptions(options, optionNames)
   const recentRoutesMax = wholeNumber('recentRoutesMax', options.recentRoutesMax ?? 256, 0, 10_000)
   const config = parseRoutingOptions(options)
@@ -301,7 +310,10 @@ class RunningGateway implements Gateway {
     this.#unfollow = source.subscribe(({ values: { routes } }) => {
       if (routes === undefined) {
         if (!isLackTold)
-          logger.log('warn', 'the configuration of the gateway has no rules: nothing is set under routes')
+          logger.log(
+            'warn',
+            "the gateway's configuration has no rules, so no request is routed; add rules under the key routes",
+          )
         isLackTold = true
         return
       }

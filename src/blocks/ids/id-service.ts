@@ -1,4 +1,5 @@
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -32,6 +33,8 @@ export interface IdServiceOptions extends ServiceOptions {
   /**
    * The maximum number of open generators and segments. Opening more throws `overloaded`. Default: 10,000.
    */
+  readonly maxOpen?: number
+  /** Older name of `maxOpen`. */
   readonly openMax?: number
 }
 
@@ -56,7 +59,8 @@ export class IdService extends Service {
   constructor(options: IdServiceOptions) {
     super('ids', idRequirements, options)
     this.#label = shortText('label', options.label, 256) ?? 'unnamed'
-    this.#openMax = wholeNumber('openMax', options.openMax ?? openMaxDefault, 1, 1_000_000)
+    const { openMax } = resolveAliases(options, { maxOpen: 'openMax' })
+    this.#openMax = wholeNumber('openMax', openMax ?? openMaxDefault, 1, 1_000_000)
     this.uuids = new Uuids(options.world)
   }
 
@@ -142,7 +146,7 @@ export class IdService extends Service {
     if (this.held.size + this.#opening >= this.#openMax) {
       throw refusal(
         'overloaded',
-        `the limit of ${this.#openMax} open ID generators (openMax) is reached; close some first`,
+        `the limit of ${this.#openMax} open ID generators (maxOpen) is reached; close some first`,
       )
     }
   }

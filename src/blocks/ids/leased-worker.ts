@@ -77,7 +77,10 @@ export class LeasedWorker implements Tenure {
     try {
       if (wasHeld) await this.#write(usedUntil, { timeoutMs: releaseTimeoutMs })
     } catch (error) {
-      this.#log('could not release the unused timestamps of a worker id', error)
+      this.#log(
+        'could not release the unused timestamps of a Snowflake worker id; its next user may have to wait briefly',
+        error,
+      )
     }
     if (!wasHeld) {
       // A copy of this process may go on with the lease; and one that has lapsed ends by itself.

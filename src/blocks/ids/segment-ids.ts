@@ -1,5 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -18,6 +19,8 @@ export interface SegmentOptions {
   /** The initial and minimum number of IDs reserved at a time, from 1 to 10,000,000. Default: 1,000. */
   readonly step?: number
   /** The maximum number of IDs reserved at a time. Default: 1,000,000, or `step` if that is larger. */
+  readonly maxStepSize?: number
+  /** Older name of `maxStepSize`. */
   readonly stepMax?: number
   /** The first ID of a new sequence. It is ignored if the sequence exists. Default: 1. */
   readonly start?: bigint | number
@@ -68,7 +71,8 @@ export class SegmentIds {
   /** What the store held last, as far as is known: so that one transaction is enough. */
   #known: { readonly revision: number; readonly next: bigint } = { revision: 0, next: 0n }
 
-  constructor(parts: SegmentParts, tag: string, options: SegmentOptions = {}) {
+  constructor(parts: SegmentParts, tag: string, given: SegmentOptions = {}) {
+    const options = resolveAliases(given, { maxStepSize: 'stepMax' })
     warnOfUnknownOptions(options, Object.keys(segmentDefaults))
     this.#parts = parts
     this.tag = tag

@@ -117,7 +117,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
   nextNumber(): number {
     const bits = layoutBits(this.layout)
     if (bits > 53)
-      throw invalidArgument('layout', bits, 'at most 53 bits together where ids are to be numbers')
+      throw invalidArgument('layout', bits, 'at most 53 bits in total for IDs to fit in a JavaScript number')
     return Number(this.next())
   }
 
@@ -316,7 +316,12 @@ export class TenuredGenerator implements SnowflakeGenerator {
         this.#absence = error
         if (isAlthingError(error, 'closed')) return
         this.#tellProgress()
-        await loopFailed(this.#parts.world, this.#closing.signal, 'could not lease a worker id', error)
+        await loopFailed(
+          this.#parts.world,
+          this.#closing.signal,
+          'could not lease a worker id for Snowflake IDs; retrying',
+          error,
+        )
       }
       await pause(this.#parts.world, backoff.nextMs(), this.#closing.signal)
     }
@@ -352,7 +357,11 @@ export class TenuredGenerator implements SnowflakeGenerator {
       } catch (error) {
         retryMs = Math.min(retryMs, 200)
         if (!this.#closing.signal.aborted && tenure.isHeld)
-          retryMs += reportFailure(this.#parts.world, 'could not reserve timestamps for Snowflake IDs', error)
+          retryMs += reportFailure(
+            this.#parts.world,
+            'could not reserve timestamps for Snowflake IDs; retrying',
+            error,
+          )
       }
     }
     if (this.#tenure === tenure) this.#schedule(retryMs)

@@ -25,6 +25,10 @@ async function announce(world: World, hold: ExclusiveHold, entry: LockEntry): Pr
   try {
     await hold.setValue(JSON.stringify(entry))
   } catch (error) {
-    world.logger.log('debug', 'could not record when a lock was acquired', { error: String(error) })
+    world.logger.log(
+      'debug',
+      'could not record when a lock was acquired; the lock is held, but `althing locks` does not show since when',
+      { error: String(error) },
+    )
   }
 }

@@ -9,7 +9,10 @@ export const about = 'show who holds each lock, since when, and who waits'
 export const tag = 'coordination'
 
 /** Of locks and semaphores. */
-export const name = z.string().min(1).describe('the name, URL-encoded when used in a path')
+export const name = z
+  .string()
+  .min(1)
+  .describe('name of the lock or semaphore, URL-encoded when used in a path')
 
 /** Takes a right from its holder. */
 export const releaseOrder = {
@@ -55,7 +58,7 @@ const lock = z
   .object({
     name: z.string(),
     holder: lockParty.optional(),
-    holders: z.array(lockParty).describe('one writer, or all readers'),
+    holders: z.array(lockParty).describe('the current holders: one writer, or any number of readers'),
     waiters: z.array(lockParty).describe('the waiters, in the order in which they will be served'),
     revision: whole,
   })
@@ -70,7 +73,7 @@ const { read, change } = operationsOn(({ store, world }) => new LockOverview(sto
 export const operations = {
   list: read({
     id: 'listLocks',
-    summary: 'Every lock that is held or waited for',
+    summary: 'List every lock that has a holder or a waiter',
     answer: z.array(lock),
     show: (found, _, nowMs) => formatLocks(found, nowMs),
     run: (locks, _, call) => locks.list(call),
@@ -85,7 +88,7 @@ export const operations = {
   }),
   releases: read({
     id: 'listLockReleases',
-    summary: 'The forced releases of a lock in the last 30 days',
+    summary: 'List the forced releases of a lock in the last 30 days',
     input: { name },
     answer: z.array(forcedRelease),
     show: formatReleases,
@@ -95,7 +98,7 @@ export const operations = {
     http: 'DELETE /locks/{name}',
     id: 'forceReleaseLock',
     summary:
-      'Takes a lock from its holder; the store refuses its token from then on, and keeps a record for 30 days',
+      "Force the release of a lock. The holder's fencing token becomes stale, and an audit record is kept for 30 days",
     input: releaseOrder,
     answer: forcedRelease,
     show: (record) => formatReleases([record]),

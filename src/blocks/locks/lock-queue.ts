@@ -108,7 +108,7 @@ export class LockQueue {
   ): Promise<Turn> {
     const places = await untilAborted(this.#enqueue(request, lease), signal, reasonOf(limit))
     const [first] = places
-    if (first === undefined) throw invalidArgument('lines', [], 'at least one')
+    if (first === undefined) throw invalidArgument('lines', [], 'at least one lock to wait for')
     const isFree = places.every(({ standing }) => standing.waitsFor === undefined)
     if (!isFree) limit.endWith(lease.lost, ({ reason }) => placeLost(whatOf(request), reason))
     const entry = isFree ? request.entry : await this.#waitInLines(request, places, limit)
@@ -146,7 +146,7 @@ export class LockQueue {
       ],
     })
     if (!reply.succeeded) {
-      throw refusal('internal', 'a random key of a lock exists already')
+      throw refusal('internal', 'the randomly generated key for this lock request already exists; try again')
     }
     let at = 0
     const entering = request.lines.map((line, i) => {
@@ -202,7 +202,7 @@ export class LockQueue {
     } catch (error) {
       if (signal.aborted) return false
       if (isAlthingError(error, 'closed')) throw error
-      reportFailure(world, 'could not watch a lock', error)
+      reportFailure(world, 'could not watch a lock for its release; retrying', error)
       await pause(world, watchRetryMs, signal)
     } finally {
       watch.close()

@@ -1,4 +1,5 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { currentTrace } from '../../core/contracts/tracing.ts'
@@ -18,6 +19,8 @@ export interface TurnTakerOptions extends ServiceOptions {
    * The maximum number of waiters per name, from 0 to 1,000,000. Further calls fail with `overloaded`.
    * Default 1,000.
    */
+  readonly maxWaiters?: number
+  /** Older name of `maxWaiters`. */
   readonly waitersMax?: number
 }
 
@@ -53,6 +56,7 @@ const turnOptions = [
   'mode',
   'limit',
   'permits',
+  'maxWaiters',
   'waitersMax',
 ]
 
@@ -68,7 +72,8 @@ export abstract class TurnTaker extends Service {
   ) {
     super(block, requirements, options, handles)
     const { store, world, keeper } = this
-    const waitersMax = wholeNumber('waitersMax', options.waitersMax ?? turnDefaults.waitersMax, 0, 1_000_000)
+    const given = resolveAliases(options, { maxWaiters: 'waitersMax' })
+    const waitersMax = wholeNumber('waitersMax', given.waitersMax ?? turnDefaults.waitersMax, 0, 1_000_000)
     this.#queue = new LockQueue({ store, world, keeper, waitersMax })
   }
 

@@ -305,11 +305,15 @@ export class Membership {
 
   #onConflict({ address, yields }: Extract<SwimEffect, { readonly type: 'conflict' }>): void {
     const { id } = this.self
-    this.#world.logger.log('error', "another process uses this member's id; the newer one stops", {
-      member: id,
-      address,
-      whatEnds: yields ? 'this one' : 'the other',
-    })
+    this.#world.logger.log(
+      'error',
+      'two processes joined with the same member id, so the newer one leaves the group; give each process its own id',
+      {
+        member: id,
+        address,
+        whatEnds: yields ? 'this one' : 'the other',
+      },
+    )
     this.#feed.push({ kind: 'conflict', address, hasEnded: yields })
     if (!yields) return
     const message = `this member has stopped, because an older process at ${address} uses the same id "${id}"`

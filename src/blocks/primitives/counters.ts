@@ -224,7 +224,7 @@ function inRange(field: string, value: bigint): bigint {
 }
 
 function outOfRange(delta: bigint): AlthingError {
-  return invalidArgument('delta', delta, 'one that keeps the counter within 64 bits')
+  return invalidArgument('delta', delta, 'an amount that keeps the counter within 64 bits')
 }
 
 /** It may be under way already. */

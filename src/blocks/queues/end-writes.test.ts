@@ -20,7 +20,9 @@ test.each([
     queue.process(({ data, atEnd }) => atEnd(data ? [malformed as Operation] : []), { concurrency: 2 })
     await expect(bad.result()).rejects.toThrow(reason)
     await good.result()
-    expect(warnings).toEqual(['the store refused the writes of atEnd: the attempt has failed'])
+    expect(warnings).toEqual([
+      'the store rejected the writes passed to atEnd(), so this attempt of the job counts as failed',
+    ])
   }),
 )
 

@@ -7,7 +7,7 @@ import type { JobDetails, JobPage, JobSummary } from './job-finder.ts'
 import type { QueueSummary } from './queue-overview.ts'
 
 export function formatQueues(queues: readonly QueueSummary[], nowMs: number): string {
-  if (queues.length === 0) return 'there is no queue\n'
+  if (queues.length === 0) return 'there are no queues\n'
   const head = ['QUEUE', 'WAITING', 'DELAYED', 'ACTIVE', 'RETRYING', 'DEAD', 'WORKERS', 'OLDEST']
   const rates = ['ADDED/S', 'DONE/S', 'FAILED/S', '']
   return formatTable([

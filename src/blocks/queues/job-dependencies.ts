@@ -53,7 +53,10 @@ export class JobDependencies {
       ])
       misses = moved.includes(true) ? 0 : misses + 1
     }
-    throw refusal('conflict', `the dependencies in queue ${keys.name} keep changing`)
+    throw refusal(
+      'conflict',
+      `could not update the job dependencies in queue ${keys.name} because of concurrent changes; try again`,
+    )
   }
 
   /** Leaves the notices that ends could not, such as those in an SQL transaction. Checks one job, or else the next page of awaited jobs. */

@@ -1,4 +1,5 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
@@ -42,11 +43,25 @@ export interface JobOptions extends MessageOptions, WriteOptions {
   /** The delays between attempts. Default: the queue's setting. */
   readonly backoff?: BackoffOption
   /** How many attempts may be lost to worker crashes without counting towards `attempts`. Default 0. */
+  readonly maxLosses?: number
+  /** Older name of `maxLosses`. */
   readonly lossesMax?: number
 }
 
 export const jobOptionNames = [
-  ...['id', 'key', 'delay', 'at', 'after', 'afterAny', 'attempts', 'backoff', 'lossesMax', 'fence'],
+  ...[
+    'id',
+    'key',
+    'delay',
+    'at',
+    'after',
+    'afterAny',
+    'attempts',
+    'backoff',
+    'maxLosses',
+    'lossesMax',
+    'fence',
+  ],
   ...sendOptionNames,
 ]
 
@@ -59,10 +74,15 @@ export function headerFrom(options: JobOptions, atMs: number): JobHeader {
     return { atMs, traceparent: currentTraceparent() }
   // Its caller would believe that the job commits with it.
   if (Reflect.get(options, 'transaction') !== undefined)
-    throw refusal('invalid-argument', 'only add, and addMany in its second argument, take a transaction', {
-      field: 'transaction',
-    })
-  const { id, key, delay, at, after, afterAny, attempts, backoff, lossesMax } = options
+    throw refusal(
+      'invalid-argument',
+      'the transaction option is allowed only in add(), and in the second argument of addMany()',
+      {
+        field: 'transaction',
+      },
+    )
+  const { id, key, delay, at, after, afterAny, attempts, backoff } = options
+  const { lossesMax } = resolveAliases(options, { maxLosses: 'lossesMax' })
   if (at !== undefined && !Number.isFinite(at?.getTime?.())) throw invalidArgument('at', at, 'a date')
   if (after !== undefined && !Array.isArray(after as unknown))
     throw invalidArgument('after', after, 'a list of jobs or ids')

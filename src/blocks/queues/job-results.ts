@@ -171,7 +171,7 @@ export class JobResults {
   #failIfRefused(error: unknown): void {
     if (isAlthingError(error, 'permission-denied'))
       for (const { end } of this.#waiting.values()) end.reject(error)
-    else reportFailure(this.#link.world, 'could not watch for results', error)
+    else reportFailure(this.#link.world, 'could not watch for the results of jobs; retrying', error)
   }
 }
 

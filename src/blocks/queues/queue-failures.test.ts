@@ -89,6 +89,6 @@ describe('a bridge', () => {
       await queues.open('out').addMany([{ data: 1 }, { data: 2 }])
       await queues.bridge({ from: queues.open('out'), to })
       await sleep(app.world, 20_000)
-      expect(warnings).toEqual(['a bridge could not deliver a message; retrying'])
+      expect(warnings).toEqual(['a queue bridge could not deliver a message; retrying'])
     }))
 })

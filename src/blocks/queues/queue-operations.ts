@@ -12,7 +12,7 @@ import type { JobFailure } from './job-record.ts'
 import { QueueOverview, type QueueSummary } from './queue-overview.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
 
-export const about = 'look into job queues; add, replay, cancel or delete jobs'
+export const about = 'inspect job queues; add, replay, cancel or delete jobs'
 
 const counts = z.object({ added: z.number(), completed: z.number(), failed: z.number() })
 
@@ -71,7 +71,7 @@ const jobDetails = z.object({
 
 const changed = z.object({
   ids: z.array(z.string()),
-  isAll: z.boolean().describe('false: there may be more than `limit`'),
+  isAll: z.boolean().describe('false if the operation stopped at `limit`, so more jobs may match'),
 })
 
 const name = text(256).describe('the name of the queue')
@@ -81,9 +81,9 @@ const contains = text(256)
   .describe('only jobs with this text in their id, key, data or last error')
 const selection = {
   name,
-  id: text(256).optional().describe('only this job'),
+  id: text(256).optional().describe('change only the job with this id'),
   contains,
-  limit: wholeFrom(1, 100_000).default(10_000).describe('change at most this many'),
+  limit: wholeFrom(1, 100_000).default(10_000).describe('maximum number of jobs to change'),
   dryRun: z.boolean().optional().describe('show how many jobs match, without changing them'),
 }
 /** A job can be as large as the store allows. */
@@ -105,16 +105,16 @@ export const operations = {
     show: (found, _, nowMs) => formatQueues(found, nowMs),
   }),
   jobs: read({
-    summary: 'show jobs of a queue, in its order',
+    summary: 'list the jobs of a queue, in queue order',
     input: {
       name,
       state: z
         .enum(jobStates)
         .optional()
-        .describe(`only those that are ${jobStates.join(', ')}; default: all that have not ended`),
+        .describe(`list only jobs in this state: ${jobStates.join(', ')}; default: all unfinished jobs`),
       contains,
-      limit: wholeFrom(1, 1_000).default(20).describe('show at most this many'),
-      cursor: text(1_024).optional().describe('the cursor of the previous page'),
+      limit: wholeFrom(1, 1_000).default(20).describe('maximum number of jobs to show'),
+      cursor: text(1_024).optional().describe('continue from the cursor that the previous page returned'),
     },
     answer: jobPage,
     run: (queues, { name, ...filter }, call) => queues.jobs(name, { ...call, ...filter }),
@@ -135,7 +135,11 @@ export const operations = {
       name,
       data: z.string().describe('the payload, as JSON'),
       id: text(256).optional().describe('a unique id; duplicates with this id are ignored'),
-      key: text(256).optional().describe('jobs of one key share limits, and can keep their order'),
+      key: text(256)
+        .optional()
+        .describe(
+          'grouping key, such as a customer id; per-key limits and ordering apply to jobs with the same key',
+        ),
       priority: whole.optional().describe('the priority; higher runs first'),
       delay: text(32).optional().describe('how long to delay the job, such as 5m'),
       at: text(64).optional().describe('the earliest start time, such as 2026-01-31T12:00:00Z'),
@@ -156,7 +160,7 @@ export const operations = {
       }
     },
     show: ({ id, isNew }) =>
-      textLines([isNew ? `added job ${id}` : `there is a job ${id} already: nothing is added`]),
+      textLines([isNew ? `added job ${id}` : `job ${id} already exists, so nothing was added`]),
   }),
   cancel: change({
     http: 'POST /queues/{name}/jobs/{id}/cancel',
@@ -193,8 +197,12 @@ export const operations = {
     summary: 'retry jobs from the dead-letter queue, with their attempts reset',
     input: {
       ...selection,
-      data: z.string().optional().describe('new data as JSON, for the job of that id'),
-      perSecond: z.number().positive().optional().describe('start at most this many a second'),
+      data: z.string().optional().describe("replace the job's payload with this JSON; requires --id"),
+      perSecond: z
+        .number()
+        .positive()
+        .optional()
+        .describe('maximum number of replayed jobs to start per second'),
     },
     bytesMax: jobBytesMax,
     answer: changed,
@@ -205,7 +213,7 @@ export const operations = {
     show: (answer, { dryRun }) => said(dryRun === true ? 'would replay' : 'replayed', answer),
   }),
   purge: change({
-    summary: 'empty the dead-letter queue, or cancel many other jobs',
+    summary: 'delete the jobs in the dead-letter queue, or cancel all jobs in the state given by --state',
     input: {
       ...selection,
       state: z

@@ -266,7 +266,7 @@ async function knownJob(link: QueueLink, id: string, call: CallOptions): Promise
   await assertKnown(link, call)
   throw refusal(
     'not-found',
-    `queue ${link.keys.name} has no job ${id}: it was never there, or ended so long ago that it is forgotten`,
+    `queue ${link.keys.name} has no job ${id}: it was never added, or its record has expired`,
   )
 }
 

@@ -119,7 +119,9 @@ export class Repeats {
         signal,
         onState: (state) => this.#learn(state),
       }).catch(async (error: unknown) => {
-        await loopFailed(world, signal, 'could not watch repeating jobs', error, { queue: keys.name })
+        await loopFailed(world, signal, 'could not watch repeating jobs; retrying', error, {
+          queue: keys.name,
+        })
         await pause(world, lookMs, signal)
       })
     }

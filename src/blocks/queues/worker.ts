@@ -258,7 +258,11 @@ export class JobWorker<Payload = unknown> {
       refused = error
       // The handler has returned, so it cannot catch this.
       const fields = { queue: link.keys.name, job: id, error: error.message }
-      link.world.logger.log('warn', 'the store refused the writes of atEnd: the attempt has failed', fields)
+      link.world.logger.log(
+        'warn',
+        'the store rejected the writes passed to atEnd(), so this attempt of the job counts as failed',
+        fields,
+      )
     }
     await claim.end((job) => failure(link, job, this.#settings, failureFrom(refused, job.worker, link.world)))
     return refused
@@ -281,10 +285,16 @@ export class JobWorker<Payload = unknown> {
     claim.isOver = true
     const { world, keys } = this.#link
     if (thrown !== undefined)
-      logUserError(world, 'warn', 'a handler has thrown after it completed its job', thrown.error, {
-        queue: keys.name,
-        job: delivery.id,
-      })
+      logUserError(
+        world,
+        'warn',
+        'a job handler threw after completing its job; the job stays completed',
+        thrown.error,
+        {
+          queue: keys.name,
+          job: delivery.id,
+        },
+      )
     // The periodic sweep would find its dependents too, but later.
     if (noteOf(claim.job).dependents !== undefined)
       await new JobDependencies(this.#link).sweep(claim.job.id).catch(() => {})
@@ -312,8 +322,22 @@ export class JobWorker<Payload = unknown> {
     if (isStopped || wishOf(error).isUncounted === true) return
     const { world, keys } = this.#link
     const job = { queue: keys.name, job: delivery.id, attempt: delivery.attempt }
-    if (isDead) logUserError(world, 'error', 'a job has failed, and is not tried again', error, job)
-    else logUserError(world, 'warn', 'an attempt of a job has failed', error, job)
+    if (isDead)
+      logUserError(
+        world,
+        'error',
+        'a job failed and will not be retried; moving it to the dead-letter queue',
+        error,
+        job,
+      )
+    else
+      logUserError(
+        world,
+        'warn',
+        'a job attempt failed; the job will be retried after its backoff',
+        error,
+        job,
+      )
   }
 
   async #handled(claim: Claim, delivery: ActiveDelivery<Payload>): Promise<unknown> {

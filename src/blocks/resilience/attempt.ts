@@ -160,4 +160,4 @@ async function begun<T>(work: Work<T>, context: AttemptContext): Promise<T> {
   return await work(context)
 }
 
-const another = new Error('another attempt was faster')
+const another = new Error('this hedged attempt was cancelled, because another attempt finished first')

@@ -1,4 +1,5 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { doubledMs } from '../../core/base/backoff.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -27,6 +28,8 @@ export interface BreakerRules {
    */
   readonly openFor?: Duration
   /** The upper limit to which `openFor` grows. Default: `'1m'`. */
+  readonly maxOpenFor?: Duration
+  /** Older name of `maxOpenFor`. */
   readonly openForMax?: Duration
   /**
    * The number of trial calls allowed while half-open. All must succeed to close the circuit breaker.
@@ -272,7 +275,8 @@ export class CircuitBreaker {
 }
 
 /** Throws `invalid-argument`. */
-export function parseBreaker(rules: BreakerRules, random: { float(): number }): CircuitBreaker {
+export function parseBreaker(aliased: BreakerRules, random: { float(): number }): CircuitBreaker {
+  const rules = resolveAliases(aliased, { maxOpenFor: 'openForMax' })
   assertKnownOptions(rules, [...Object.keys(breakerDefaults), 'failures', 'slowerThan', 'shared'])
   const given = withDefaults(breakerDefaults, rules)
   const { slowerThan } = rules

@@ -148,7 +148,11 @@ export class PolicyCall {
     if (breaker === undefined || forced === 'closed') return noPhase
     const retryAfterMs = Math.ceil(breaker.admit(this.#nowMs()))
     if (retryAfterMs === 0) return breaker.phase
-    throw this.#refusal('breaker', `${name} is failing, so it is not called`, { retryAfterMs })
+    throw this.#refusal(
+      'breaker',
+      `the circuit breaker of ${name} is open because of recent failures, so the call was rejected`,
+      { retryAfterMs },
+    )
   }
 
   async #untilAllowed(tokens: RateLimit, waitMs: number): Promise<void> {

@@ -53,7 +53,9 @@ export const policySummary = z
   .meta({ id: 'Policy' })
 
 export const state = z.object({
-  level: whole.describe('degradation level, from 0 (normal) to 9'),
+  level: whole.describe(
+    'degradation level, from 0 (normal) to 9; policies with `offFrom` at or below it reject all calls',
+  ),
   policies: z.array(policySummary),
 })
 
@@ -84,7 +86,8 @@ const { read, change } = operationsOn((desk) => new ResilienceDesk(desk))
 
 export const operations = {
   list: read({
-    summary: 'show each policy over all instances: what is refused, since when and why',
+    summary:
+      'list the resilience policies of all instances, and show which are rejecting calls, since when and why',
     answer: state,
     run: (desk, _, call) => desk.overview.read(call),
     show: (answer, _, nowMs) => formatState(answer, nowMs),
@@ -117,7 +120,7 @@ export const operations = {
       await desk.overview.release(name, desk.signed(signed), call)
       return { name }
     },
-    show: ({ name }) => textLines([`the breakers of ${name} decide again`]),
+    show: ({ name }) => textLines([`the circuit breakers of ${name} are back under automatic control`]),
   }),
   limit: change({
     summary: 'change a rate limit for all instances; 0 calls restores the limit set in code',
@@ -134,7 +137,11 @@ export const operations = {
       return { name }
     },
     show: ({ name }, { calls }) =>
-      textLines([calls === 0 ? `${name} has its own limit again` : `${name} may make ${calls} calls`]),
+      textLines([
+        calls === 0
+          ? `the rate limit of ${name} is back to the value set in code`
+          : `set the rate limit of ${name} to ${calls} calls per period`,
+      ]),
   }),
   level: change({
     http: 'PUT /resilience/level',

@@ -103,8 +103,12 @@ export class ResilienceService extends Service {
     this.assertOpen()
     keySegment('name', name)
     if (name === levelKey)
-      throw invalidArgument('name', name, `another name: '${levelKey}' is the level of degradation`)
-    if (this.#policies.has(name)) throw refusal('conflict', `this program has a policy "${name}" already`)
+      throw invalidArgument('name', name, `another name: '${levelKey}' is reserved for the degradation level`)
+    if (this.#policies.has(name))
+      throw refusal(
+        'conflict',
+        `this process already has a resilience policy named "${name}"; reuse it, or choose another name`,
+      )
     const { registration, ...judges } = options
     const policy = new Policy(this.world, name, rules, judges, this.#sharing(name, registration))
     const watch = new PolicyWatch(this.world, policy)

@@ -1,4 +1,5 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { type BackoffRange, doubledMs } from '../../core/base/backoff.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -18,6 +19,8 @@ export interface RetryRules {
    */
   readonly pause?: Duration
   /** The maximum backoff between attempts. Default: `'10s'`. */
+  readonly maxPause?: Duration
+  /** Older name of `maxPause`. */
   readonly pauseMax?: Duration
   /**
    * The retry budget: the allowed ratio of retries to requests, which keeps retries from worsening an outage.
@@ -63,7 +66,8 @@ export class RetryPlan {
 }
 
 /** Throws `invalid-argument`. */
-export function parseRetry(rules: RetryRules, nowMs: number): RetryPlan {
+export function parseRetry(given: RetryRules, nowMs: number): RetryPlan {
+  const rules = resolveAliases(given, { maxPause: 'pauseMax' })
   assertKnownOptions(rules, Object.keys(retryDefaults))
   const { attempts, pause, pauseMax, budget, budgetPerSecond } = withDefaults(retryDefaults, rules)
   if (!(budget >= 0 && budget <= 10)) throw invalidArgument('retry.budget', budget, 'a number from 0 to 10')

@@ -53,7 +53,7 @@ const { read, change } = operationsOn(({ store, world }) => new SemaphoreOvervie
 export const operations = {
   list: read({
     id: 'listSemaphores',
-    summary: 'Every semaphore that is held or waited for, or whose limit an operator has set',
+    summary: 'List every semaphore that has a holder, a waiter, or a limit set by an operator',
     answer: z.array(semaphore),
     show: (found, _, nowMs) => formatSemaphores(found, nowMs),
     run: (semaphores, _, call) => semaphores.list(call),
@@ -61,14 +61,14 @@ export const operations = {
   explain: read({
     http: 'GET /semaphores/{name}',
     id: 'explainSemaphore',
-    summary: 'How many permits of a semaphore are out, who holds them and who waits',
+    summary: "Show a semaphore's permits in use, its holders and its waiters",
     input: { name },
     answer: semaphore,
     run: (semaphores, { name }, call) => semaphores.explain(name, call),
   }),
   releases: read({
     id: 'listSemaphoreReleases',
-    summary: 'The forced releases of a semaphore in the last 30 days',
+    summary: 'List the forced releases of a semaphore in the last 30 days',
     input: { name },
     answer: z.array(forcedRelease),
     show: formatReleases,
@@ -78,7 +78,7 @@ export const operations = {
     http: 'DELETE /semaphores/{name}',
     id: 'forceReleasePermits',
     summary:
-      'Takes the permits of one holder; the store refuses its token from then on, and keeps a record for 30 days',
+      "Force the release of one holder's permits. Its fencing token becomes stale, and an audit record is kept for 30 days",
     input: releaseOrder,
     answer: forcedRelease,
     show: (record) => formatReleases([record]),

@@ -147,7 +147,8 @@ export class SemaphoreService extends TurnTaker {
     const { limit } = options
     if (limit !== undefined) {
       wholeNumber('limit', limit, 1, limitMax)
-      if (permits > limit) throw invalidArgument('permits', permits, `from 1 to ${limit}, the limit`)
+      if (permits > limit)
+        throw invalidArgument('permits', permits, `from 1 to ${limit}, the semaphore's limit`)
     }
     const request = this.request([semaphoreLine(name, permits, limit)], options, waitTimeoutMs)
     return { ...request, entry: { ...request.entry, permits, limit } }

@@ -43,7 +43,9 @@ export class ClientLink {
     this.opener = opener
     this.#socket = socket
     this.heardMs = this.spokenMs = world.clock.monotonicMs()
-    this.#timer = world.timers.after(openTimeoutMs, () => this.close('refused', 'no open frame came'))
+    this.#timer = world.timers.after(openTimeoutMs, () =>
+      this.close('refused', 'the client sent no `open` frame in time'),
+    )
     socket.addEventListener('message', ({ data }) => this.#hear(data, open))
     socket.addEventListener('close', ({ code }) => this.#end(code))
     socket.addEventListener('error', () => {})
@@ -88,7 +90,7 @@ export class ClientLink {
   #hear(data: unknown, open: (frame: OpenFrame) => void): void {
     if (this.#isClosed) return
     const frame = clientFrameFrom(data)
-    if (frame === undefined) return this.close('refused', 'that was no frame of this protocol')
+    if (frame === undefined) return this.close('refused', 'the frame is not valid in the session protocol')
     this.heardMs = this.#world.clock.monotonicMs()
     if (frame.type !== 'open') {
       if (this.#handler === undefined) this.close('refused', 'the first frame must be `open`')

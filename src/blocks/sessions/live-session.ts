@@ -126,8 +126,8 @@ export class LiveSession<State> implements Session<State> {
   connect(link: ClientLink, received: number, isNew: boolean): void {
     if (link.isClosed) return
     if (received > this.#released || !this.#kept.acknowledge(received))
-      return link.close('refused', 'no such message was sent')
-    this.#link?.close('replaced', 'the session goes on over another connection')
+      return link.close('refused', 'the client acknowledged a message that was never sent')
+    this.#link?.close('replaced', 'the session continues on another connection')
     this.#link = link
     link.attach({ frame: (frame) => this.#hear(frame), closed: (code) => this.#left(link, code) })
     const { spreadMs, quietMs } = this.#keeper
@@ -189,7 +189,7 @@ export class LiveSession<State> implements Session<State> {
   #hear(frame: MessageFrame | ReceivedFrame): void {
     if (frame.type === 'received') {
       if (frame.number > this.#sent || !this.#kept.acknowledge(frame.number))
-        this.#link?.close('refused', 'no such message was sent')
+        this.#link?.close('refused', 'the client acknowledged a message that was never sent')
       return
     }
     const { number, data } = frame
@@ -266,11 +266,17 @@ export class LiveSession<State> implements Session<State> {
       const place = { name, session: this.id, number, opener: this.#link?.opener }
       await detached(() => receiveTraced(place, () => this.#keeper.receive(this, data)))
     } catch (error) {
-      logUserError(world, 'error', 'the receive handler of a session threw', error, {
-        name,
-        session: this.id,
-        number,
-      })
+      logUserError(
+        world,
+        'error',
+        'the receive handler of a session threw; continuing with the next message',
+        error,
+        {
+          name,
+          session: this.id,
+          number,
+        },
+      )
     }
     this.#waiting.shift()
     this.#waitingCharacters -= message.characters

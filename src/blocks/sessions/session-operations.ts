@@ -38,7 +38,7 @@ const { read, change } = operationsOn(({ store }) => new SessionOverview(store))
 
 export const operations = {
   list: read({
-    summary: 'show how many sessions of each name there are',
+    summary: 'show the number of open WebSocket sessions for each session name',
     answer: z.array(sessionCount),
     run: (sessions, _, call) => sessions.list(call),
     show: (counts) =>

@@ -192,7 +192,11 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     try {
       return await this.#store.save(id, ownership, record)
     } catch (error) {
-      this.#warn('a session could not be saved', error, id)
+      this.#warn(
+        'could not save a WebSocket session to the store; its latest changes are not durable yet',
+        error,
+        id,
+      )
       return false
     }
   }
@@ -235,7 +239,11 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       if (link.isClosed) begun.end()
       else begun.connect(link, 0, true)
     } catch (error) {
-      if (!this.#over.signal.aborted) this.#warn('a session could not be opened', error)
+      if (!this.#over.signal.aborted)
+        this.#warn(
+          'could not open a WebSocket session; closing the connection so that the client retries',
+          error,
+        )
       link.close('busy', 'the session cannot be opened now')
     }
   }
@@ -275,7 +283,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     user: string | undefined,
   ): Promise<LiveSession<State> | undefined> {
     const timedOut = () =>
-      refusal('timeout', 'the owner of the session did not give it up in time', { session: id })
+      refusal('timeout', 'the worker that owns the session did not hand it over in time', { session: id })
     const limit = new WaitLimit()
       .endWith(this.#over.signal)
       .endAfter(this.world, this.#parts.ttlMs + 2 * patienceMs, timedOut)
@@ -302,7 +310,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     this.#guard(session)
     callListener(
       () => this.#options.arrive?.(session),
-      (error) => this.#warn('the `arrive` handler of a session threw', error, id),
+      (error) => this.#warn('the `arrive` handler of a session threw; the session stays open', error, id),
     )
     return session
   }
@@ -361,7 +369,10 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
         }
       },
     }).catch((error: unknown) =>
-      this.#warn('stopped watching for session handover requests after an error', error),
+      this.#warn(
+        "stopped watching for session handover requests after an error; other workers cannot take over this worker's sessions",
+        error,
+      ),
     )
   }
 
@@ -392,7 +403,11 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     const record = session.record()
     this.#forget(session, 'it moves to another worker')
     const isReleased = await this.#store.release(id, session.ownership, record).catch((error: unknown) => {
-      this.#warn('a session could not be handed over, and is lost', error, id)
+      this.#warn(
+        'could not hand a WebSocket session over to another worker; its client must start a new session',
+        error,
+        id,
+      )
       return false
     })
     session.dismiss('moved', 'the session moves to another worker')

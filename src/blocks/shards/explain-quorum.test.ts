@@ -7,7 +7,7 @@ test('the default sees every write, and survives one copy', () => {
     readsSurvive: 1,
     writesSurvive: 1,
     lostDisksSurvived: 1,
-    text: 'R + W > N (2 + 2 > 3): a read returns the last acknowledged write, or a later one. Reads go on with 1 copy down. Writes go on with 1 copy down. An acknowledged write survives 1 lost disk.',
+    text: 'R + W > N (2 + 2 > 3): a read returns the last acknowledged write, or a later one. Reads continue with 1 replica down. Writes continue with 1 replica down. An acknowledged write survives 1 lost disk.',
   })
 })
 

@@ -47,10 +47,10 @@ export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoi
   const lostDisksSurvived = isSloppy ? 0 : w - 1
   const text = [
     r + w > n
-      ? `R + W > N (${r} + ${w} > ${n}): ${isSloppy ? 'while all copies answer, ' : ''}a read returns the last acknowledged write, or a later one.`
-      : `R + W <= N (${r} + ${w} <= ${n}): a read may miss acknowledged writes. It may return an old value, a deleted key or nothing, and less than the read before.`,
+      ? `R + W > N (${r} + ${w} > ${n}): ${isSloppy ? 'while all replicas respond, ' : ''}a read returns the last acknowledged write, or a later one.`
+      : `R + W <= N (${r} + ${w} <= ${n}): a read may miss acknowledged writes. It may return an old value, a deleted key or nothing, or older data than an earlier read.`,
     isSloppy &&
-      'The quorum is sloppy: a call waits only for copies that answer. In a partition each side misses the writes of the other, and a write may be on one disk only.',
+      'The quorum is sloppy: a call waits only for replicas that respond. In a partition each side misses the writes of the other, and a write may be on one disk only.',
     2 * w <= n && 'Two writes may miss each other. They are then a conflict, even if one followed the other.',
     `Reads ${survive(readsSurvive)}. Writes ${survive(writesSurvive)}.`,
     lostDisksSurvived === 0
@@ -63,6 +63,6 @@ export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoi
 }
 
 function survive(copies: number): string {
-  if (copies === 0) return 'stop when a copy is down'
-  return `go on with ${copies} ${copies === 1 ? 'copy' : 'copies'} down`
+  if (copies === 0) return 'stop when a replica is down'
+  return `continue with ${copies} ${copies === 1 ? 'replica' : 'replicas'} down`
 }

@@ -46,7 +46,7 @@ describe('the operations on shards', () => {
       expect(await run('list')).toMatch(/\ns +range +raft +1 +3 /)
       expect(await all()).toEqual({ ann: 'ann', bob: 'bob', zoe: 'zoe' })
       await run('remove', { name })
-      expect(await run('list')).toBe('there is no sharded store\n')
+      expect(await run('list')).toBe('there are no sharded stores\n')
     }
     await withShards({ by: 'range' }, body, { nodes: 4 })
   })
@@ -64,7 +64,7 @@ describe('the operations on shards', () => {
       await shards.move('s', id, [left, spare])
       await expect(shards.wait('s', { timeoutMs: 5_000 })).rejects.toMatchObject({
         code: 'timeout',
-        message: `after 5s, the replicas of shard ${id} are still moving`,
+        message: `timed out after 5s, the replicas of shard ${id} are still moving`,
       })
       expect(await terminalOf(scene)('show', { name: 's' })).toMatch(
         new RegExp(` ${left} .* reads \\(cut off\\)`),

@@ -38,7 +38,9 @@ const tuning = {
     .string()
     .max(64)
     .optional()
-    .describe("region for shard leaders; writers follows the most writes, and '' spreads them out"),
+    .describe(
+      "region to place shard leaders in; 'writers' picks the region that writes most, and '' spreads leaders over all regions",
+    ),
 }
 const newShard = z.object({ shard: whole.describe('the id of the new shard') })
 const begun = z.object({
@@ -159,7 +161,9 @@ export const operations = {
     summary: 'assign a directory to a shard, in a store partitioned by directory',
     input: {
       name,
-      directory: text(4_096).describe('the directory: the first segment of its keys, such as acme'),
+      directory: text(4_096).describe(
+        'the directory to assign: the first path segment of its keys, such as acme for acme/users/1',
+      ),
       shard,
     },
     answer: begun,
@@ -203,7 +207,7 @@ export const operations = {
       await serve(desk, (shards) => shards.remove(name, call))
       return { removed: true }
     },
-    show: (_, { name }) => textLines([`sharded store ${name} is removed`]),
+    show: (_, { name }) => textLines([`removed sharded store ${name}`]),
   }),
   explain: read({
     // Not below /shards, where it would hide a store of that name.

@@ -51,7 +51,8 @@ export class ShardService extends Service implements ShardAdmin {
   readonly session = (token?: string | readonly string[] | null): Session => {
     this.assertOpen()
     if (token === undefined || token === null) return new Session()
-    if (typeof token !== 'string') throw invalidArgument('token', token, 'the token of one session')
+    if (typeof token !== 'string')
+      throw invalidArgument('token', token, 'a token taken from an earlier store session')
     return new Session(token)
   }
 
@@ -133,7 +134,7 @@ export class ShardService extends Service implements ShardAdmin {
           .then((status) => unfinishedIn(status) ?? status, passingProblem)
         if (typeof found !== 'string') return found
         if (this.world.clock.monotonicMs() >= endMs)
-          throw new AlthingError('timeout', `after ${formatDurationMs(timeoutMs)}, ${found}`)
+          throw new AlthingError('timeout', `timed out after ${formatDurationMs(timeoutMs)}, ${found}`)
         await pause(this.world, lookEveryMs, signal, true)
         if (signal.aborted) throw abortedError(signal)
       }

@@ -59,7 +59,7 @@ export class StreamJob implements AsyncDisposable {
       parts.topics.catalog.follow(settings, ended.signal, ({ name: topic }) =>
         parts.world.logger.log(
           'error',
-          'a stream job does not use the partitions that were added to its topic',
+          'partitions were added to a topic, but a stream job keeps using only the original ones; start a new job to use them all',
           { job: this.name, topic },
         ),
       )
@@ -71,7 +71,7 @@ export class StreamJob implements AsyncDisposable {
       logUserError(
         parts.world,
         'error',
-        'a stream job has stopped in this process because of an error',
+        'a stream job has stopped in this process because of an error; fix the cause and start it again',
         error,
         { job: this.name },
       ),

@@ -72,7 +72,9 @@ const stage = z.object({
   sinks: z.array(z.string()).describe('the topics that the stage publishes to'),
   pressure: z
     .enum(['none', 'origin', 'held'])
-    .describe('backpressure: origin if this stage is the bottleneck, held if it waits for a later one'),
+    .describe(
+      'backpressure: `origin` if this stage is the bottleneck, `held` if a later stage is slowing it down',
+    ),
   slowest: z
     .object({
       topic: z.string(),
@@ -157,7 +159,9 @@ export const operations = {
       name,
       event: text(1_100)
         .optional()
-        .describe('the id of the event, such as payments/0/17; default: that of the last failure'),
+        .describe(
+          'id of the event to skip, as TOPIC/PARTITION/OFFSET, such as payments/0/17 (default: the event that caused the last failure)',
+        ),
     },
     answer: z.object({ event: z.string() }),
     run: async (desk, { name, event }, call) => ({
@@ -200,7 +204,7 @@ export const operations = {
       await serveStreams(desk, (streams) => streams.removeSavepoint(savepoint, call))
       return { removed: true }
     },
-    show: (_, { savepoint }) => textLines([`savepoint ${savepoint} is removed`]),
+    show: (_, { savepoint }) => textLines([`removed savepoint ${savepoint}`]),
   }),
   remove: change({
     http: 'DELETE /streams/jobs/{name}',
@@ -212,6 +216,6 @@ export const operations = {
       await serveStreams(desk, (streams) => streams.remove(name, call))
       return { removed: true }
     },
-    show: (_, { name }) => textLines([`stream job ${name} is removed`]),
+    show: (_, { name }) => textLines([`removed stream job ${name}`]),
   }),
 }

@@ -124,7 +124,12 @@ export class GroupMember<Data> {
     this.#planned = planned
     for (const [partition, owned] of this.owned) {
       if (view.owners.get(partition)?.createRevision !== owned.token)
-        owned.lose(lostError('removed', `the owner key of partition ${partition} was deleted`))
+        owned.lose(
+          lostError(
+            'removed',
+            `this consumer lost partition ${partition}: its ownership record was deleted from the store`,
+          ),
+        )
       else if (!planned.includes(partition)) void owned.leave()
     }
     // A claim that timed out may have arrived since. It is taken up, and given back if the plan has moved on.
@@ -145,7 +150,7 @@ export class GroupMember<Data> {
       const members = view.members.map(({ id }) => id)
       const [oldest] = view.members
       if (oldest === undefined || !members.includes(this.#id))
-        throw lostError('removed', `the member was removed from group '${keys.group}'`)
+        throw lostError('removed', `this consumer was removed from consumer group '${keys.group}'`)
       const { plan } = view
       // Another member has seen added partitions first.
       if ((plan?.owners.length ?? 0) > this.#topic.partitions) await catalog.refresh(call)

@@ -128,7 +128,12 @@ export class TopicCatalog {
       await pause(this.#world, refreshMs, signal)
       // Readers and writers report an outage themselves.
       await this.refresh({ signal }).catch((error: unknown) =>
-        loopFailed(this.#world, signal, 'could not refresh the list of topics', error),
+        loopFailed(
+          this.#world,
+          signal,
+          'could not refresh the list of topics; trying again at the next interval',
+          error,
+        ),
       )
     }
   }

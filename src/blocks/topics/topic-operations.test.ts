@@ -107,7 +107,7 @@ test('any value is shown, within bounds, and cannot act on a terminal', async ()
       '0:1  (base64) /wA=',
       '0:2  key "\\u{202e}"  \\x1b[2J\\x0ahi',
       '0:3  世世世世世世 ...',
-      'some are cut short: see --bytes',
+      'some messages are truncated: raise --bytes to see more',
       '',
     ])
     await expect(ask('messages', { limit: 1_000, bytes: 1_000_000 })).rejects.toThrow('at most 4194 for')

@@ -53,7 +53,9 @@ export const topicReport = z
     name: z.string(),
     ...retention,
     compact: z.boolean(),
-    messages: whole.describe('counted in offsets, including gaps from compaction and aborted transactions'),
+    messages: whole.describe(
+      'number of messages, counted in offsets, so it includes gaps from compaction and aborted transactions',
+    ),
     bytes: whole.optional(),
     lag: whole.optional().describe('lag of the consumer group that is furthest behind'),
     unreadSinceMs,
@@ -220,7 +222,7 @@ export const operations = {
       await serve(desk, call, (topics) => topics.removeGroup(name, group))
       return { removed: true }
     },
-    show: (_, { group }) => textLines([`group ${group} is removed`]),
+    show: (_, { group }) => textLines([`removed consumer group ${group}`]),
   }),
   trim: change({
     summary: 'delete the messages before a position, even if they are unread',
@@ -240,6 +242,6 @@ export const operations = {
       await serve(desk, call, (topics) => topics.remove(name))
       return { removed: true }
     },
-    show: (_, { name }) => textLines([`topic ${name} is removed`]),
+    show: (_, { name }) => textLines([`removed topic ${name}`]),
   }),
 }

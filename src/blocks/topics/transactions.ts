@@ -139,7 +139,11 @@ export class Transactions {
     if (nowMs < this.#sweepAtMs) return
     this.#sweepAtMs = nowMs + sweepEveryMs
     detached(() => sweepDecisions(store, log, { signal: closing })).catch((error: unknown) =>
-      reportFailure(world, 'could not remove old transaction records', error),
+      reportFailure(
+        world,
+        'could not delete the records of finished topic transactions; trying again later',
+        error,
+      ),
     )
   }
 

@@ -275,7 +275,11 @@ export class Tree extends Service {
       if (this.held.size === 0) return
       void detached(() => this.sweep())
         .catch((error: unknown) => {
-          reportFailure(this.world, 'could not remove empty containers', error)
+          reportFailure(
+            this.world,
+            'could not delete empty container nodes from the tree; trying again at the next interval',
+            error,
+          )
         })
         .finally(() => this.#keepSwept())
     })
@@ -326,7 +330,7 @@ function creationOf(operation: Extract<TreeOperation, { op: 'create' }>): Commit
 }
 
 function sessionClosed(): AlthingError {
-  return refusal('closed', 'the session of the node was closed')
+  return refusal('closed', 'the session that owns this ephemeral node was closed')
 }
 
 /** -1 is any version, as in ZooKeeper. */

@@ -40,17 +40,17 @@ export function registerAccessCommand(program: Command): void {
   addOperatorCommand(access, 'enable', {
     about: 'enable access control, and print a token for the root user',
     call: 'access.enable',
-    progress: 'Switching access control on',
+    progress: 'Enabling access control',
     show: ({ user, token }: { readonly user: string; readonly token: string }) =>
-      `Access control is on. This token of the user ${user} may do everything. Keep it, since it is not shown again:\n\n` +
+      `Access control is on. This token of the user ${user} has full access. Keep it, since it is not shown again:\n\n` +
       `  export ALTHING_TOKEN=${token}\n`,
   })
   addOperatorCommand(access, 'disable', {
     about: 'disable access control: anyone who can reach a node gets full access',
     call: 'access.disable',
-    progress: 'Switching access control off',
+    progress: 'Disabling access control',
     show: () =>
-      'Access control is off: everyone who reaches a node may do everything. Users, roles and tokens are kept.\n',
+      'Access control is off: anyone who can reach a node has full access. Users, roles and tokens are kept.\n',
   })
   registerAccessUserCommand(access)
   registerAccessRoleCommand(access)
@@ -80,7 +80,7 @@ async function newSecret(file: string): Promise<void> {
   try {
     await writeFile(file, `${randomBytes(32).toString('base64url')}\n`, { mode: 0o600, flag: 'wx' })
   } catch (cause) {
-    throw new AlthingError('conflict', `the secret could not be written: ${fileReason(cause)}`, {
+    throw new AlthingError('conflict', `the cluster secret file could not be written: ${fileReason(cause)}`, {
       cause,
       outcome: 'none',
     })

@@ -18,7 +18,7 @@ const range = {
   '--key <text>': ['apply to this key only', undefined, once],
   '--all': 'apply to every key',
   '--group <name>': [
-    "keys of this group ('*': of every group; default: the cluster's own store)",
+    "replication group that holds the keys, or '*' for all groups (default: the default store)",
     undefined,
     once,
   ],
@@ -26,7 +26,8 @@ const range = {
 
 const grantForm = {
   '<name>': 'role name',
-  '[rights]': 'read, write, lease or admin, separated by commas; replaces those on exactly the same keys',
+  '[rights]':
+    'permissions to grant, separated by commas: read, write, lease or admin; replaces an earlier grant on the same keys',
   '--block <blocks>': [
     `grant the permissions that these blocks need, separated by commas: ${[...blockPermissions.keys()].join(', ')}`,
     undefined,
@@ -69,17 +70,18 @@ export function registerAccessRoleCommand(access: Command): void {
     call: 'access.role.add',
     progress: 'Adding the role',
     show: (_, { name }) =>
-      `role ${name} is added. To grant permissions: althing access role grant ${name} --block …\n`,
+      `added role ${name}. To grant permissions: althing access role grant ${name} --block …\n`,
   })
   addOperatorCommand(role, 'remove', {
     about: 'remove a role; its users lose its permissions',
     takes: { '<name>': 'role name' },
     call: 'access.role.remove',
     progress: 'Removing the role',
-    show: (_, { name }) => `role ${name} is removed\n`,
+    show: (_, { name }) => `removed role ${name}\n`,
   })
   addCommand(role, 'grant', {
-    about: 'grant the permissions that blocks need, or permissions on keys',
+    about:
+      'grant a role permissions on keys, or all the permissions that a feature such as queues or locks needs (--block)',
     takes: grantForm,
     more: grantHelp,
     run: (typed) => (typed.block === undefined ? grantKeys(typed) : grantBlocks(typed, typed.block)),
@@ -91,7 +93,7 @@ export function registerAccessRoleCommand(access: Command): void {
     progress: 'Revoking',
     argument: ({ name, ...keys }) => ({ name, grant: { ...rangeOf(keys) } }),
     show: (_, { name, ...keys }) =>
-      textLines([`role ${name} grants nothing on ${shown(rangeOf(keys))} any more`]),
+      textLines([`role ${name} no longer has permissions on ${shown(rangeOf(keys))}`]),
   })
 }
 

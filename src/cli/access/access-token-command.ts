@@ -38,7 +38,7 @@ export function registerAccessTokenCommand(access: Command): void {
       '--valid-for <duration>': 'lifetime, such as 30d (default: until you revoke it)',
     },
     call: 'access.token.create',
-    progress: 'Making a token',
+    progress: 'Creating a token',
     argument: ({ user, label, validFor }) => ({ user, label, ttlMs: durationMs('--valid-for', validFor) }),
     show: (
       made: { readonly id: string; readonly token: string; readonly expiresAtMs?: number },
@@ -50,11 +50,11 @@ export function registerAccessTokenCommand(access: Command): void {
   })
   addOperatorCommand(token, 'revoke', {
     about: 'revoke a token at once, on every node',
-    takes: { '<id>': 'the id from the list, or the whole token' },
+    takes: { '<id>': "the token's id, as shown by `althing access token list`, or the token itself" },
     call: 'access.token.revoke',
     progress: 'Revoking',
     argument: ({ id }) => ({ id: idIn(id) }),
-    show: (_, { id }) => `token ${idIn(id)} is revoked\n`,
+    show: (_, { id }) => `revoked token ${idIn(id)}\n`,
   })
 }
 

@@ -52,8 +52,8 @@ export function registerAccessUserCommand(access: Command): void {
     }),
     show: (_, { name, password, passwordFile, certificate }) =>
       password === true || passwordFile !== undefined || certificate === true
-        ? `user ${name} is added\n`
-        : `user ${name} is added; it signs in with a token: althing access token create ${name}\n`,
+        ? `added user ${name}\n`
+        : `added user ${name}; it signs in with a token: althing access token create ${name}\n`,
   })
   registerChanges(user)
 }
@@ -65,7 +65,7 @@ function registerChanges(user: Command): void {
     call: 'access.user.remove',
     progress: 'Removing the user',
     show: ({ tokens }: { readonly tokens: number }, { name }) =>
-      `user ${name} is removed, and ${tokens} tokens with it\n`,
+      `removed user ${name} and its ${tokens} tokens\n`,
   })
   addOperatorCommand(user, 'password', {
     about: 'set a new password, and sign out those who used the old one',
@@ -81,12 +81,15 @@ function registerChanges(user: Command): void {
   })
   addOperatorCommand(user, 'roles', {
     about: 'set the roles of a user',
-    takes: { '<name>': 'user name', '[roles]': 'all its roles, separated by commas (default: none)' },
+    takes: {
+      '<name>': 'user name',
+      '[roles]': "the user's complete list of roles, separated by commas (default: none)",
+    },
     call: 'access.user.roles',
     progress: 'Setting roles',
     argument: ({ name, roles }) => ({ name, roles: namesIn(roles) }),
     show: ({ roles }: { readonly roles: readonly string[] }, { name }) =>
-      `user ${name} has ${roles.length === 0 ? 'no roles' : roles.join(', ')}\n`,
+      `user ${name} now has ${roles.length === 0 ? 'no roles' : `the roles ${roles.join(', ')}`}\n`,
   })
 }
 

@@ -21,7 +21,7 @@ export async function newPassword(file: string | undefined): Promise<string> {
       'a file, or - for standard input, because there is no terminal to ask on',
     )
   const password = await ask('Password: ')
-  if (password === (await ask('The same again: '))) return password
+  if (password === (await ask('Repeat the password: '))) return password
   throw new AlthingError('invalid-argument', 'the two passwords differ', { outcome: 'none' })
 }
 

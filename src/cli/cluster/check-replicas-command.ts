@@ -25,7 +25,7 @@ export function registerCheckReplicasCommand(check: Command): void {
     .command('replicas')
     .description('compare the replicas of each store; exit code 1 if one differs or is damaged')
     .option('--url <url>', 'the cluster: althing://HOST:PORT,HOST:PORT (or $ALTHING_URL)')
-    .option('--group <name>', 'only this group, by name or number')
+    .option('--group <name>', 'check only this replication group, by name or number')
     .option('--timeout <duration>', 'how long to wait for the replicas', '60s')
     .option('--json', 'print JSON')
     // `check` has options of these names too, which would keep them for itself.

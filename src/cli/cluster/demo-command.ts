@@ -14,12 +14,12 @@ import { startWall } from './demo-wall.ts'
 
 const takes = {
   '--nodes <number>': ['number of cluster nodes', '3'],
-  '--workers <number>': ['number of worker processes that serve Agora', '2'],
+  '--workers <number>': ['number of worker processes that serve the example application', '2'],
   '--gateways <number>': ['number of gateways in front of the workers', '1'],
   '--loads <number>': ['number of load generator processes', '1'],
-  '--agents <number>': ['number of simulated Agora users (agents)', '1000'],
-  '--rate <number>': 'total requests per second from all agents; replaces --pause',
-  '--pause <duration>': ['average time between the actions of an agent', '10s'],
+  '--agents <number>': ['number of simulated users of the example application', '1000'],
+  '--rate <number>': 'total requests per second from all simulated users; replaces --pause',
+  '--pause <duration>': ['average time between the actions of a simulated user', '10s'],
   '--pictures <number>': 'percent of the posts that have a picture (default: 5, and less at a high --rate)',
   '--data <folder>': ['folder for the data', './data/demo'],
   '--duration <duration>': 'stop after this time',

@@ -19,7 +19,12 @@ export function startWall(
     void supervisor
       .exited('wall')
       .then(() =>
-        reject(new AlthingError('unavailable', `wall has stopped; see ${supervisor.logFile('wall')}`)),
+        reject(
+          new AlthingError(
+            'unavailable',
+            `the demo's wall process has stopped; see ${supervisor.logFile('wall')}`,
+          ),
+        ),
       )
   })
 }

@@ -36,10 +36,10 @@ async function drain(options: Typed<typeof takes>): Promise<void> {
     return (answer as { readonly leading?: number } | null)?.leading ?? 0
   })
   const text = isUndone
-    ? `node ${id} takes part again\n`
+    ? `node ${id} is no longer draining: it accepts clients and can become leader\n`
     : leading === 0
-      ? `node ${id} leads nothing and takes no new clients. You can stop it now\n`
-      : `node ${id} still leads ${leading} groups: nobody else could take them over within ${options.within}\n`
+      ? `node ${id} is drained: it leads no group and accepts no new clients. You can stop it now\n`
+      : `node ${id} still leads ${leading} groups: no other node could take them over within ${options.within}\n`
   await print(options.json, { id, leading }, text)
   if (leading > 0) process.exitCode = 1
 }

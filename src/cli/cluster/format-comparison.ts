@@ -19,11 +19,11 @@ function lineOf({ node, verdict, hash, problem }: JudgedReplica, protocol: Conse
     : `restore a backup as a new cluster: the members of ${protocol} are fixed`
   switch (verdict) {
     case 'same':
-      return `node ${node}: the same`
+      return `node ${node}: matches`
     case 'differs':
       return `node ${node}: DIFFERS (revision ${hash?.revision}, hash ${hash?.hash}): stop it, then ${remedy}`
     case 'damaged':
-      return `node ${node}: DAMAGED (what it holds has hash ${hash?.recomputed}): restart it; if it happens again, test the memory of its machine`
+      return `node ${node}: DAMAGED (its data has hash ${hash?.recomputed}): restart it; if it happens again, test the memory of its machine`
     case 'unknown':
       return problem === undefined ? `node ${node}: hash ${hash?.hash}` : `node ${node}: unknown: ${problem}`
   }

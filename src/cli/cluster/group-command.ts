@@ -21,7 +21,7 @@ export function registerGroupCommand(program: Command): void {
     call: 'group.list',
     show: (groups: readonly Listed[]) =>
       formatTable([
-        ['ID', 'NAME', 'COPIES ON', 'NOTE'],
+        ['ID', 'NAME', 'REPLICAS ON', 'NOTE'],
         ...groups.map((each) => [each.id, each.name, each.members.join(', '), noteOn(each)]),
       ]),
   })
@@ -50,7 +50,7 @@ export function registerGroupCommand(program: Command): void {
     takes: { '<name>': 'group name' },
     call: 'group.remove',
     progress: 'Removing the group',
-    show: (_, { name }) => `group ${name} is removed\n`,
+    show: (_, { name }) => `removed group ${name}\n`,
   })
   registerPlacement(group)
 }
@@ -68,11 +68,11 @@ function registerPlacement(group: Command): void {
     about: 'unpin a moved group, so that the cluster places its replicas automatically again',
     takes: { '<name>': 'group name' },
     call: 'group.unpin',
-    show: (_, { name }) => `the cluster places group ${name} again\n`,
+    show: (_, { name }) => `unpinned group ${name}: the cluster now places its replicas automatically\n`,
   })
   addOperatorCommand(group, 'lead-from', {
     about: 'keep the leader of a group in one region',
-    takes: { '<name>': 'group name', '[region]': 'the region (default: any)' },
+    takes: { '<name>': 'group name', '[region]': 'region to keep the leader in (default: any)' },
     call: 'group.leadFrom',
     argument: ({ name, region }) => ({ name, region }),
     show: (_, { name, region }) => `group ${name} will be led from ${region ?? 'any region'}\n`,
@@ -99,7 +99,7 @@ export function formatCreated({
   members,
   isServing,
 }: Created & { readonly name: string; readonly url: string; readonly replicas: number }): string {
-  const line = `group ${name} ${isServing ? 'serves' : 'is being set up'} on nodes ${String(members)}: ${url}/${name}\n`
+  const line = `group ${name} ${isServing ? 'is running' : 'is being set up'} on nodes ${String(members)}: ${url}/${name}\n`
   if (members.length >= replicas) return line
   return `${line}It has ${members.length} of ${replicas} replicas. The others follow when members join.\n`
 }

@@ -116,9 +116,7 @@ function registerChanges(member: Command): void {
     progress: 'Removing',
     argument: ({ id, force }) => ({ id: wholeNumber('id', id), force }),
     show: ({ isRemoved }: { readonly isRemoved: boolean }, { id }) =>
-      isRemoved
-        ? `node ${id} is removed\n`
-        : `node ${id} is leaving. To follow it, run: althing member list\n`,
+      isRemoved ? `removed node ${id}\n` : `node ${id} is leaving. To follow it, run: althing member list\n`,
   })
   addOperatorCommand(member, 'promote', {
     about: 'promote a learner to a voting member',
@@ -127,13 +125,15 @@ function registerChanges(member: Command): void {
     progress: 'Promoting',
     argument: ({ id }) => ({ id: wholeNumber('id', id) }),
     show: ({ isVoter }: { readonly isVoter: boolean }, { id }) =>
-      isVoter ? `node ${id} votes\n` : `node ${id} is still catching up, and votes after that\n`,
+      isVoter
+        ? `node ${id} is now a voting member\n`
+        : `node ${id} is still catching up, and becomes a voting member when it has caught up\n`,
   })
   addOperatorCommand(member, 'update-address', {
     about: 'tell the cluster the new address of a member, before you start it there',
     takes: { '<id>': 'member id', '<address>': 'its new address' },
     call: 'member.updateAddress',
-    progress: 'Telling the cluster',
+    progress: 'Updating the address',
     argument: ({ id, address }) => ({ id: wholeNumber('id', id), address }),
     show: (_, { id, address }) =>
       textLines([`the cluster now expects node ${id} at ${address}: start it there`]),

@@ -55,7 +55,11 @@ async function askEach(
       client?.close()
     }
   }
-  throw answered ?? last ?? new AlthingError('unavailable', `${url} names no node`, { outcome: 'none' })
+  throw (
+    answered ??
+    last ??
+    new AlthingError('unavailable', `${url} contains no node address`, { outcome: 'none' })
+  )
 }
 
 interface OperatorCommand<Takes, Answer> extends CommandForm<Takes> {

@@ -66,7 +66,7 @@ export function invitedPlace(token: JoinToken, address: string): Place {
     throw invalidArgument(
       'token',
       'given',
-      'the token of a new member, but this one lists it as a member already',
+      'the token of a new member, but this token is for a node that is already a member',
     )
   return { id, clusterId, members: [...members, { id, address }], protocol, join: { secret } }
 }

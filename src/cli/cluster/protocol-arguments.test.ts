@@ -45,8 +45,8 @@ test('wrong flags are refused, and no error shows the secret', () => {
     [{ memberSecret: cut, memberKeys: '1=a' }, 'holds no member secret'],
     [{ memberSecret: file, memberKeys: publicKey }, 'ID=KEY'],
     [{ memberSecret: file, memberKeys: '1=a,1=b' }, 'names member 1 twice'],
-    [{ memberSecret: file, memberKeys: secretText }, 'holds a secret'],
-    [{ memberSecret: secretText, memberKeys: '1=a' }, 'holds a secret'],
+    [{ memberSecret: file, memberKeys: secretText }, 'a secret was passed'],
+    [{ memberSecret: secretText, memberKeys: '1=a' }, 'a secret was passed'],
   ] as const) {
     expect(() => keysFrom(given)).toThrow(problem)
     expect(() => keysFrom(given)).not.toThrow(secretText.slice(25, 45))

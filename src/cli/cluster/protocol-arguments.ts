@@ -28,7 +28,7 @@ export function keysFrom({ memberSecret, memberKeys }: Typed<typeof keysForm>): 
   if (`${memberSecret}${memberKeys}`.includes(secretPrefix))
     throw refusal(
       'invalid-argument',
-      'a flag holds a secret: --member-secret takes a file, and --member-keys public keys',
+      'a secret was passed on the command line: --member-secret takes a file, and --member-keys public keys',
     )
   return { secret: readMemberSecret(memberSecret), publicKeys: parseKeys(memberKeys) }
 }

@@ -21,8 +21,13 @@ export function registerTransferLeaderCommand(program: Command): void {
     takes: { '<id>': 'member id of the new leader' },
     run: async (options) => {
       const to = wholeNumber('id', options.id)
-      const from = await withCluster(options, 'Handing over', (world, url) => handOver(world, url, to))
-      const text = from === to ? `node ${to} leads already\n` : `node ${to} leads now, after node ${from}\n`
+      const from = await withCluster(options, 'Transferring leadership', (world, url) =>
+        handOver(world, url, to),
+      )
+      const text =
+        from === to
+          ? `node ${to} is already the leader\n`
+          : `transferred leadership from node ${from} to node ${to}\n`
       await print(options.json, { from, leader: to }, text)
     },
   })

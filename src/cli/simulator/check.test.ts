@@ -81,14 +81,14 @@ test('a history that cannot be judged in time exits with 3', async () => {
 })
 
 test.each([
-  ['a broken line', ['{'], ['--model', 'register'], /line 1: is not JSON/],
+  ['a broken line', ['{'], ['--model', 'register'], /line 1: the input is not JSON/],
   ['an unknown model', [], ['--model', 'toString'], /--model is "toString", but must be one of register/],
   ['another duration', [], ['--model', 'register', '--timeout', 'soon'], /--timeout is "soon"/],
   [
     'an operation of another model',
     [...write, read(1)],
     ['--model', 'queue'],
-    /the model knows only enqueue, dequeue/,
+    /the model supports only the operations enqueue, dequeue/,
   ],
 ])('%s exits with 2 and says what is wrong', async (_title, lines, args, message) => {
   const { code, error } = await check(lines, ...args)
@@ -161,7 +161,10 @@ test('a deleted key is empty, and does not have the initial value again', async 
 })
 
 test.each([
-  ['--model mutex', /history\.jsonl: line 3: model mutex: read .* knows only acquire, release/],
+  [
+    '--model mutex',
+    /history\.jsonl: line 3: model mutex: read .* supports only the operations acquire, release/,
+  ],
   [
     '--model mutex --initial 0',
     /--model is "mutex", but must be one of register, cas-register, kv for --initial/,
@@ -192,7 +195,7 @@ test('says that --svg draws nothing for a model without pictures', async () => {
 
 test('a drawing never replaces the history', async () => {
   const flags = ['--model', 'register', '--html', join(folder, 'history.jsonl')]
-  expect((await check([...write, read(2)], ...flags)).error).toContain('another file than the history')
+  expect((await check([...write, read(2)], ...flags)).error).toContain('a different file from the history')
 })
 
 test("the web page marks the operation without a place, and shows the history's texts as text", async () => {

@@ -96,10 +96,14 @@ export function registerCheckCommand(program: Command, terminal: CheckTerminal =
     .option('--initial <json>', `initial value of every key (for the models ${cellModelNames.join(', ')})`)
     .option(
       '--nil-read <meaning>',
-      'how to interpret a read that returned nil: empty (the default), or unknown as in Knossos',
+      "what a read that returned nil means: 'empty' (the default) if the key had no value, or 'unknown' if the result was not recorded, as in Knossos",
     )
     .option('--independent', "each value is a pair [key value], as Jepsen's independent tests write it")
-    .option('--timeout <duration>', 'stop after this time, with the verdict unknown', '60s')
+    .option(
+      '--timeout <duration>',
+      'stop checking after this time, and report the result as unknown (exit code 3)',
+      '60s',
+    )
     .option('--html <file>', 'write the shortest failing part of the history as an HTML page')
     .option('--svg <file>', 'write the shortest failing part of the history as an SVG image')
     .option('--json', 'print one JSON object')
@@ -157,7 +161,7 @@ function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): 
   for (const kind of drawings) {
     const path = options[kind]
     if (path !== undefined && resolve(path) === resolve(file))
-      throw invalidArgument(`--${kind}`, path, 'another file than the history')
+      throw invalidArgument(`--${kind}`, path, 'a different file from the history')
   }
   if (findingsOf !== undefined) {
     if (options.html !== undefined)
@@ -181,7 +185,7 @@ function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): 
 function assertOfModel(name: string, operations: readonly Operation[]): void {
   const [own, first] = [ownOperations[name], operations[0]]
   if (own === undefined || first === undefined || operations.some(({ op }) => own.includes(op))) return
-  const message = `it has no operation of the model ${name} (${own.join(', ')}), but such as "${first.op}". Choose another --model`
+  const message = `the history has no operation of the model ${name} (${own.join(', ')}), only others such as "${first.op}". Choose another --model`
   throw new AlthingError('invalid-argument', message)
 }
 
@@ -221,7 +225,7 @@ function describeFindings(name: string, result: SequentialResult): Judgement {
   const head = {
     ok: `ok: ${name} holds`,
     violation: `violation: ${name} is broken, ${findingsCount} findings`,
-    unknown: 'unknown: the search for an order reached its bound',
+    unknown: 'unknown: the check reached its search limit before it found a result',
   }[verdict]
   return { verdict, text: `${[head, ...lines].join('\n')}\n`, json: { model: name, ...result } }
 }

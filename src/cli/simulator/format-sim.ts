@@ -51,8 +51,8 @@ export function describeSummary(summary: SweepSummary, elapsedMs: number): strin
   const { seeds, failed, unknown, virtualMs, steps, calls, entries } = summary
   const lines = [
     `${seeds} seeds in ${(elapsedMs / 1000).toFixed(1)} s: ${perSecond(seeds, elapsedMs)} seeds/s, ${hours(virtualMs)} simulated hours`,
-    `${calls} calls of clients, ${entries} entries committed, ${steps} steps judged`,
-    `faults that happened: ${describeCounts(summary.faults)}`,
+    `${calls} client calls, ${entries} entries committed, ${steps} steps checked`,
+    `faults injected: ${describeCounts(summary.faults)}`,
     `reached: ${describeCounts(summary.reached)}`,
   ]
   if (unknown.length > 0) lines.push(`no verdict within the limits: seeds ${unknown.join(', ')}`)

@@ -20,7 +20,7 @@ const form = {
 export function registerLabCommand(program: Command): void {
   addCommand(program, 'lab', {
     about:
-      'print the location of the lab, or copy it; the lab injects faults into protocols in a browser, without a server',
+      'print the URL of the lab, an offline web page for injecting faults into simulated protocols, or copy it to a folder',
     takes: form,
     isLocal: true,
     run: placeLab,

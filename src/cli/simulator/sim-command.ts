@@ -44,7 +44,7 @@ const ofStore = {
   '--cluster-protocol <name>': 'protocol of the default store: raft, paxos, zab or pbft (default: raft)',
   '--protocol <name>': 'add groups that are replicated by primary-backup or chain',
   '--judge <view>':
-    'clients: inject targeted faults, and check only what clients observed (default: check all invariants)',
+    "set to 'clients' to inject targeted faults and check only what clients observed (default: check all invariants)",
   '--trace <file>': 'write every protocol event of a single seed to this file, as JSON lines',
 } as const
 const ofConsensus = {

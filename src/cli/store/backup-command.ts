@@ -114,7 +114,10 @@ async function backupInto(world: World, { file, ...options }: Typed<typeof takes
     const saved = options.keep === undefined ? file : await nameIfIncomplete(file, taken.manifest)
     if (file !== '-') await print(options.json, { file: saved, ...taken }, formatTaken(saved, taken))
     else process.stderr.write(formatGaps(taken.manifest))
-    if (!isRecorded) process.stderr.write('althing: the cluster could not record this backup\n')
+    if (!isRecorded)
+      process.stderr.write(
+        'althing: the backup was saved, but the cluster could not record it as its latest backup\n',
+      )
     process.exitCode = exitCodeOf(taken.manifest)
     return saved
   } finally {

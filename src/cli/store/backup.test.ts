@@ -68,7 +68,7 @@ test('a backup that may lack writes says so', () => {
   }
   const group = { group: 1, name: 'default', revision: 7, compactRevision: 7, index: 9, keys: 3, leases: 1 }
   expect(formatTaken('b', { manifest, groups: [group], bytes: 2_048 })).toBe(
-    'b: 2 KiB, from node 2 of c; without users and tokens; read from one copy without a quorum: the last writes may be missing\n' +
+    'b: 2 KiB, from node 2 of c; without users and tokens; read from one replica without a quorum: the last writes may be missing\n' +
       '  group 1 (default): revision 7, 3 keys, 1 leases\n',
   )
 })

@@ -34,10 +34,11 @@ async function confirmEveryKey(url: string): Promise<void> {
   const { stdin: input, stderr } = process
   if (!input.isTTY || !stderr.isTTY) return
   stderr.write(
-    `The prefix is empty. This deletes EVERY key of ${withoutCredentials(url)}, with all locks, queues and files.\nType yes to go on: `,
+    `The prefix is empty. This deletes EVERY key of ${withoutCredentials(url)}, with all locks, queues and files.\nType yes to continue: `,
   )
   const lines = createInterface({ input })
   const { value } = await lines[Symbol.asyncIterator]().next()
   lines.close()
-  if (value?.trim().toLowerCase() !== 'yes') throw refusal('aborted', 'nothing was deleted')
+  if (value?.trim().toLowerCase() !== 'yes')
+    throw refusal('aborted', 'the deletion was not confirmed, so nothing was deleted')
 }

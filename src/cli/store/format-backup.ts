@@ -98,7 +98,9 @@ function groupLine({ group, name, revision, keys, leases }: BackupGroup): string
 
 function notes({ withoutAccess, withoutMessages, withoutBlobs, serializable }: BackupManifest): string {
   const access = withoutAccess ? '; without users and tokens' : ''
-  const quorum = serializable ? '; read from one copy without a quorum: the last writes may be missing' : ''
-  const blobs = withoutBlobs === true ? '; without blobs and the bytes of files' : ''
+  const quorum = serializable
+    ? '; read from one replica without a quorum: the last writes may be missing'
+    : ''
+  const blobs = withoutBlobs === true ? '; without blobs and file contents' : ''
   return access + blobs + (withoutMessages === true ? '; without the messages of topics' : '') + quorum
 }

@@ -24,7 +24,7 @@ export const storeWording: MigrationWording<MigrationProgress['step']> = {
     raising: 'Raising the revision of the new store above the old one ...',
   },
   reached: ({ phase, revision }) =>
-    `${phase === 'follow' ? 'The new store has' : 'The copy is not complete. It has'} revision ${revision} of the old one.`,
+    `${phase === 'follow' ? 'The new store has caught up to' : 'The copy is not complete. It has reached'} revision ${revision} of the old one.`,
   report: formatReport,
 }
 
@@ -66,7 +66,7 @@ function formatReport(report: MigrationReport): string {
     blobs === undefined ? '' : `Blobs that were copied: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`
   const timed = expiring === undefined ? '' : `Keys that were copied with their time to live: ${expiring}.\n`
   return (
-    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, as comparison ${passes} showed.\n${timed}${moved}${copied}` +
+    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, verified in comparison pass ${passes}.\n${timed}${moved}${copied}` +
     formatList('Stayed behind', stayed) +
     `The old store ended at revision ${revision}; the new one is at ${newRevision}. Now use the new store in your programs.\n`
   )
@@ -74,7 +74,7 @@ function formatReport(report: MigrationReport): string {
 
 function formatTreeReport({ keys, bytes, leased, revision, newRevision, passes }: MigrationReport): string {
   const lines = [
-    `${keys} nodes (${formatBytes(bytes)}) are the same in both trees, as comparison ${passes} showed.`,
+    `${keys} nodes (${formatBytes(bytes)}) are the same in both trees, verified in comparison pass ${passes}.`,
     ...(leased === 0
       ? []
       : [`${leased} ephemeral nodes were not copied. Their sessions are still open at ZooKeeper.`]),

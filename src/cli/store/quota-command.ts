@@ -30,8 +30,8 @@ export function registerQuotaCommand(program: Command): void {
 
 export function formatSpace({ bytes, quotaBytes, historyBytes, state, reason }: Space): string {
   const share = Math.round((bytes / quotaBytes) * 100)
-  const size = `${formatBytes(bytes)} of ${formatBytes(quotaBytes)} (${share} %), of it ${formatBytes(historyBytes)} history`
+  const size = `${formatBytes(bytes)} of ${formatBytes(quotaBytes)} (${share} %), including ${formatBytes(historyBytes)} of history`
   if (state === 'ok') return `${size}\n`
   if (state === 'nearly-full') return `${size}: nearly full\n`
-  return `${size}: full, refuses to grow${reason === undefined ? '' : `: ${reason}`}\n`
+  return `${size}: full, so writes that need space are rejected${reason === undefined ? '' : `: ${reason}`}\n`
 }

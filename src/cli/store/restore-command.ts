@@ -40,7 +40,10 @@ const takes = {
   '--advertise <address>':
     'instead of --id: restore the member with this address into --data itself, for `althing node --advertise`',
   '--group <number>': 'restore this group of the backup as the store of the new cluster',
-  '--bump-revision <number>': ['raise the revision by this number', String(bumpRevisionDefault)],
+  '--bump-revision <number>': [
+    'add this number to the restored revision, so that fencing tokens issued after the backup are not reused',
+    String(bumpRevisionDefault),
+  ],
   '--blobs-elsewhere':
     'confirm that file contents are stored outside the backup, and that the old store will no longer use them',
   '--json': 'print one JSON object',

@@ -43,10 +43,10 @@ describe('the bounds of the stores of a node', () => {
 test('how full a store is, is told with what it means', () => {
   const MiB = 1024 * 1024
   const space = { bytes: 12 * MiB, quotaBytes: 16 * MiB, historyBytes: 3 * MiB, state: 'ok' }
-  expect(formatSpace(space)).toBe('12 MiB of 16 MiB (75 %), of it 3 MiB history\n')
+  expect(formatSpace(space)).toBe('12 MiB of 16 MiB (75 %), including 3 MiB of history\n')
   expect(formatSpace({ ...space, state: 'nearly-full' })).toMatch(/: nearly full\n$/)
   expect(formatSpace({ ...space, state: 'full', reason: 'the disk is all but full' })).toMatch(
-    /: full, refuses to grow: the disk is all but full\n$/,
+    /: full, so writes that need space are rejected: the disk is all but full\n$/,
   )
 })
 

@@ -69,7 +69,8 @@ function isolatedWorld(folder: string): World {
         return { address, close: async () => void (listener = undefined) }
       },
       async connect() {
-        if (listener === undefined) throw refusal('unavailable', 'the restored node has stopped')
+        if (listener === undefined)
+          throw refusal('unavailable', 'the temporary node that verifies the backup stopped unexpectedly')
         return line.connect(listener)
       },
     },

@@ -65,7 +65,9 @@ async function scratchFolder(parent: string | undefined): Promise<string | undef
   } catch (error) {
     if (parent !== undefined)
       throw invalidArgument('--scratch', parent, `a writable folder: ${fileReason(error)}`)
-    process.stderr.write(`althing: ${tmpdir()} is not writable, so this check is --quick. Give --scratch\n`)
+    process.stderr.write(
+      `althing: ${tmpdir()} is not writable, so only checksums and structure are checked. For a trial restore, pass --scratch FOLDER\n`,
+    )
     return undefined
   }
 }

@@ -156,7 +156,7 @@ export class AccessCalls {
     const hash = password === undefined ? undefined : await this.#hash(password)
     const roles = rolesFrom(fields['roles'])
     await this.#change(() => {
-      if (this.#user(name) !== undefined) throw conflict(`there is a user ${name} already`)
+      if (this.#user(name) !== undefined) throw conflict(`user ${name} already exists`)
       this.#needRoom(usersPrefix)
       this.#needRoles(roles)
       const user: UserRecord = {
@@ -246,8 +246,7 @@ export class AccessCalls {
   async #addRole({ name }: Fields): Promise<{ name: string }> {
     validateName('name', name)
     await this.#change(() => {
-      if (name === rootRole || this.#role(name) !== undefined)
-        throw conflict(`there is a role ${name} already`)
+      if (name === rootRole || this.#role(name) !== undefined) throw conflict(`role ${name} already exists`)
       this.#needRoom(rolesPrefix)
       return [{ key: rolesPrefix + name, value: { version: 1, grants: [] } satisfies RoleRecord }]
     })
@@ -278,7 +277,7 @@ export class AccessCalls {
       const { grants } = this.#needRole(name)
       const kept = grants.filter((each) => !isSameRange(each, range))
       if (kept.length === grants.length)
-        throw new AlthingError('not-found', `role ${name} has no grant of this range`, none)
+        throw new AlthingError('not-found', `role ${name} has no grant on exactly this key or prefix`, none)
       return [{ key: rolesPrefix + name, value: { version: 1, grants: kept } }]
     })
     return { name }
@@ -315,7 +314,7 @@ export class AccessCalls {
     if (typeof label !== 'string' || label.length > 200)
       throw invalidArgument('label', label, 'a string of at most 200 characters')
     if (ttlMs !== undefined && !(typeof ttlMs === 'number' && ttlMs > 0 && Number.isFinite(ttlMs)))
-      throw invalidArgument('ttlMs', ttlMs, 'milliseconds > 0')
+      throw invalidArgument('ttlMs', ttlMs, 'a positive number of milliseconds')
     const token = createToken(this.#random)
     const expiry = ttlMs === undefined ? {} : { expiresAtMs: Math.ceil(this.#clock.wallMs() + ttlMs) }
     await this.#change(() => {

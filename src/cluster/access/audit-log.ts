@@ -156,10 +156,14 @@ export class AuditLog {
   #settled(failure: AlthingError | undefined): void {
     this.#waiting--
     if (failure !== undefined && this.#failure === undefined) {
-      this.#world.logger.log('error', 'the audit log cannot be written: operator actions are refused', {
-        path: this.#path,
-        reason: failure.message,
-      })
+      this.#world.logger.log(
+        'error',
+        'the audit log cannot be written: operator actions are refused; check the disk',
+        {
+          path: this.#path,
+          reason: failure.message,
+        },
+      )
     }
     this.#failure = failure
   }

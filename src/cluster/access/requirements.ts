@@ -89,7 +89,7 @@ export function needRange(rights: RightSet, right: Right, range: KeyRange): void
 }
 
 function denied(reason: string): AlthingError {
-  return refusal('permission-denied', `the caller may not do this: ${reason}`)
+  return refusal('permission-denied', `the caller is not authorized: ${reason}`)
 }
 
 function show({ key, end }: KeyRange): string {

@@ -134,7 +134,8 @@ export class OpenBackups {
     const { id } = fieldsOf(argument, ['id'])
     const backup = this.#backup(id)
     const held = backup.held.find(isWanted)
-    if (held === undefined) throw refusal('not-found', `backup ${String(id)} holds no such data`)
+    if (held === undefined)
+      throw refusal('not-found', `backup ${String(id)} does not contain the requested group or section`)
     Object.assign(backup, { chunks: held.chunks(), offset: 0, last: undefined })
     return this.touch(argument)
   }

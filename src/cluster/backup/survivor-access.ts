@@ -32,7 +32,8 @@ export class SurvivorAccess {
 
   /** Throws `unavailable` while the log may hold newer permissions than the ones in use. */
   assertCurrent(): void {
-    if (this.#isOutdated) throw refusal('unavailable', 'this node is still reading its users and tokens')
+    if (this.#isOutdated)
+      throw refusal('unavailable', 'this node is still reading its users and tokens; retry shortly')
   }
 
   close(): void {
@@ -53,9 +54,13 @@ export class SurvivorAccess {
 
   #arm(): void {
     const failed = (error: unknown) =>
-      this.#world.logger.log('error', 'could not recover users and tokens from the replication log', {
-        reason: errorText(error),
-      })
+      this.#world.logger.log(
+        'error',
+        'could not recover users and tokens from the replication log; signing in to this node may fail until the cluster has a quorum',
+        {
+          reason: errorText(error),
+        },
+      )
     this.#timer = this.#world.timers.after(lookEveryMs, () => void this.#look().catch(failed))
   }
 

@@ -88,7 +88,10 @@ export class ClusterWatch {
     this.#requestId = connection.request(methods.watch, 0, 0, body, {
       more: (part) => this.#receive(part, generation),
       done: (error) =>
-        this.#failed(error ?? new AlthingError('unavailable', 'the node ended the watch'), generation),
+        this.#failed(
+          error ?? new AlthingError('unavailable', 'the cluster node closed the watch stream'),
+          generation,
+        ),
     })
   }
 
@@ -161,10 +164,10 @@ export class ClusterWatch {
 /** One batch of the kind and revision of `last`, the last of `parts`. */
 function joinParts(parts: readonly WatchBatch[], last: WatchBatch): WatchBatch {
   if (parts.some(({ kind, revision }) => kind !== last.kind || revision !== last.revision))
-    throw malformed('watch batch: its parts are of different batches')
+    throw malformed('watch batch: its fragments belong to different batches')
   if (last.kind === 'events')
     return { ...last, events: parts.flatMap((part) => (part.kind === 'events' ? part.events : [])) }
   if (last.kind === 'resync')
     return { ...last, kvs: parts.flatMap((part) => (part.kind === 'resync' ? part.kvs : [])) }
-  throw malformed('watch batch in parts')
+  throw malformed('fragment of a watch batch')
 }

@@ -153,7 +153,7 @@ export function decodeHello(frame: Uint8Array): Hello {
   if (version !== protocolVersion) {
     throw new AlthingError(
       'incompatible-peer',
-      `the caller speaks protocol version ${String(version)}, this node ${protocolVersion}`,
+      `the caller speaks protocol version ${String(version)}, but this node speaks version ${protocolVersion}`,
     )
   }
   if ((kind !== 0 && kind !== 1) || typeof clusterId !== 'string' || !isWhole(from)) throw malformed('hello')
@@ -212,7 +212,7 @@ export function decodeWelcome(frame: Uint8Array): Welcome {
   if (version !== protocolVersion) {
     throw new AlthingError(
       'incompatible-peer',
-      `the node speaks protocol version ${String(version)}, this client ${protocolVersion}`,
+      `the node speaks protocol version ${String(version)}, but this client speaks version ${protocolVersion}`,
     )
   }
   if (typeof clusterId !== 'string' || !isWhole(nodeId) || !Array.isArray(members) || !isWhole(leader))

@@ -213,7 +213,7 @@ export class RpcConnection {
         return
       }
     } catch (error) {
-      this.#options.world.logger.log('warn', 'closing a connection: malformed reply', {
+      this.#options.world.logger.log('warn', 'a node sent a malformed reply; closing the connection to it', {
         address: this.address,
       })
       this.#connection.close()

@@ -122,7 +122,11 @@ export class GroupHost {
     }
     this.#copies.set(id, copy)
     copy.group.start()
-    world.logger.log('info', 'group started', { node: self, group: id, name })
+    world.logger.log('info', "started this node's replica of a replication group", {
+      node: self,
+      group: id,
+      name,
+    })
   }
 
   /** Where the group lives on, this node may get a copy again: what this one stood for in elections is kept. */
@@ -133,7 +137,9 @@ export class GroupHost {
     copy.close()
     this.#copies.delete(id)
     await (livesOn ? storage.retireGroup(id, last) : storage.removeGroup(id))
-    const done = livesOn ? "removed this node's replica of a group" : 'group removed'
+    const done = livesOn
+      ? "removed this node's replica of a group"
+      : 'removed a replication group from this node'
     world.logger.log('info', done, { node: self, group: id })
   }
 
@@ -141,9 +147,13 @@ export class GroupHost {
     this.#isWorking = false
     if (this.#isClosed) return
     const { code, message } = asAlthingError(error)
-    this.#options.world.logger.log('error', "could not create or remove this node's replica of a group", {
-      reason: message,
-    })
+    this.#options.world.logger.log(
+      'error',
+      "could not create or remove this node's replica of a group; retrying unless the disk has failed",
+      {
+        reason: message,
+      },
+    )
     // What a failed disk leaves is for the node to end; all else may pass.
     if (code === 'disk-failed' || code === 'corrupt') this.#options.failed(error)
     else this.#retry = this.#options.world.timers.after(retryMs, () => this.#options.again())

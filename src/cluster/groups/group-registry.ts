@@ -109,7 +109,11 @@ export class GroupRegistry {
       .change(changes)
       .catch((error: unknown) => {
         const reason = errorText(error)
-        world.logger.log('debug', 'could not save the replica placement of groups', { reason })
+        world.logger.log(
+          'debug',
+          "could not save which nodes hold each group's replicas; trying again later",
+          { reason },
+        )
       })
       .finally(() => (this.#isPlacing = false))
   }
@@ -130,7 +134,7 @@ export class GroupRegistry {
     const { system, groups: known, membership } = this.#options
     if (model !== undefined || protocol !== undefined) membership.assertAllSpeak(modelsVersion)
     const taken = names.find((name) => known.named(name) !== undefined)
-    if (taken !== undefined) throw conflict(`there is a group ${taken} already`)
+    if (taken !== undefined) throw conflict(`group ${taken} already exists`)
     if (known.all.size + names.length > groupsMax)
       throw conflict(`there are ${known.all.size} groups already, and the limit is ${groupsMax}`)
     const counter = system.get<number>(groupKeys.counter)
@@ -246,7 +250,7 @@ export class GroupRegistry {
     if (fields['model'] === undefined) return undefined
     const model = requiredText(fields, 'model')
     if (!this.#options.knowsModel(model))
-      throw invalidArgument('model', model, 'the name of a model that this node has')
+      throw invalidArgument('model', model, 'the name of a data model that this node supports')
     return model
   }
 

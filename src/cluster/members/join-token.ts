@@ -34,7 +34,7 @@ export function decodeJoinToken(token: string): JoinToken {
   try {
     parts = JSON.parse(Buffer.from(token.slice(prefix.length), 'base64url').toString('utf8'))
   } catch (cause) {
-    throw invalidToken('is cut off or altered', cause)
+    throw invalidToken('is truncated or was modified', cause)
   }
   const [clusterId, id, secret, places, protocol] = Array.isArray(parts) ? (parts as unknown[]) : []
   const isWhole =
@@ -42,7 +42,7 @@ export function decodeJoinToken(token: string): JoinToken {
     isWholeNumber(id, 1) &&
     typeof secret === 'string' &&
     Array.isArray(places)
-  if (!isWhole || !places.every(isPlace)) throw invalidToken('is cut off or altered')
+  if (!isWhole || !places.every(isPlace)) throw invalidToken('is truncated or was modified')
   if (protocol !== undefined && !isConsensusProtocol(protocol))
     throw invalidToken('names a protocol that this release cannot run')
   const members = places.map(([member, address]) => ({ id: member, address }))

@@ -58,7 +58,11 @@ export class KnownMembers {
       // Written with the next change, or after the next start; a failing disk ends the node elsewhere.
       this.#isChanged = true
       const reason = asAlthingError(error).message
-      this.#world.logger.log('warn', 'could not save the list of known members to disk', { reason })
+      this.#world.logger.log(
+        'warn',
+        'could not save the list of known members to disk; trying again at the next membership change',
+        { reason },
+      )
     } finally {
       this.#isWriting = false
     }

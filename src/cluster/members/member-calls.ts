@@ -293,7 +293,7 @@ export class MemberCalls {
       ...[...membership.records.values()].filter(({ state }) => state === 'invited' || state === 'joined'),
     ]
     const holder = others.find((other) => other.address === address && other.id !== except)
-    if (holder !== undefined) throw conflict(`${address} is the address of node ${holder.id}`)
+    if (holder !== undefined) throw conflict(`${address} is already the address of node ${holder.id}`)
   }
 
   #assertSafe(voters: readonly NodeId[], target: readonly NodeId[]): void {

@@ -175,7 +175,9 @@ export class Membership {
     host.group.changeConfiguration(next, (error) => {
       this.#isChanging = false
       if (error !== undefined)
-        world.logger.log('info', 'could not change the members of the cluster', { reason: error.message })
+        world.logger.log('info', 'could not change the members of the cluster; the leader will retry', {
+          reason: error.message,
+        })
       this.wake()
     })
   }
@@ -272,7 +274,11 @@ export class Membership {
       .change(changes)
       .catch((error: unknown) => {
         const reason = asAlthingError(error).message
-        this.#options.world.logger.log('debug', 'could not save the member records', { reason })
+        this.#options.world.logger.log(
+          'debug',
+          "could not save the cluster's member list to the store; the leader will retry",
+          { reason },
+        )
       })
       .finally(() => {
         this.#isWriting = false

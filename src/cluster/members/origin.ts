@@ -71,7 +71,10 @@ export class Origin {
     if (this.#hasAgreed()) return
     if (admission.misfit !== undefined) throw refusal('unavailable', admission.misfit)
     if (this.#backup !== undefined)
-      throw refusal('unavailable', `this node waits for a quorum of members restored from ${this.#backup}`)
+      throw refusal(
+        'unavailable',
+        `this node cannot serve until a quorum of members has been restored from ${this.#backup}`,
+      )
   }
 
   get #backup(): string | undefined {

@@ -548,9 +548,13 @@ export class ClusterNode {
       await this.#storage.close()
     } catch (error) {
       // After a failed write the log cannot be closed in good order either; the reason is already known.
-      this.#world.logger.log('warn', 'could not close the write-ahead log', {
-        reason: asAlthingError(error).message,
-      })
+      this.#world.logger.log(
+        'warn',
+        'could not close the write-ahead log during shutdown; check the disk before restarting the node',
+        {
+          reason: asAlthingError(error).message,
+        },
+      )
     }
     this.#resolveClosed(reason)
   }

@@ -111,7 +111,11 @@ export function clusterProtocolOf(wishes: ProtocolWishes, beginning: GroupBeginn
   assertSameProtocol(`the folder of node ${wishes.id}`, name, wishes.protocol)
   if ((wishes.raft?.leaseDriftMax ?? 0) > 0) requireCapability(name, 'leaseReads', 'read under a lease')
   if (name === 'paxos' && voters.some((id) => id > proposerIdMax))
-    throw invalidArgument('members', voters, `ids up to ${proposerIdMax}: a ballot of paxos names its member`)
+    throw invalidArgument(
+      'members',
+      voters,
+      `ids up to ${proposerIdMax}: Paxos encodes the member id in its ballot numbers`,
+    )
   if (voters.length > 0) checkMemberCount('the number of members', name, voters.length)
   else requireCapability(name, 'reconfiguration', 'join the cluster')
   if (protocolCapabilities[name].toleratesLiars) return withKeys(name, wishes, voters)

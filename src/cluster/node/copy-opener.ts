@@ -55,7 +55,7 @@ export class CopyOpener {
     const { model = storeModel } = beginning
     const open = this.#models[model]
     if (open === undefined) {
-      const problem = `group ${id} holds the model ${model}, which this node does not have`
+      const problem = `group ${id} uses the data model ${model}, which this node does not support`
       throw refusal('incompatible-peer', problem)
     }
     const replication = {
@@ -101,7 +101,7 @@ export class CopyOpener {
       lostData: (peer, matchIndex) => {
         this.#options.world.logger.log(
           'error',
-          'a member has lost writes that it had acknowledged: replace it',
+          'a member has lost writes that it had acknowledged: replace it with `althing member replace`',
           {
             group,
             member: peer,

@@ -87,10 +87,14 @@ export class OwnMembership {
       decodeWelcome(frame)
     } catch (error) {
       if (!isAlthingError(error, 'not-member')) return
-      this.#options.world.logger.log('warn', 'another member refused to accept this node as a peer', {
-        peer,
-        reason: error.message,
-      })
+      this.#options.world.logger.log(
+        'warn',
+        'another member refused to accept this node as a peer; they cannot replicate until the given reason is fixed',
+        {
+          peer,
+          reason: error.message,
+        },
+      )
       this.#refusers.add(peer)
       // Where members may lie, the word of a few must not end this node.
       const liars = liarsTolerated(this.#node.protocol, this.#node.host.group.configuration.voters.length)
@@ -102,15 +106,19 @@ export class OwnMembership {
   #leave(reason: AlthingError): void {
     if (this.#node.isClosing || this.#isLeaving) return
     this.#isLeaving = true
-    this.#options.world.logger.log('error', 'this node is no longer a member of the cluster', {
-      reason: reason.message,
-    })
+    this.#options.world.logger.log(
+      'error',
+      'this node is no longer a member of the cluster, and is stopping',
+      {
+        reason: reason.message,
+      },
+    )
     markRemoved(this.#options.world.disk, this.#options.directory, reason)
       .catch((error: unknown) => {
         const problem = asAlthingError(error).message
         this.#options.world.logger.log(
           'warn',
-          'could not record in the data folder that this node was removed',
+          'could not record in the data folder that this node was removed; do not restart it with this folder',
           {
             reason: problem,
           },

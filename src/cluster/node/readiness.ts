@@ -43,7 +43,8 @@ export class Readiness {
       return `${commitIndex - appliedIndex} committed entries are not yet applied`
     if (eligibility.hindrances.has('no-space'))
       return 'the disk is almost full: this node does not lead; make room, or delete and compact'
-    if (eligibility.hindrances.has('draining')) return 'draining: it leads nothing and takes no new clients'
+    if (eligibility.hindrances.has('draining'))
+      return 'draining: this node leads no group and accepts no new clients'
     return undefined
   }
 

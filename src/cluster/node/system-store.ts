@@ -102,7 +102,9 @@ function entryOf<T>({ key, value, modRevision }: KeyValue): SystemEntry<T> {
 }
 
 function noReply(): AlthingError {
-  return new AlthingError('internal', 'a command was applied without a reply', { outcome: 'unknown' })
+  return new AlthingError('internal', 'internal error: the store applied a command, but produced no reply', {
+    outcome: 'unknown',
+  })
 }
 
 /** As this copy has them. A reply is bounded, so it may take more than one. */

@@ -50,7 +50,8 @@ export class OperatorLinks {
 
   #operate(node: NodeId, name: string, argument: Plain): Promise<Plain> {
     const { timers } = this.#options.world
-    if (this.#isClosed) return Promise.reject(refusal('closed', 'the node is closing'))
+    if (this.#isClosed)
+      return Promise.reject(refusal('closed', 'the node is shutting down; retry on another node'))
     return new Promise((resolve, reject) => {
       const timer = timers.after(callTimeoutMs, () =>
         reject(new AlthingError('timeout', `node ${node} did not answer ${name}`, { outcome: 'unknown' })),

@@ -91,7 +91,11 @@ export class ReplicaChecker {
     } catch (error) {
       const problem = asAlthingError(error).message
       this.#note({ group, name, isSound: true, faulty: [], problem })
-      world.logger.log('info', 'could not compare the replicas of a group', { group, problem })
+      world.logger.log(
+        'info',
+        'could not compare the replicas of a group; trying again at the next consistency check',
+        { group, problem },
+      )
     }
   }
 

@@ -247,7 +247,10 @@ export class GroupShell {
     if (this.#closed) return
     this.#closed = true
     this.#stopServing(
-      new AlthingError('closed', 'the node is closing', { outcome: 'unknown', retryable: true }),
+      new AlthingError('closed', 'the node is shutting down; retry on another node', {
+        outcome: 'unknown',
+        retryable: true,
+      }),
     )
   }
 
@@ -297,7 +300,10 @@ export class GroupShell {
   #refusal(): AlthingError | undefined {
     if (this.#failure !== undefined) return this.#failure
     if (this.#closed)
-      return new AlthingError('closed', 'the node is closing', { outcome: 'none', retryable: true })
+      return new AlthingError('closed', 'the node is shutting down; retry on another node', {
+        outcome: 'none',
+        retryable: true,
+      })
     return undefined
   }
 
@@ -457,7 +463,11 @@ export class GroupShell {
       `this node has failed and no longer serves requests: ${reason}`,
       { outcome: 'unknown', cause },
     )
-    this.#world.logger.log('error', 'node failed', { reason })
+    this.#world.logger.log(
+      'error',
+      'this node has failed and no longer serves requests; fix the cause and restart it',
+      { reason },
+    )
     this.#failure = new AlthingError('node-failed', error.message, { outcome: 'none', cause })
     this.#stopServing(error)
     this.#observer.failed?.(this.#failure)

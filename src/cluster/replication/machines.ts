@@ -21,6 +21,9 @@ const machines: Readonly<Partial<Record<GroupProtocol | 'raft', MakeMachine>>> =
 export function machineOf(protocol: GroupProtocol | 'raft' = 'raft'): MakeMachine {
   const make = machines[protocol]
   if (make === undefined)
-    throw refusal('incompatible-peer', `this node cannot replicate the group's model by ${protocol}`)
+    throw refusal(
+      'incompatible-peer',
+      `this node cannot replicate this group's data model with the protocol ${protocol}`,
+    )
   return make
 }

@@ -125,13 +125,17 @@ function droppedError(reason: DropReason, leader: NodeId): AlthingError {
   if (reason === 'overloaded') {
     return refusal('overloaded', 'too many bytes of writes are waiting to be committed; retry later')
   }
-  if (reason === 'out-of-sync') return refusal('unavailable', 'too few replicas of the group are in sync')
+  if (reason === 'out-of-sync')
+    return refusal(
+      'unavailable',
+      'too few replicas of the group are in sync to accept writes; start the missing nodes',
+    )
   const problem =
     reason === 'transferring' ? 'a leadership transfer is in progress' : 'this node is not the leader'
   return refusal('unavailable', problem, { leader })
 }
 
 function overwritten(index: number): AlthingError {
-  const problem = `another leader's command took the place of this one in the log (index ${index})`
+  const problem = `the write was not applied: a new leader overwrote its log entry (index ${index})`
   return refusal('unavailable', problem)
 }

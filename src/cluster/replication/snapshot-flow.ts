@@ -58,7 +58,11 @@ export class SnapshotFlow {
     if (this.#shell.machine.vouchesFor !== undefined) return this.own.takeSoon(0)
     this.own.take(0).catch((cause: unknown) => {
       const reason = errorText(cause)
-      this.#options.world.logger.log('warn', 'could not truncate the replication log', { reason })
+      this.#options.world.logger.log(
+        'warn',
+        'could not truncate the replication log; it keeps growing until a snapshot succeeds',
+        { reason },
+      )
     })
   }
 

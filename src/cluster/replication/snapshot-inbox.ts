@@ -129,10 +129,14 @@ export class SnapshotInbox {
     } catch (cause) {
       if (this.#transfer !== transfer) return false
       this.#abandon()
-      this.#options.logger.log('warn', "could not fetch the files that the leader's snapshot refers to", {
-        from,
-        reason: errorText(cause),
-      })
+      this.#options.logger.log(
+        'warn',
+        "could not fetch the files that the leader's snapshot refers to; discarding the snapshot and waiting for the leader to resend it",
+        {
+          from,
+          reason: errorText(cause),
+        },
+      )
     }
     return this.#transfer === transfer
   }
@@ -162,9 +166,13 @@ export class SnapshotInbox {
     this.#abandon()
     if (isAlthingError(cause, 'no-space')) {
       // The sender hears nothing, and begins anew later.
-      this.#options.logger.log('warn', 'a snapshot cannot be received: the disk is full', {
-        from: transfer.from,
-      })
+      this.#options.logger.log(
+        'warn',
+        'cannot receive a snapshot from the leader, because the disk is full; free disk space',
+        {
+          from: transfer.from,
+        },
+      )
       return
     }
     if (!isAlthingError(cause, 'corrupt')) {

@@ -162,10 +162,14 @@ export class SnapshotOutbox {
       return
     }
     const reason = errorText(cause)
-    this.#options.world.logger.log('error', 'could not send a snapshot to a follower', {
-      to: stream.to,
-      reason,
-    })
+    this.#options.world.logger.log(
+      'error',
+      'could not send a snapshot to a follower; the leader will retry',
+      {
+        to: stream.to,
+        reason,
+      },
+    )
     this.#end(stream, false)
   }
 

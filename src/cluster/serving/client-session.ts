@@ -265,7 +265,8 @@ export class ClientSession {
   #groupCall(request: OwnedRequest): void {
     const { id, body, ref } = request
     const [name, verb, bytes] = Array.isArray(body) ? (body as unknown[]) : []
-    if (typeof name !== 'string' || !(bytes instanceof Uint8Array)) throw malformed('call of a group')
+    if (typeof name !== 'string' || !(bytes instanceof Uint8Array))
+      throw malformed('request to a replication group')
     const route = this.#options.routes.find(name)
     if (route === undefined) throw refusal('not-found', `there is no group ${name}`)
     const copy = this.gate.copyOf(route)

@@ -168,7 +168,10 @@ export class ClusterServer {
   /** The caller is told why, where that is an answer it can use: one that is no Althing at all gets none. */
   #refuse(connection: Connection, error: AlthingError): void {
     const reason = error.message
-    this.#options.world.logger.log('warn', 'connection refused', { remote: connection.remoteAddress, reason })
+    this.#options.world.logger.log('warn', 'this node rejected an incoming connection', {
+      remote: connection.remoteAddress,
+      reason,
+    })
     if (answered.has(error.code)) connection.send(encodeRefusal(error))
     connection.close()
   }
@@ -191,7 +194,11 @@ export class ClusterServer {
       transport.accept(hello.from, hello.peerVersion ?? peerVersionMin, connection)
       return
     }
-    if (this.#sessions.size >= clientsMax) throw new AlthingError('overloaded', 'too many clients')
+    if (this.#sessions.size >= clientsMax)
+      throw new AlthingError(
+        'overloaded',
+        'this node has reached its limit of client connections; retry later, or use another node',
+      )
     this.#signIn(connection, hello)
   }
 

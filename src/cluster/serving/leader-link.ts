@@ -117,7 +117,11 @@ export class LeaderLink {
   async #dial(leader: NodeId): Promise<RpcConnection> {
     const { clusterId, group, addressOf, credentials, region } = this.#options
     const address = addressOf(leader)
-    if (address === undefined) throw new AlthingError('unavailable', 'no leader is known')
+    if (address === undefined)
+      throw new AlthingError(
+        'unavailable',
+        'no leader is known: an election is in progress, or the cluster has no quorum',
+      )
     const shown = credentials?.()
     const hello: Hello = { kind: 'client', clusterId, from: 0, group, credentials: shown, region }
     const options = { world: this.#world, address, hello, as: 'node' } as const

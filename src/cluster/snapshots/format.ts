@@ -79,7 +79,7 @@ export function decodeSnapshotHeader(bytes: Buffer): SnapshotLayout | string {
   if (bytes.length < length) return 'the file is shorter than its header'
   const header = bytes.subarray(0, length)
   const crc = header.readUInt32LE(20)
-  if (headerCrc(header) !== crc) return 'the header fails its checksum'
+  if (headerCrc(header) !== crc) return 'the header has a checksum mismatch'
   const blockBytes = header.readUInt32LE(12)
   if (blockBytes < 1 || blockBytes > blockBytesMax) return `blocks of ${blockBytes} bytes are not allowed`
   const meta = decodeMeta(header.subarray(snapshotPreludeBytes))
@@ -134,7 +134,7 @@ export function decodeBlock(layout: SnapshotLayout, number: number, bytes: Buffe
   }
   if (bytes.length < blockHeaderBytes + length) return 'the file ends inside a block'
   const data = bytes.subarray(blockHeaderBytes, blockHeaderBytes + length)
-  if (blockCrc(layout, number, word, data) !== bytes.readUInt32LE(4)) return 'a block fails its checksum'
+  if (blockCrc(layout, number, word, data) !== bytes.readUInt32LE(4)) return 'a block has a checksum mismatch'
   return { data, isLast }
 }
 

@@ -108,7 +108,7 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
       } else if (!isVouchedFor(await ContentDigest.of(reader.chunks())))
         throw new AlthingError(
           'corrupt',
-          `too few members confirm the digest of the snapshot at index ${meta.index}`,
+          `too few members confirm the checksum of the snapshot at index ${meta.index}`,
         )
     } finally {
       await reader.close()

@@ -245,7 +245,7 @@ describe('a store that outgrows its cache', () => {
       await (await world.disk.open('data/groups/1/keys-1-values/journal.engine')).truncate(0)
       const damaged = await openStore(world)
       await expect(damaged.txn({ then: [put(0)] })).rejects.toMatchObject({ code: 'node-failed' })
-      await expect(damaged.range(everything)).rejects.toThrow('a record is missing')
+      await expect(damaged.range(everything)).rejects.toThrow('a key-value record is missing')
     }))
 
   test('refuses to open on engines that are older than its snapshot', () =>
@@ -272,7 +272,7 @@ describe('a store that outgrows its cache', () => {
       await (await world.disk.open('data/groups/1/keys-1-history/journal.engine')).truncate(0)
       const damaged = await openStore(world)
       await expect(damaged.range({ ...everything, revision: 8 })).rejects.toThrow(
-        'of the history fails its checksum',
+        'history on disk is damaged: it has a checksum mismatch',
       )
     }))
 

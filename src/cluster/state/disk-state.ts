@@ -283,7 +283,11 @@ export class DiskState {
   }
 
   async *#saving(flushed: Promise<boolean>, checkpoint: PendingCheckpoint): AsyncIterable<Uint8Array> {
-    if (!(await flushed)) throw refusal('unavailable', 'the keys on disk were replaced, or cannot be written')
+    if (!(await flushed))
+      throw refusal(
+        'unavailable',
+        "could not take a snapshot: the store's key files were replaced meanwhile, or cannot be written",
+      )
     await checkpoint.checkRoom(this.#folder)
     this.#isSaving = true
     try {

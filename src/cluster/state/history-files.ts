@@ -155,7 +155,7 @@ export class HistoryFiles {
     try {
       const content = view.get(pageKey(id))
       if (content === undefined || crc32(content) !== checksum)
-        throw new Error(`page ${id} of the history fails its checksum`)
+        throw new Error(`page ${id} of the store's history on disk is damaged: it has a checksum mismatch`)
       const reader = new BinaryReader(content, 'a page of the history')
       const events: WatchEvent[] = []
       while (!reader.isAtEnd) events.push(readEvent(reader, (_, previous) => previous))

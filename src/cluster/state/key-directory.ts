@@ -42,7 +42,9 @@ export class KeyDirectory {
     const head = readHead(index)
     const found = head.uint()
     if (found !== format)
-      throw damaged(`the keys have format ${found}, but this program reads 1 and ${format}`)
+      throw damaged(
+        `the store's key files have format version ${found}, but this program reads 1 and ${format}`,
+      )
     const [flushes, parts, isConverted] = [head.uint(), head.uint(), readFlag(head)]
     const directory = new KeyDirectory(flushes, Segments.read(head))
     directory.isConverted = isConverted

@@ -316,7 +316,7 @@ describe('keys on disk', () => {
       await disk.engines[0]?.write([[name, { missing: undefined, older, changed }[kind]]])
       layered.delete('large')
       await files.flush(layered.seal())
-      const damage = /keys-1-\* is damaged: a record (is missing|fails its checksum)/
+      const damage = /keys-1-\* is damaged: a key-value record (is missing|.* has a checksum mismatch)/
       await layered.prefetch([keyOf(3)])
       expect(() => layered.get(keyOf(3))).toThrow(damage)
       expect(reports).toBe(1)

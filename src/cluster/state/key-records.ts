@@ -35,9 +35,9 @@ export function seal(record: Buffer, seed: number): Buffer {
 
 /** Throws `corrupt`, also when the record is missing. */
 export function checked(record: Uint8Array | undefined, seed: number): Uint8Array {
-  if (record === undefined) throw damaged('a record is missing')
+  if (record === undefined) throw damaged('a key-value record is missing from the key files')
   if (record.length <= checksumBytes || crc32(record, seed) !== residue)
-    throw damaged('a record fails its checksum')
+    throw damaged('a key-value record in the key files has a checksum mismatch')
   return record
 }
 
@@ -71,7 +71,10 @@ export function decodeVersion(key: ByteString, record: Uint8Array, values?: Valu
     version: reader.uint(),
     lease: reader.uint(),
   }
-  if (kv.version === 0) throw damaged('a value was lost before the files were converted')
+  if (kv.version === 0)
+    throw damaged(
+      "a value is unreadable: it was already damaged when the store's key files were converted to the current format",
+    )
   return kv
 }
 

@@ -23,7 +23,7 @@ export function checkNewGroup(
   }
   const known = new Set([...groups.keys(), ...retired.keys()])
   if (!known.has(id) && known.size >= groupsMax)
-    throw refusal('overloaded', `this node has ${groupsMax} groups already`)
+    throw refusal('overloaded', `this node has reached its limit of ${groupsMax} groups`)
 }
 
 /** What a new copy starts from: nothing, or, where an earlier copy was retired, what is kept of that. */

@@ -8,7 +8,7 @@ export const defaultTimeoutMs = 5_000
 /** The option `timeoutMs` of an engine, or its default. Throws `invalid-argument`. */
 export function checkTimeout({ timeoutMs = defaultTimeoutMs }: { readonly timeoutMs?: number }): number {
   if (Number.isFinite(timeoutMs) && timeoutMs > 0) return timeoutMs
-  throw invalidArgument('timeoutMs', timeoutMs, 'milliseconds > 0')
+  throw invalidArgument('timeoutMs', timeoutMs, 'a positive number of milliseconds')
 }
 
 /** Settles a call: the first of the two, once. */

@@ -19,7 +19,12 @@ export class SpaceWarning {
     const fields = { bytes, quotaBytes, reason }
     if (state === 'full')
       this.#logger.log('error', 'the store is full: only writes that free space are accepted', fields)
-    else if (state === 'nearly-full') this.#logger.log('warn', 'the store is nearly full', fields)
+    else if (state === 'nearly-full')
+      this.#logger.log(
+        'warn',
+        'the store is nearly full; delete data or raise the quota with `althing quota`',
+        fields,
+      )
     else this.#logger.log('info', 'the store has room again', fields)
   }
 }

@@ -1,5 +1,6 @@
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Operation } from '../../core/contracts/store.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
 import { leaseBytes } from '../../core/model/store-size.ts'
@@ -21,8 +22,12 @@ export interface StoreBounds {
    */
   readonly quotaBytes: number
   /** The maximum number of leases, up to 1,000,000. Default: 200,000. */
+  readonly maxLeases?: number
+  /** Older name of `maxLeases`. */
   readonly leasesMax: number
   /** The maximum number of keys attached to one lease. Default: 10,000. */
+  readonly maxKeysPerLease?: number
+  /** Older name of `maxKeysPerLease`. */
   readonly keysPerLeaseMax: number
   /** Request size limits. They cannot exceed `storeLimits`. */
   readonly request: Partial<RequestLimits>
@@ -201,7 +206,8 @@ function noSpace(message: string, details: Readonly<Record<string, number>>): Al
 
 /** With the defaults. Throws `invalid-argument`. */
 export function checkStoreBounds(given: Partial<StoreBounds>): StoreBounds {
-  const bounds = withDefaults(storeBounds, given)
+  const resolved = resolveAliases(given, { maxLeases: 'leasesMax', maxKeysPerLease: 'keysPerLeaseMax' })
+  const bounds = withDefaults(storeBounds, resolved)
   validateQuota(bounds.quotaBytes)
   validateBound('leasesMax', bounds.leasesMax, 1_000_000)
   validateBound('keysPerLeaseMax', bounds.keysPerLeaseMax, 1_000_000)

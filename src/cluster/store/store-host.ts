@@ -337,7 +337,8 @@ export class StoreHost implements GroupCopy {
     }
     this.group.readBarrier((error) => {
       if (error !== undefined) done(error, undefined)
-      else if (!this.group.isLeaderReady) done(refusal('unavailable', 'leadership was lost'), undefined)
+      else if (!this.group.isLeaderReady)
+        done(refusal('unavailable', 'this node lost leadership while it was handling the request'), undefined)
       else
         done(
           undefined,

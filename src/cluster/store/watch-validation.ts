@@ -9,7 +9,7 @@ export function validateWatch(request: WatchRequest): void {
   const { fromRevision, progressMs } = request
   if (fromRevision !== undefined) wholeNumber('fromRevision', fromRevision, 1)
   if (progressMs !== undefined && !(Number.isFinite(progressMs) && progressMs > 0)) {
-    throw invalidArgument('progressMs', progressMs, 'milliseconds > 0')
+    throw invalidArgument('progressMs', progressMs, 'a positive number of milliseconds')
   }
 }
 

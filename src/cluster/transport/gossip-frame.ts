@@ -43,6 +43,6 @@ export function decodeGossipFrame(bytes: Uint8Array): GossipFrame {
       throw new Error('the gossip frame has an unexpected structure')
     return { from, to, message }
   } catch (cause) {
-    throw new AlthingError('corrupt', 'malformed frame of gossip', { cause })
+    throw new AlthingError('corrupt', 'received a malformed gossip message from another node', { cause })
   }
 }

@@ -99,7 +99,9 @@ export function decodeFrame(bytes: Uint8Array): PeerFrame {
     fields.end()
     return { from, to, messages }
   } catch (cause) {
-    throw new AlthingError('corrupt', 'malformed frame of raft messages', { cause })
+    throw new AlthingError('corrupt', 'received a malformed batch of Raft messages from another node', {
+      cause,
+    })
   }
 }
 
@@ -143,7 +145,7 @@ function groupMessageFrom(fields: FieldReader, from: NodeId, to: NodeId): GroupM
   if (!isGroupId(group)) throw new Error('a peer message has an invalid group id')
   const code = fields.integer()
   const type = types[code - 1]
-  if (type === undefined) throw new Error(`unknown message type ${code}`)
+  if (type === undefined) throw new Error(`unknown message type ${code} in a peer message`)
   const message: Record<string, unknown> = { type, from, to, term: fields.integer() }
   for (const [name, kind] of places[code - 1] as [string, Kind][]) message[name] = fields[kind]()
   fields.end()

@@ -246,7 +246,7 @@ export class PeerLink {
   #tellOnce(reason: unknown): void {
     if (reason === undefined || reason === this.#toldReason) return
     this.#toldReason = reason
-    this.#world.logger.log('warn', 'no connection with a peer', {
+    this.#world.logger.log('warn', 'cannot connect to another node of the cluster; retrying', {
       peer: this.#peer,
       address: this.address,
       reason,

@@ -172,7 +172,12 @@ export class PeerTransport {
     const link = this.#links.get(to)
     if (link !== undefined) link.send(item, canWait)
     // A member may leave while messages to it are on their way here.
-    else this.#world.logger.log('debug', 'message to an unknown member dropped', { to, group: item.group })
+    else
+      this.#world.logger.log(
+        'debug',
+        'dropped a message addressed to a node that is not a known member of the cluster',
+        { to, group: item.group },
+      )
   }
 
   #receive(peer: NodeId, connection: Connection, bytes: Uint8Array): void {

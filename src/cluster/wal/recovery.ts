@@ -99,7 +99,7 @@ export function joinSnapshot(
   if (typeof joined !== 'string') return joined.dropped
   const oldest = recovered.segments[0] as SegmentSummary
   const path = segmentPath(directory, oldest.sequence)
-  throw corruptFile(path, 0, `of group ${group}, ${joined} before it are missing`)
+  throw corruptFile(path, 0, `group ${group} is missing data that precedes this segment: ${joined}`)
 }
 
 /** The bytes of the file that may be other than zero. */
@@ -217,7 +217,7 @@ function checkSeal(path: string, bytes: Buffer, end: WholeEnd, isLast: boolean):
   const seal = decodeSeal(bytes)
   if (seal === 'none') return
   if (seal === 'damaged')
-    throw corruptFile(path, sealOffset, "the seal (the segment's end marker) fails its checksum")
+    throw corruptFile(path, sealOffset, "the seal (the segment's end marker) has a checksum mismatch")
   if (isLast) throw corruptFile(path, sealOffset, 'the segment is finished, but the next one is missing')
   if (seal === 'torn') return
   if (seal.crc !== end.crc || seal.endOffset !== end.offset) {
@@ -257,11 +257,15 @@ async function cutTail(
   } finally {
     await file.close()
   }
-  logger.log('warn', 'discarded an incomplete record at the end of the write-ahead log', {
-    file: path,
-    offset,
-    copy: copyPath,
-  })
+  logger.log(
+    'warn',
+    'discarded an incomplete record at the end of the write-ahead log; this is expected after a crash',
+    {
+      file: path,
+      offset,
+      copy: copyPath,
+    },
+  )
 }
 
 /** An earlier start may have kept the copy already, and then have died while it cut. */

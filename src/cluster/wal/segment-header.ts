@@ -65,7 +65,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | string {
   if (bytes.length < recordsOffset) return 'the file is shorter than its header'
   if (bytes.compare(magic, 0, 8, 0, 8) !== 0) return 'the file does not start with "ALTHWAL"'
-  if (crc32(bytes.subarray(0, 508)) !== bytes.readUInt32LE(508)) return 'the header fails its checksum'
+  if (crc32(bytes.subarray(0, 508)) !== bytes.readUInt32LE(508)) return 'the header has a checksum mismatch'
   const version = bytes.readUInt32LE(8)
   if (version !== walFormatVersion)
     return `it is of format version ${version}, but this release reads version ${walFormatVersion}`

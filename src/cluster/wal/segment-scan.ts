@@ -66,7 +66,7 @@ function judge(bytes: Buffer, offset: number, previousCrc: number): Verdict {
   if (header === undefined) {
     // A write that was cut inside its first sixteen bytes has left nothing behind them.
     if (isZero(bytes, headerEnd, bytes.length)) return { kind: 'torn' }
-    return corrupt('the header of the record fails its checksum')
+    return corrupt('the header of the record has a checksum mismatch')
   }
   const end = headerEnd + header.length
   if (end > bytes.length) return corrupt('the record goes over the end of its segment')
@@ -82,20 +82,21 @@ function judgeZeroHeader(bytes: Buffer, offset: number): Verdict {
   if (isZero(bytes, offset, bytes.length)) return { kind: 'end' }
   const sectorEnd = Math.min(alignUp(offset + 1, sectorBytes), bytes.length)
   if (!isZero(bytes, offset, sectorEnd)) {
-    return corrupt('the header of a record is zero, but not the rest of its sector')
+    return corrupt('a record has an empty header, but data follows it in the same sector')
   }
   for (let at = sectorEnd; at < bytes.length; at += recordAlignment) {
     if (readRecordHeader(bytes, at) !== undefined) {
-      return corrupt(`the record is zero, but another follows at offset ${at}`)
+      return corrupt(`a record is blank, but another follows at offset ${at}`)
     }
   }
   return { kind: 'torn' }
 }
 
 function judgeBadPayload(bytes: Buffer, offset: number, end: number, header: RecordHeader): Verdict {
-  if (!isZero(bytes, end, bytes.length)) return corrupt('the record fails its checksum, and is not the last')
+  if (!isZero(bytes, end, bytes.length))
+    return corrupt('the record has a checksum mismatch, and is not the last')
   const cutShort = bytes[end - 1] === 0 || (!header.unmaskable && hasZeroSector(bytes, offset, end))
-  return cutShort ? { kind: 'torn' } : corrupt('the record fails its checksum')
+  return cutShort ? { kind: 'torn' } : corrupt('the record has a checksum mismatch')
 }
 
 function corrupt(reason: string): Verdict {

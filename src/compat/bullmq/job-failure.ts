@@ -33,7 +33,10 @@ export async function failureOf(
     if (!isRejected && job.attemptsMade + 1 < (job.opts.attempts ?? 0))
       delayMs = Math.min((await backoffMs(world, job, error, strategy)) || 0, delayMsMax)
   } catch (wrong) {
-    logUserError(world, 'error', 'the backoff strategy failed', wrong, { queue: job.queueName, job: job.id })
+    logUserError(world, 'error', 'the custom backoff strategy threw; the job fails without a retry', wrong, {
+      queue: job.queueName,
+      job: job.id,
+    })
     message += `; ${errorText(wrong)}`
   }
   const stack = world.isSimulated === true ? undefined : error.stack?.slice(0, textCharsMax)

@@ -85,7 +85,14 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
       return super.emit(event, ...values)
     } catch (error) {
       const world = this.#world ?? { logger: new NodeLogger() }
-      if (event === 'error') logUserError(world, 'warn', 'a queue has failed', error, { queue: this.name })
+      if (event === 'error')
+        logUserError(
+          world,
+          'warn',
+          "a BullMQ queue or worker emitted an error that nothing handled; add an 'error' listener",
+          error,
+          { queue: this.name },
+        )
       else this.report(error)
       return event !== 'error'
     }

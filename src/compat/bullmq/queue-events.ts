@@ -61,7 +61,12 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
         for await (const batch of data.link.jobs.events(data.link.queue, { after: this.#position, signal })) {
           if (batch.kind === 'events') await this.#tellAll(data, batch.events)
           else this.#position = batch.position
-          if (batch.kind === 'missed') this.report(new Error(`events of queue ${this.name} were missed`))
+          if (batch.kind === 'missed')
+            this.report(
+              new Error(
+                `events of queue ${this.name} were missed, because they were discarded before this listener read them`,
+              ),
+            )
           this.#watching.resolve()
         }
       } catch (error) {

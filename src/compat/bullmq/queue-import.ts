@@ -142,7 +142,7 @@ class ImportTarget {
         if (!isNumber(job.id))
           throw refusal(
             'conflict',
-            `queue ${name} has another job ${job.id} already: import into another one`,
+            `queue ${name} already has a different job with the id ${job.id}: import into another queue`,
           )
         // Both queues count from 1, so an equal number is no duplicate.
         edit.include(entryOf(name, { ...job, id: this.#data.ids.v7() }))

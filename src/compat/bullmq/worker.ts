@@ -327,9 +327,15 @@ export class Worker<
     if (hold !== undefined && isAbortOf(hold.cancelling.signal, thrown)) return
     const { world } = await this.data()
     const subject = { queue: this.name, job: job.id, attempt: job.attemptsMade }
-    if (job.finishedOn)
-      logUserError(world, 'error', 'a job has failed, and is not tried again', error, subject)
-    else logUserError(world, 'warn', 'an attempt of a job has failed', error, subject)
+    if (job.finishedOn) logUserError(world, 'error', 'a job failed and will not be retried', error, subject)
+    else
+      logUserError(
+        world,
+        'warn',
+        'a job attempt failed; the job will be retried after its backoff',
+        error,
+        subject,
+      )
   }
 
   /** The processor has moved the job itself, or the worker was closed by force. */

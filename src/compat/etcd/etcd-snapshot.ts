@@ -89,6 +89,10 @@ async function record({ node, world }: Doorway, taken: TakenBackup): Promise<voi
   try {
     await reportBackup(node.callsOf(node.host.group.leader), taken)
   } catch (error) {
-    world.logger.log('warn', 'the cluster could not record a backup', { reason: errorText(error) })
+    world.logger.log(
+      'warn',
+      'the etcd snapshot was taken, but the cluster could not record it as its latest backup',
+      { reason: errorText(error) },
+    )
   }
 }

@@ -100,7 +100,7 @@ class Attempt {
     }
     if (!this.#isGuarded) {
       const text =
-        'althing: a transaction that writes cannot depend on a comparison that a new key in its range would change'
+        'althing: a writing transaction cannot use a range comparison whose result a newly created key could change; compare single keys instead'
       throw new GrpcError('unimplemented', text)
     }
     return await this.#call.txn({ compare: this.#guards, then: operations })

@@ -52,7 +52,9 @@ export async function openRabbitLink(
     connection.on('close', () => closed.abort())
     const channel = await connection.createConfirmChannel()
     // No call hears of some reasons, such as `consumer_timeout`.
-    channel.on('error', (error) => warn('RabbitMQ has closed the channel of a bridge', errorText(error)))
+    channel.on('error', (error) =>
+      warn('RabbitMQ closed the channel of a queue bridge; the bridge will reconnect', errorText(error)),
+    )
     channel.on('close', () => {
       closed.abort()
       void close()

@@ -56,7 +56,11 @@ export function rabbit(url: string, options: RabbitOptions): BridgePlace {
   return {
     connect: async (world, role) => {
       if (role === 'from' && queue === undefined)
-        throw invalidArgument('from', `exchange ${exchange}`, 'a queue: bind one to the exchange')
+        throw invalidArgument(
+          'from',
+          `exchange ${exchange}`,
+          'a queue, because an exchange cannot be consumed: bind a queue to the exchange and use that',
+        )
       const end = new RabbitEnd(world, url, options)
       await end.check()
       return end
@@ -107,7 +111,11 @@ class RabbitEnd implements BridgeEnd {
     this.#returned.delete(message.id)
     await this.#publish(await this.#linked(), exchange, queue ?? routingKey, content, properties)
     if (this.#returned.delete(message.id))
-      throw new AlthingError('unavailable', `${this.#name} has no queue for the message`, { outcome: 'none' })
+      throw new AlthingError(
+        'unavailable',
+        `${this.#name} could not route the message to any queue; check its bindings`,
+        { outcome: 'none' },
+      )
   }
 
   async receive(take: Take, { concurrency, signal }: BridgeReceiveOptions): Promise<void> {
@@ -133,7 +141,7 @@ class RabbitEnd implements BridgeEnd {
         await untilFired(anySignal([link.closed, signal]))
         if (signal.aborted) await link.channel.cancel(consumerTag)
       } catch (error) {
-        this.#world.logger.log('warn', 'a bridge cannot consume from RabbitMQ; retrying', {
+        this.#world.logger.log('warn', 'a queue bridge cannot consume from RabbitMQ; retrying', {
           error: errorText(error),
         })
       }
@@ -160,7 +168,7 @@ class RabbitEnd implements BridgeEnd {
       link.channel.ack(message)
     } catch (error) {
       // It is not acknowledged: RabbitMQ delivers it again after the end of this connection.
-      this.#world.logger.log('info', 'a bridge could not store a message, so it stays in RabbitMQ', {
+      this.#world.logger.log('info', 'a queue bridge could not store a message, so it stays in RabbitMQ', {
         error: errorText(error),
       })
     }
@@ -197,11 +205,15 @@ class RabbitEnd implements BridgeEnd {
     let isLogged = false
     const mayRepeat = (cause: unknown): boolean => {
       if (!isLogged)
-        logger.log('warn', 'could not move an invalid RabbitMQ message aside; it stays in its queue', {
-          queue,
-          id,
-          error: errorText(cause),
-        })
+        logger.log(
+          'warn',
+          'could not move an invalid RabbitMQ message to the queue for rejected messages; it stays in its original queue',
+          {
+            queue,
+            id,
+            error: errorText(cause),
+          },
+        )
       isLogged = true
       return true
     }

@@ -46,7 +46,7 @@ async function trailersOf(
   const trailers = new Map<string, string>()
   let signature = ''
   for (let lines = 0; await input.hasMore(); lines++) {
-    if (lines === trailerLinesMax) throw malformed('too much follows the last chunk')
+    if (lines === trailerLinesMax) throw malformed('there is too much data after the last chunk')
     const [name, value] = splitAt(await input.line(), ':')
     if (name === 'x-amz-trailer-signature') signature = value.trim()
     else if (name !== '') trailers.set(name.toLowerCase(), value.trim())

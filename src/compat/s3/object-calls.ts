@@ -191,7 +191,7 @@ function partOf(call: S3Call, object: StoredObject, headers: Record<string, stri
   if (isOfParts) headers['x-amz-mp-parts-count'] = String(sizes.length)
   const length = sizes[number - 1]
   if (length === undefined)
-    throw new S3Error('InvalidPartNumber', `the last part of the object is ${sizes.length}`)
+    throw new S3Error('InvalidPartNumber', `partNumber is out of range: the object has ${sizes.length} parts`)
   const start = sizes.slice(0, number - 1).reduce((sum, each) => sum + each, 0)
   return length === 0 ? undefined : { start, end: start + length }
 }

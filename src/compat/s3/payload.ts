@@ -47,7 +47,7 @@ export function measured(bytes: AsyncIterable<Uint8Array>, claims: Claims): Payl
 
 export function assertDigest(header: string, claimed: string | undefined, actual: string): void {
   if (claimed !== undefined && claimed !== actual)
-    throw new S3Error('BadDigest', `${header} is ${claimed}, but the bytes have ${actual}`)
+    throw new S3Error('BadDigest', `${header} is ${claimed}, but the body's checksum is ${actual}`)
 }
 
 /** The one checksum that the headers have or announce. */
@@ -58,7 +58,10 @@ export function checksumIn(headers: Headers): ChecksumName | undefined {
     ...named.flatMap((text) => (text === undefined ? [] : [checksumNamed(text)])),
   ])
   if (all.size > 1)
-    throw new S3Error('InvalidRequest', `a request has one checksum, not ${[...all].join(' and ')}`)
+    throw new S3Error(
+      'InvalidRequest',
+      `a request may have only one checksum, but this one has ${[...all].join(' and ')}`,
+    )
   return [...all][0]
 }
 

@@ -201,7 +201,7 @@ async function* bodyOf(asked: IncomingMessage, response: ServerResponse): AsyncG
   try {
     yield* asked.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>
   } catch (cause) {
-    throw new S3Error('IncompleteBody', 'the connection ended before the body', cause)
+    throw new S3Error('IncompleteBody', 'the connection ended before the body was complete', cause)
   }
 }
 

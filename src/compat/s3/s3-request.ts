@@ -45,7 +45,7 @@ export function withHoistedHeaders(request: S3Request): S3Request {
 
 /** A text of the URL, as a header carries it. */
 export function headerValue(field: string, text: string): string {
-  if (/\p{Cc}/u.test(text)) throw wrongArgument(field, text, 'a text without control characters')
+  if (/\p{Cc}/u.test(text)) throw wrongArgument(field, text, 'a string without control characters')
   return byteStringFromText(text)
 }
 

@@ -60,7 +60,7 @@ function elementOf(element: XmlElement): Element {
     text(name) {
       const child = children.find((each) => each.name === name)
       if (child?.children.some((node) => node instanceof XmlElement) === true)
-        throw malformedXml(`has elements in ${name}`)
+        throw malformedXml(`has child elements where text is expected, in ${name}`)
       return child?.text
     },
   }

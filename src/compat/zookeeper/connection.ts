@@ -68,7 +68,11 @@ export class Connection implements Line {
     const { code, message } = asAlthingError(error)
     const fields = { remoteAddress: this.origin.remoteAddress, reason: message }
     const level = code === 'internal' ? 'error' : 'debug'
-    this.#parts.doorway.world.logger.log(level, 'a ZooKeeper connection was dropped', fields)
+    this.#parts.doorway.world.logger.log(
+      level,
+      'closed the connection of a ZooKeeper client after an error; the client can reconnect',
+      fields,
+    )
     // After a defect the last frame may be half written.
     if (code === 'internal') this.cut()
     else this.end()

@@ -28,7 +28,7 @@ export class JuteReader {
   /** Passes `count` bytes, and returns where they begin. */
   take(count: number): number {
     if (count < 0 || count > this.remaining)
-      throw malformed(`has ${this.remaining} bytes left where it announces ${count}`)
+      throw malformed(`is truncated: a field needs ${count} bytes, but only ${this.remaining} remain`)
     this.#at += count
     return this.#at - count
   }
@@ -154,7 +154,8 @@ export function vector<T>(item: Jute<T>): Jute<readonly T[]> {
   return {
     read(reader) {
       const count = int.read(reader)
-      if (count < -1 || count > reader.remaining) throw malformed(`announces a list of ${count}`)
+      if (count < -1 || count > reader.remaining)
+        throw malformed(`is malformed: it declares an invalid list length of ${count}`)
       const items: T[] = []
       while (items.length < count) items.push(item.read(reader))
       return items
@@ -220,7 +221,7 @@ export class FrameSplitter {
     const length = this.peek()
     if (length === undefined) return undefined
     if (length < 0 || length > bytesMax)
-      throw malformed(`announces ${length} bytes, but may have at most ${bytesMax}`)
+      throw malformed(`declares a length of ${length} bytes, but may have at most ${bytesMax}`)
     if (this.#length < 4 + length) return undefined
     const bytes = this.#joined(4 + length)
     const frame = bytes.subarray(this.#at + 4, this.#at + 4 + length)

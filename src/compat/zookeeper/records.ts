@@ -144,7 +144,8 @@ function stepList<Of extends Table, Which extends Side>(
       const list: unknown[] = []
       for (let header = stepHeader.read(reader); !header.isDone; header = stepHeader.read(reader)) {
         const op = names.get(header.opcode)
-        if (op === undefined) throw malformed(`has operation ${header.opcode} inside a multi`)
+        if (op === undefined)
+          throw malformed(`has the unsupported operation ${header.opcode} inside a multi request`)
         list.push({ op, body: entry(op)[side].read(reader) })
       }
       return list as Tagged<Of, Which>[]

@@ -58,7 +58,12 @@ export class TreeSweeper {
       for (let from = 0; from < paths.length && !signal.aborted; from += pathsAtOnce) {
         const outcomes = await Promise.allSettled(paths.slice(from, from + pathsAtOnce).map(work))
         const failed = outcomes.find((each) => each.status === 'rejected')
-        if (failed !== undefined) reportFailure(world, 'could not remove expired znodes', failed.reason)
+        if (failed !== undefined)
+          reportFailure(
+            world,
+            'could not remove expired znodes; trying again at the next interval',
+            failed.reason,
+          )
         await pause(world, 0, signal)
       }
     }

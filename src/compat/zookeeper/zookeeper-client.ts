@@ -161,7 +161,7 @@ export class ZooKeeperClient {
 
   #opened(reader: JuteReader): void {
     const { sessionId, timeoutMs } = connectReply.read(reader)
-    if (timeoutMs <= 0) throw malformed('grants no session')
+    if (timeoutMs <= 0) throw malformed('from the server rejected the request for a session')
     this.#sessionId = sessionId
     this.#timer.cancel()
     this.#keepAlive(timeoutMs / 3)
@@ -178,7 +178,8 @@ export class ZooKeeperClient {
     // The answers to `auth` and `ping` may overtake others.
     const at = xid < 0 ? this.#calls.findIndex((each) => each.xid === xid) : 0
     const call = this.#calls[at]
-    if (call?.xid !== xid) throw malformed(`answers request ${xid}, which is not the next one`)
+    if (call?.xid !== xid)
+      throw malformed(`is out of order: it replies to request ${xid}, which is not the oldest pending one`)
     const body = error === errorNumbers.ok ? (call.reply.read(reader) as never) : undefined
     if (at === 0) this.#calls.shift()
     else this.#calls.splice(at, 1)

@@ -20,7 +20,7 @@ export type Pass = number
 
 /** With no request in flight for this long, a server counts as idle. */
 const idleMs = 2
-const gone = refusal('aborted', 'the client left before its request started')
+const gone = refusal('aborted', 'the client disconnected before its request started')
 
 /**
  * An admission queue for a server that does not know what its handlers cost, or where they wait.

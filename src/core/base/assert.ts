@@ -16,12 +16,12 @@ export function assert(
   message: string,
   values: Readonly<Record<string, unknown>> = {},
 ): asserts condition {
-  if (!condition) throw new AssertionError(message, values)
+  if (!condition) throw new AssertionError(`assertion failed: ${message}`, values)
 }
 
 /** For the end of an exhaustive switch: the compiler proves that no member is left. */
 export function unreachable(value: never): never {
-  throw new AssertionError('unreachable case', { value })
+  throw new AssertionError('internal error: reached a case that should be impossible', { value })
 }
 
 function show(value: unknown): string {

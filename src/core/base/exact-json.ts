@@ -57,6 +57,11 @@ function tagOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1)
 }
 
+/** A leading U is a consonant in the built-in names: a Uint8Array, a URL. */
+function withArticle(name: string): string {
+  return `${/^[AEIO]/.test(name) ? 'an' : 'a'} ${name}`
+}
+
 class JsonWriter {
   readonly #dialect: JsonDialect
   readonly #onMisfit: ((misfit: Misfit) => void) | undefined
@@ -71,7 +76,12 @@ class JsonWriter {
   textOf(given: unknown): string | undefined {
     let value = given
     if (hasToJson(given)) {
-      this.#report('converted', given, `a ${tagOf(given)}`, 'plain data, such as what its toJSON() gives')
+      this.#report(
+        'converted',
+        given,
+        withArticle(tagOf(given)),
+        'plain JSON data, such as the result of its toJSON()',
+      )
       value = given.toJSON(String(this.#names.at(-1) ?? ''))
     }
     if (typeof value === 'number') return this.#number(value)
@@ -92,15 +102,30 @@ class JsonWriter {
 
   #bigint(value: bigint): string {
     if (Number.isSafeInteger(Number(value)))
-      this.#report('unwritable', value, `${value}n`, `the number ${value}`)
+      this.#report(
+        'unwritable',
+        value,
+        `${value}n`,
+        `the plain number ${value}, because a bigint this small would be read back as a number`,
+      )
     if (!Number.isFinite(Number(value)))
-      this.#report('unwritable', value, `${value}n`, 'below 2^1024, or a text')
+      this.#report(
+        'unwritable',
+        value,
+        `${value}n`,
+        'a bigint below 2^1024; store larger integers as strings',
+      )
     return this.#dialect === 'internal' ? `${value}\t` : String(value)
   }
 
   #container(value: object): string | undefined {
     if (this.#containers.includes(value))
-      this.#report('unwritable', value, 'an object around it', 'a value that does not contain itself')
+      this.#report(
+        'unwritable',
+        value,
+        'a circular reference',
+        'a value without cycles, which JSON cannot represent',
+      )
     // Array.from, since map passes over holes.
     if (Array.isArray(value))
       return `[${Array.from(value, (item, i) => this.#part(value, i, item) ?? 'null').join(',')}]`
@@ -118,8 +143,8 @@ class JsonWriter {
       this.#report(
         kind,
         value,
-        `a ${tag}`,
-        'plain data, such as Object.fromEntries(map), [...set] or error.message',
+        withArticle(tag),
+        'plain JSON data, such as Object.fromEntries(map), [...set] or error.message',
       )
     }
     return `{${text}}`
@@ -175,7 +200,8 @@ function withBigints(text: string, dialect: JsonDialect): unknown {
   const marked = text.replace(token, (part: string, colon: string | undefined, at: number) => {
     if (colon !== undefined) return part
     if (part.startsWith('"')) return part.startsWith('"\\u0000') ? `"\\u0000${part.slice(1)}` : part
-    if (!Number.isFinite(Number(part))) throw new RangeError(`${part} is too large for a number`)
+    if (!Number.isFinite(Number(part)))
+      throw new RangeError(`${part} in the JSON text is too large for a JavaScript number`)
     if (!isLongInteger(part)) return part
     const hasTab = text[at + part.length] === '\t'
     const isNumber = dialect === 'internal' ? !hasTab : hasTab && String(Number(part)) === part

@@ -27,10 +27,15 @@ export function jsonMistake(text: string, { isShown = true } = {}): string {
   const lines = text.slice(0, at).split('\n')
   const place = `line ${lines.length}, column ${(lines.at(-1) ?? '').length + 1}`
   const [rest = ''] = text.slice(at, at + shownMax).split(/\r?\n/)
-  const found = rest === '' ? 'is the end' : isShown ? `has ${JSON.stringify(rest)}` : 'has another sign'
-  if (wanted !== 'more') return `${place} ${found}, but ${wanted} must stand there`
+  const found =
+    rest === ''
+      ? 'is the end of the input'
+      : isShown
+        ? `has ${JSON.stringify(rest)}`
+        : 'has an unexpected character'
+  if (wanted !== 'more') return `${place} ${found}, but ${wanted} was expected`
   const closing = open.at(-1)
-  return `${place} ${found}, but ${closing === undefined ? 'nothing more may' : `a comma or ${closing} must`} stand there`
+  return `${place} ${found}, but ${closing === undefined ? 'nothing more' : `a comma or ${closing}`} was expected`
 }
 
 /** What may follow the token; `undefined`: it may not stand here. `open` holds the ends of what it lies in. */

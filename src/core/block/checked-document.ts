@@ -4,7 +4,7 @@ import { AlthingError } from '../contracts/errors.ts'
 type Issue = z.core.$ZodIssue
 
 const kinds: Readonly<Record<string, string>> = {
-  string: 'a text',
+  string: 'a string',
   number: 'a number',
   int: 'a whole number',
   boolean: 'true or false',

@@ -121,6 +121,11 @@ export class EndWatch {
   #failIfRefused(error: unknown): void {
     if (isAlthingError(error, 'permission-denied'))
       for (const { end } of this.#waiting.values()) end.reject(error)
-    else reportFailure(this.#world, 'could not watch for results', error)
+    else
+      reportFailure(
+        this.#world,
+        'could not watch the store for the results that callers are waiting for; retrying',
+        error,
+      )
   }
 }

@@ -273,7 +273,12 @@ export class ExclusiveHold {
       }
     } catch (error) {
       if (this.#hasEnded || isAlthingError(error, 'closed')) return
-      const delayMs = reportFailure(world, 'could not watch a held key', error, { what: this.#options.what })
+      const delayMs = reportFailure(
+        world,
+        'could not watch the key of a held lock or leadership, so its loss may be noticed late; retrying',
+        error,
+        { what: this.#options.what },
+      )
       this.#watchTimer = world.timers.after(watchAfterMs + delayMs, () => void this.#watchKey())
     } finally {
       watch.close()

@@ -9,7 +9,7 @@ export function isolatedListener<T>(
   listener: (state: T) => void,
 ): (state: T) => void {
   const failed = (error: unknown): void =>
-    logUserError(world, 'error', 'a listener has thrown', error, { service })
+    logUserError(world, 'error', 'a change listener threw; it stays subscribed', error, { service })
   const listen = inHandlerContext(world, listener)
   return (state) => callListener(() => listen(state), failed)
 }

@@ -39,6 +39,9 @@ export async function readKeys(
 ): Promise<readonly (KeyValue | undefined)[]> {
   const { replies } = await store.txn({ then: keys.map((key) => ({ op: 'range', key })) }, options)
   if (replies.some((reply) => reply.op === 'range' && reply.more))
-    throw refusal('too-large', `the values of ${keys.length} keys do not fit one reply`)
+    throw refusal(
+      'too-large',
+      `the values of ${keys.length} keys are too large for one reply; read fewer keys at a time`,
+    )
   return replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
 }

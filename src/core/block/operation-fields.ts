@@ -21,7 +21,9 @@ export const durationField = z
 export const consistencyField = z
   .enum(['linearizable', 'serializable'])
   .optional()
-  .describe("'serializable' reads this node's own copy, which may be behind, and works without a quorum")
+  .describe(
+    "read consistency; 'serializable' reads this node's own replica, which works without a quorum but may be stale",
+  )
 
 /** Time for the call on the store: at most a minute. */
 export const timeoutField = durationField

@@ -77,7 +77,13 @@ async function follow(options: RangeFollowerOptions): Promise<void> {
       if (options.signal.aborted) return
       if (hasRead && options.survivesDenial === true && isPermanent(error)) options.onDenied?.()
       else if (isAlthingError(error) && !error.retryable && error.code !== 'compacted') throw error
-      await loopFailed(options.world, signal, 'could not watch a range of keys', error, { key: range.key })
+      await loopFailed(
+        options.world,
+        signal,
+        'could not watch a range of keys for changes; retrying',
+        error,
+        { key: range.key },
+      )
     }
     await pause(options.world, backoff.nextMs(), options.signal)
   }

@@ -16,7 +16,11 @@ export const refusedKey = '/althing/fencing/refused'
 export function noteRefusedToken(store: Store, world: World, { key, token }: Fence): void {
   const value = jsonBytes({ key, token, atMs: world.clock.wallMs() } satisfies RefusedToken)
   store.txn({ then: [{ op: 'put', key: refusedKey, value }] }).catch((error: unknown) => {
-    reportFailure(world, 'could not record a refused fencing token', error)
+    reportFailure(
+      world,
+      'a write with a stale fencing token was rejected, but the rejection could not be recorded for metrics and alerts',
+      error,
+    )
   })
 }
 

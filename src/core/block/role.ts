@@ -31,7 +31,7 @@ export async function holdRole(role: Role, signal: AbortSignal, term: Term): Pro
       await holdOnce(role, signal, term)
     } catch (error) {
       if (signal.aborted || isAlthingError(error, 'closed')) return
-      await loopFailed(world, signal, `could not hold ${what}`, error, { key })
+      await loopFailed(world, signal, `could not acquire or keep ${what}; retrying`, error, { key })
       await pause(world, retryMs * (0.5 + world.random.float()), signal)
     }
   }

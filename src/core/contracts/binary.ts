@@ -152,7 +152,7 @@ export class BinaryReader {
   }
 
   byte(): number {
-    if (this.#at >= this.#end) throw this.corrupt('ends too early')
+    if (this.#at >= this.#end) throw this.corrupt('is truncated')
     return this.#buffer[this.#at++] as number
   }
 
@@ -185,7 +185,7 @@ export class BinaryReader {
   /** A number of things that each take `bytesEach` or more bytes, all still to come. */
   count(bytesEach = 1): number {
     const count = this.uint()
-    if (count * bytesEach > this.#end - this.#at) throw this.corrupt('ends too early')
+    if (count * bytesEach > this.#end - this.#at) throw this.corrupt('is truncated')
     return count
   }
 

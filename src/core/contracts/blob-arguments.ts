@@ -37,7 +37,7 @@ export function checkAttributes({ contentType, metadata }: BlobAttributes): Blob
   let bytes = contentType?.length ?? 0
   for (const [name, value] of entries) {
     if (!/^[a-z0-9][a-z0-9_-]*$/.test(name))
-      throw invalidArgument('a name in metadata', name, "of a-z, 0-9, '_' and '-'")
+      throw invalidArgument('a name in metadata', name, "made up of a-z, 0-9, '_' and '-'")
     if (typeof value !== 'string' || /\p{Surrogate}/u.test(value))
       throw invalidArgument(`metadata.${name}`, value, 'a string')
     bytes += name.length + Buffer.byteLength(value)
@@ -65,7 +65,7 @@ export function assertConditions(
   { ifMatch, ifAbsent }: BlobConditions,
 ): void {
   if (ifAbsent === true && etag !== undefined)
-    throw refusal('conflict', `there is a blob ${key} already`, { etag })
+    throw refusal('conflict', `blob ${key} already exists`, { etag })
   if (ifMatch === undefined || ifMatch === etag) return
   const problem = etag === undefined ? `there is no blob ${key}` : `blob ${key} has the etag ${etag}`
   throw refusal('conflict', `${problem}, but ifMatch is ${ifMatch}`, { etag })

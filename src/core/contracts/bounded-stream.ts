@@ -107,7 +107,12 @@ export class BoundedStream<T> implements AsyncIterableIterator<T> {
     if (error !== undefined) return Promise.reject(error)
     if (this.#isEnded) return Promise.resolve({ done: true, value: undefined })
     if (this.#reader !== undefined)
-      return Promise.reject(new AlthingError('conflict', 'another reader already waits for the next item'))
+      return Promise.reject(
+        new AlthingError(
+          'conflict',
+          'this stream allows one reader at a time, and another is already waiting for the next item',
+        ),
+      )
     return new Promise((resolve, reject) => (this.#reader = { resolve, reject }))
   }
 

@@ -14,15 +14,23 @@ export interface HttpProxyOptions {
   /** The address to listen on, as `host:port`. Port 0 picks a free port. */
   readonly address: string
   /** The maximum size of a request body in bytes. Larger requests get status 413. Default 16 MiB. */
+  readonly maxRequestBodyBytes?: number
+  /** Older name of `maxRequestBodyBytes`. */
   readonly requestBodyBytesMax?: number
   /** Request bodies up to this size are buffered so that they can be retried. Default 64 KiB. */
+  readonly maxReplayBytes?: number
+  /** Older name of `maxReplayBytes`. */
   readonly replayBytesMax?: number
   /** The maximum number of client connections. Further ones are closed. Default 65,536. */
+  readonly maxClientConnections?: number
+  /** Older name of `maxClientConnections`. */
   readonly clientConnectionsMax?: number
   /**
    * The maximum number of connections to each instance for ordinary requests. Further requests wait for up to
    * `replyTimeoutMs`. Default 4,096.
    */
+  readonly maxInstanceConnections?: number
+  /** Older name of `maxInstanceConnections`. */
   readonly instanceConnectionsMax?: number
   /** The timeout for connecting to an instance, in milliseconds. Default 2,000. */
   readonly connectTimeoutMs?: number

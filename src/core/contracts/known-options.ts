@@ -30,7 +30,7 @@ export function warnOfIgnoredOption(call: string, options: object | undefined, n
 /** For a write that cannot check a fence: its caller would believe that it is safe. Throws `invalid-argument`. */
 export function refuseFence(options: object): void {
   if ((options as { fence?: unknown } | undefined)?.fence === undefined) return
-  throw refusal('invalid-argument', 'this call cannot check a fence: leave out the option', {
+  throw refusal('invalid-argument', 'this call cannot check a fencing token: remove the fence option', {
     field: 'fence',
   })
 }

@@ -56,7 +56,8 @@ export function checkAppend(request: AppendRequest, capabilities: LogCapabilitie
   checkRecords(records)
   if (producer !== undefined) checkStamp(producer)
   if (transaction !== undefined) {
-    if (capabilities.transactions !== 'markers') throw lacking('end transactions with markers')
+    if (capabilities.transactions !== 'markers')
+      throw lacking('commit or abort topic transactions with transaction markers')
     wholeNumber('transaction', transaction, 1)
     if (producer === undefined) throw invalidArgument('producer', producer, 'given in a transaction')
     if (acks !== 'quorum') throw invalidArgument('acks', acks, "'quorum' in a transaction")
@@ -126,7 +127,7 @@ export function checkStamp({ id, epoch, sequence }: ProducerStamp): void {
 
 function checkProducer(field: string, id: string): void {
   if (typeof id !== 'string' || id.length === 0 || id.length > producerCharsMax)
-    throw invalidArgument(field, id, `a text of 1 to ${producerCharsMax} characters`)
+    throw invalidArgument(field, id, `a string of 1 to ${producerCharsMax} characters`)
 }
 
 export function checkOneOf(field: string, value: string, allowed: readonly string[]): void {

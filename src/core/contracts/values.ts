@@ -54,7 +54,7 @@ function warnOfLoss(field: string, { place, shown, allowed }: Misfit): void {
   warnOnce(
     'ALTHING_LOST_ENTRIES',
     `${field} ${shown}`,
-    `JSON loses ${shown} (${field}${place}); use ${allowed}`,
+    `${field}${place} is ${shown}, whose content is lost when it is stored as JSON; use ${allowed}`,
   )
 }
 

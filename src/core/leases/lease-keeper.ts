@@ -1,5 +1,6 @@
 import { detached } from '../base/async-context.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
+import { resolveAliases } from '../contracts/option-aliases.ts'
 import { refusal, ifError } from '../contracts/errors.ts'
 import type { CallOptions, LeaseGrant, LeaseId, RenewalSource, Store } from '../contracts/store.ts'
 import { untilAborted } from '../contracts/waiting.ts'
@@ -22,6 +23,8 @@ export interface LeaseKeeperOptions {
    */
   readonly maxStall?: Duration
   /** The maximum number of leases, from 1 to 1,000,000. More fail with `overloaded`. Default 4,096. */
+  readonly maxLeases?: number
+  /** Older name of `maxLeases`. */
   readonly leasesMax?: number
 }
 
@@ -67,7 +70,8 @@ export class LeaseKeeper {
     this.#store = store
     this.#world = world
     this.#maxStallMs = Math.max(1, durationArgument('maxStall', options.maxStall ?? defaults.maxStall))
-    const leasesMax = wholeNumber('leasesMax', options.leasesMax ?? defaults.leasesMax, 1, 1_000_000)
+    const given = resolveAliases(options, { maxLeases: 'leasesMax' })
+    const leasesMax = wholeNumber('leasesMax', given.leasesMax ?? defaults.leasesMax, 1, 1_000_000)
     this.#leasesMax = leasesMax
     // Leases that wait for their next use take no place from those in use.
     const slots = leasesMax + idleMax
@@ -98,7 +102,7 @@ export class LeaseKeeper {
     if (idle !== undefined) return idle
     const slot = this.size + this.#granting < this.#leasesMax ? this.#freeSlots.pop() : undefined
     if (slot === undefined) {
-      throw refusal('overloaded', 'this process holds too many leases; release some, or raise leasesMax')
+      throw refusal('overloaded', 'this process holds too many leases; release some, or raise maxLeases')
     }
     this.#granting += 1
     try {
@@ -123,7 +127,9 @@ export class LeaseKeeper {
     this.#idleTimer?.cancel()
     const revoked = Promise.all([...this.#idle.values()].map(({ lease }) => this.#dropIdle(lease)))
     for (const kept of [...this.#kept.values()]) {
-      kept.lose(lostError('closed', 'the keeper of the lease was closed'))
+      kept.lose(
+        lostError('closed', 'the lease is no longer renewed, because the client that held it was closed'),
+      )
     }
     this.#renewer?.close()
     this.#renewer = undefined
@@ -133,7 +139,7 @@ export class LeaseKeeper {
 
   #assertOpen(): void {
     if (this.#isClosed) {
-      throw refusal('closed', 'the keeper of leases is closed')
+      throw refusal('closed', 'cannot acquire a lease, because the client is closed')
     }
   }
 
@@ -263,9 +269,13 @@ export class LeaseKeeper {
     try {
       return this.#startThread(renewal)
     } catch (error) {
-      this.#world.logger.log('warn', 'could not start the renewal thread; the event loop renews leases', {
-        error: String(error),
-      })
+      this.#world.logger.log(
+        'warn',
+        'could not start the lease renewal thread; leases are renewed on the event loop instead, and can expire if it is blocked',
+        {
+          error: String(error),
+        },
+      )
       return this.#startLoopRenewer()
     }
   }

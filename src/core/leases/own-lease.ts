@@ -38,7 +38,7 @@ export async function onOwnLease(
     } catch (error) {
       if (isAlthingError(error, 'closed')) return
       onError?.(error)
-      await loopFailed(world, signal, `could not publish ${what}`, error)
+      await loopFailed(world, signal, `could not publish ${what} to the store; retrying`, error)
     }
     // All programs lose the store at the same time, and must not all come back at the same time.
     await pause(world, backoffMs(world.random, { minMs: retryMs, maxMs: retryMs }, 0), signal)

@@ -33,7 +33,7 @@ export async function renewForThread(
     if (lease.sentMs === lastSentMs)
       reportFailure(
         world,
-        'the renewal thread is failing, so leases depend on the event loop',
+        'the lease renewal thread is failing; leases are renewed on the event loop instead, and can expire if it is blocked',
         new AlthingError('unavailable', threadFailure),
       )
     slots.advanceSentMs(slot, sentMs)

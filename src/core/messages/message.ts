@@ -104,7 +104,7 @@ export function checkedHeaders(field: string, headers: Headers): Headers {
     typeof headers === 'object' && headers !== null ? Object.values(headers) : undefined
   const isRight = values?.every((value) => ['string', 'number', 'boolean'].includes(typeof value)) === true
   if (isRight && values !== undefined && values.length <= headersMax) return headers
-  const allowed = `an object of at most ${headersMax} texts, numbers and booleans`
+  const allowed = `an object of at most ${headersMax} strings, numbers and booleans`
   throw invalidArgument(field, headers, allowed)
 }
 

@@ -129,9 +129,9 @@ describe('the form of a command in the log', () => {
 
   test('a count that promises more than there is allocates nothing', () => {
     const hugeCount = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f]
-    expect(() => decodeCommand(Uint8Array.of(1, 1, ...hugeCount))).toThrow(/ends too early/)
-    expect(() => decodeCommand(Uint8Array.of(1, 0, ...hugeCount))).toThrow(/ends too early/)
-    expect(() => decodeCommand(Uint8Array.of(1, 2, 0, 0, 0, ...hugeCount))).toThrow(/ends too early/)
+    expect(() => decodeCommand(Uint8Array.of(1, 1, ...hugeCount))).toThrow(/is truncated/)
+    expect(() => decodeCommand(Uint8Array.of(1, 0, ...hugeCount))).toThrow(/is truncated/)
+    expect(() => decodeCommand(Uint8Array.of(1, 2, 0, 0, 0, ...hugeCount))).toThrow(/is truncated/)
   })
 
   test('a list that is too long for the store is refused before it is read', () => {

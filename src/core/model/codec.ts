@@ -80,7 +80,8 @@ export function decodeCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): 
   const code = reader.byte()
   const type = code === txnCode ? 'txn' : formedTypes[code]
   if (type === undefined) throw reader.corrupt(`has an unknown type ${code}`)
-  if (formatOf(type) !== format) throw reader.corrupt(`has format ${format}, which has no ${type}`)
+  if (formatOf(type) !== format)
+    throw reader.corrupt(`has format ${format}, which does not support the command ${type}`)
   const command = type === 'txn' ? readTxn(reader) : readFormed(reader, type)
   reader.end()
   return command

@@ -328,7 +328,7 @@ export function compacted(revision: number, compactRevision: number): AlthingErr
 }
 
 export function futureRevision(revision: number, newest: number): AlthingError {
-  return refusal('future-revision', `revision ${revision} is not there yet: the newest is ${newest}`, {
+  return refusal('future-revision', `revision ${revision} does not exist yet: the newest is ${newest}`, {
     revision: newest,
   })
 }

@@ -181,7 +181,7 @@ export class SessionTable {
   #unknownSession(id: number): StoreReply {
     const wasOpen = id < this.#nextSession
     const why = wasOpen ? 'is not open any more' : 'was never opened'
-    return refuse('session-expired', `session ${id} ${why}`, wasOpen ? 'unknown' : 'none')
+    return refuse('session-expired', `client session ${id} ${why}`, wasOpen ? 'unknown' : 'none')
   }
 }
 

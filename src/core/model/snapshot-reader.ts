@@ -98,7 +98,7 @@ export class SnapshotReader implements VersionHolder {
   }
 
   *finish(): Generator<void, SnapshotContent, undefined> {
-    if (this.#rest.length > 0) throw corrupt('ends within a record')
+    if (this.#rest.length > 0) throw corrupt('is truncated in the middle of a record')
     return yield* this.#builder.finish()
   }
 }
@@ -116,7 +116,7 @@ const lengthBytes = 4
 function recordEnd(bytes: Buffer, at: number): number {
   if (bytes.length - at < lengthBytes) return Number.POSITIVE_INFINITY
   const length = bytes.readUInt32LE(at)
-  if (length > recordBytesMax) throw corrupt(`has a record of ${length} bytes`)
+  if (length > recordBytesMax) throw corrupt(`has a record with an invalid length of ${length} bytes`)
   return at + lengthBytes + length
 }
 
@@ -160,7 +160,7 @@ class StateBuilder {
 
   *finish(): Generator<void, SnapshotContent, undefined> {
     const header = this.#header
-    if (header === undefined || this.checksum === undefined) throw corrupt('ends too early')
+    if (header === undefined || this.checksum === undefined) throw corrupt('is truncated')
     const newest = this.#lastRevision ?? baseRevision(header.compactRevision)
     if (newest !== header.revision)
       throw corrupt(`has changes up to revision ${newest}, not ${header.revision}`)
@@ -241,7 +241,7 @@ class StateBuilder {
       const current = this.current.get(key)
       if (inBase === undefined) return current
       if (current !== undefined || inBase.key !== key)
-        throw reader.corrupt('has two versions before one event')
+        throw reader.corrupt('has two previous versions for one event')
       checkVersion(inBase, baseRevision(header.compactRevision), reader)
       this.baseBytes += versionBytes(inBase)
       return inBase
@@ -292,7 +292,7 @@ class StateBuilder {
 
 function readHeader(reader: BinaryReader, kind: number): Header {
   if (kind !== recordKinds.header || reader.text() !== snapshotMagic) {
-    throw corrupt('does not begin as a snapshot of a store')
+    throw corrupt('does not start with a valid store snapshot header')
   }
   const version = reader.uint()
   const { withoutQuota, withQuota } = snapshotFormats
@@ -307,7 +307,8 @@ function readHeader(reader: BinaryReader, kind: number): Header {
     uses: reader.uint(),
     quotaBytes: version === withQuota ? reader.uint() : 0,
   }
-  if (header.compactRevision > header.revision) throw corrupt('is compacted beyond its revision')
+  if (header.compactRevision > header.revision)
+    throw corrupt('is inconsistent: its compaction revision is newer than its latest revision')
   return header
 }
 

@@ -199,7 +199,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
    */
   readTxn(txn: TxnMutation): TxnReply {
     validateMutation(txn)
-    if (!isReadOnly(txn)) throw invalidArgument('txn', 'a transaction that writes', 'one that only reads')
+    if (!isReadOnly(txn)) throw invalidArgument('txn', 'a transaction that writes', 'a read-only transaction')
     return this.#txnReply(txn).reply
   }
 
@@ -325,7 +325,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
 
   #openSession(ownerKey: string): Applied {
     if (ownerKey.length === 0 || ownerKey.length > ownerKeyLengthMax) {
-      const error = invalidArgument('ownerKey', ownerKey, `a text of 1 to ${ownerKeyLengthMax} characters`)
+      const error = invalidArgument('ownerKey', ownerKey, `a string of 1 to ${ownerKeyLengthMax} characters`)
       return { reply: { ok: false, error: error.toJSON() }, change: undefined }
     }
     return {

@@ -153,7 +153,7 @@ function previousTooLarge(): AlthingError {
   const limit = storeLimits.rangeReplyBytesMax
   return refusal(
     'too-large',
-    `the previous versions asked for exceed ${limit} bytes: ask for fewer, or delete a smaller range`,
+    `the previous values that this transaction would return exceed ${limit} bytes: ask for fewer, or delete a smaller range`,
     { limit },
   )
 }

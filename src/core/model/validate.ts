@@ -187,7 +187,11 @@ export function validateWrittenOnce(operations: readonly Operation[], branch: st
     if (before.end !== null && before.end <= after.from) continue
     const field = `${branch}[${Math.max(before.index, after.index)}].key`
     const other = `${branch}[${Math.min(before.index, after.index)}]`
-    throw invalidArgument(field, after.from, `a key that ${other} does not write too`)
+    throw invalidArgument(
+      field,
+      after.from,
+      `different from the keys that ${other} writes: a transaction can write each key only once`,
+    )
   }
 }
 

@@ -113,7 +113,11 @@ export function validateNumberings(txn: TxnMutation): void {
   const take = (list: 'compare' | 'then', index: number, isFit: boolean): void => {
     const place = list === 'then' ? index : ~index
     if (!isFit || taken.has(place))
-      throw invalidArgument('numberings', `${list}[${index}]`, 'a numbered key or a counter, named once')
+      throw invalidArgument(
+        'numberings',
+        `${list}[${index}]`,
+        'a reference to a sequential key or its counter that no other numbering uses',
+      )
     taken.add(place)
   }
   for (const numbering of txn.numberings ?? []) {

@@ -314,5 +314,8 @@ function tuple(value: unknown, length: number, what: string): readonly unknown[]
 
 export function malformed(what: string, value: unknown): AlthingError {
   const given = value === null ? 'null' : Array.isArray(value) ? `an array of ${value.length}` : typeof value
-  return new AlthingError('corrupt', `a message has ${given} where ${what} was expected`)
+  return new AlthingError(
+    'corrupt',
+    `a network message is malformed: it has ${given} where ${what} was expected`,
+  )
 }

@@ -50,7 +50,7 @@ describe('schemas stored with a configuration', () => {
     [{ properties: { a: { pattern: '(' } } }, /schema.properties.a.pattern/],
     [{ properties: { a: { pattern: '(a+)+$' } } }, /can make matching hang/],
     [{ properties: { a: { $ref: 'https://example.com/s' } } }, /\$ref/],
-    [{ properties: { a: { $ref: '#/$defs/none' } } }, /a part that is there/],
+    [{ properties: { a: { $ref: '#/$defs/none' } } }, /an existing part/],
     [{ description: 'x'.repeat(70_000) }, /at most 65536/],
   ])('are refused when they could not be kept: %j', (schema, message) => {
     expect(() => jsonSchemaFrom(schema as never)).toThrow(message)

@@ -123,7 +123,7 @@ export function jsonSchemaFrom(schema: JsonSchema | StandardSchema): JsonSchema 
   } catch (cause) {
     if (isAlthingError(cause)) throw cause
     const problem = errorText(cause)
-    throw invalidArgument('schema', problem, 'a JSON Schema that can be used')
+    throw invalidArgument('schema', problem, 'a valid JSON Schema')
   }
   return root
 }
@@ -170,14 +170,14 @@ function checkKeyword(field: string, keyword: string, value: JsonValue): void {
   if (keyword === 'type') {
     const names: readonly unknown[] = Array.isArray(value) ? value : [value]
     if (!names.every((name) => typeof name === 'string' && typeNames.includes(name)))
-      throw invalidArgument(field, value, `of ${typeNames.join(', ')}`)
+      throw invalidArgument(field, value, `one or more of ${typeNames.join(', ')}`)
   }
   if (keyword === 'pattern') checkPattern(field, value)
 }
 
 /** A JSON pointer (RFC 6901) to a part of the schema itself. */
 function checkReference(field: string, value: JsonValue, root: JsonSchema): void {
-  const allowed = 'a reference into the schema itself, to a part that is there (#/...)'
+  const allowed = 'a reference to an existing part of the same schema (#/...)'
   if (typeof value !== 'string' || !/^#(?:\/|$)/.test(value)) throw invalidArgument(field, value, allowed)
   let part: JsonValue | undefined = root
   for (const name of value.split('/').slice(1)) {

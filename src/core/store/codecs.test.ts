@@ -61,10 +61,10 @@ describe('JSON', () => {
   test.each([
     ['a Map', new Map([[1, 2]]), 'value is "a Map"'],
     ['a promise that nobody awaited', { a: Promise.resolve(1) }, 'value.a is "a Promise"'],
-    ['an Error', { a: new Error('lost') }, 'value.a is "a Error"'],
+    ['an Error', { a: new Error('lost') }, 'value.a is "an Error"'],
     ['NaN', [Number.NaN], 'value[0] is "NaN"'],
-    ['a small bigint', { a: 5n }, 'value.a is "5n", but must be the number 5'],
-    ['a circle', circle, 'value.list[0] is "an object around it"'],
+    ['a small bigint', { a: 5n }, 'value.a is "5n", but must be the plain number 5'],
+    ['a circle', circle, 'value.list[0] is "a circular reference"'],
   ])('%s is refused by its place', (_, given, problem) => {
     expect(() => jsonCodec.encode(given)).toThrow(problem)
     expect(() => jsonCodec.encode(given)).toThrow(expect.objectContaining({ code: 'invalid-argument' }))

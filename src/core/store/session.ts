@@ -33,7 +33,7 @@ export class Session implements StoreSession {
       return [name, Number.parseInt(value, 36)] as const
     })
     if (!isToken || counters.some(([, value]) => !Number.isSafeInteger(value)))
-      throw invalidArgument('token', token, 'the token of a session')
+      throw invalidArgument('token', token, 'a token taken from an earlier store session')
     for (const [name, value] of counters) this.raise(name, value)
   }
 

@@ -198,7 +198,10 @@ export class TypedStore<Value = unknown> {
   /** All versions of the key that conflict, in a store with `conflicts: 'keep-siblings'`. Merge them, and write the result with `{ replaces: context }`. */
   async siblings(key: string, options: ReadOptions = {}): Promise<Siblings<Value>> {
     if (this.raw.siblings === undefined)
-      throw refusal('missing-guarantee', 'this store orders its writes, so a key has no siblings: use get')
+      throw refusal(
+        'missing-guarantee',
+        'this store never keeps conflicting versions (siblings) of a key: use get()',
+      )
     const bytes = storedKeyFrom(key)
     const found = await this.raw.siblings(bytes, options)
     const blank = { key: bytes, createRevision: 0, modRevision: 0, version: 0, lease: 0 }
@@ -624,8 +627,9 @@ function revisionIs(key: string, revision: number | undefined): readonly Compare
 
 function assertTaken(reply: TxnReply, key: string, ifRevision: number | undefined): void {
   if (reply.succeeded) return
-  const expected = ifRevision === 0 ? 'that it did not exist' : `that its revision was still ${ifRevision}`
-  throw refusal('conflict', `${key} was not changed: the condition was ${expected}`, { key })
+  const expected =
+    ifRevision === 0 ? 'that it did not exist yet' : `that its revision was still ${ifRevision}`
+  throw refusal('conflict', `${key} was not changed: the write required ${expected}`, { key })
 }
 
 export function deletedBy(reply: TxnReply): number {

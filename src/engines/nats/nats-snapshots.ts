@@ -48,7 +48,10 @@ export class NatsSnapshots {
         throw natsError(error)
       })
       if (message?.subject !== streams.chunkSubject(manifest.id))
-        throw new AlthingError('not-found', `snapshot ${manifest.id} is gone: there is a newer one`)
+        throw new AlthingError(
+          'not-found',
+          `snapshot ${manifest.id} was replaced by a newer one while it was being read from NATS`,
+        )
       yield message.data
     }
   }

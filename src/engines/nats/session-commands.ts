@@ -100,7 +100,7 @@ export class SessionCommands {
 
   #waitForSession(submission: Submission): void {
     if (this.#waiting.size >= waitingMax) {
-      const message = `${waitingMax} commands wait for a session already`
+      const message = `${waitingMax} commands are already waiting for a client session on NATS; retry later`
       submission.done(refusal('overloaded', message), undefined)
       return
     }

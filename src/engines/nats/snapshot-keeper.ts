@@ -70,10 +70,14 @@ export class SnapshotKeeper {
       .then(() => this.#save(kept))
       .catch((error: unknown) => {
         const { code, message } = asAlthingError(error)
-        this.#options.world.logger.log('warn', 'could not save a snapshot of the store to NATS', {
-          code,
-          message,
-        })
+        this.#options.world.logger.log(
+          'warn',
+          'could not save a snapshot of the store to NATS; the stream keeps its messages until a snapshot succeeds',
+          {
+            code,
+            message,
+          },
+        )
         return false
       })
       .finally(() => {

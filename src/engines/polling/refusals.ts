@@ -14,7 +14,7 @@ export function refusalError(name: string, first = 0, second = 0): AlthingError 
     case 'too-large':
       return refusal(
         'too-large',
-        `the previous versions asked for exceed ${first} bytes: ask for fewer, or delete a smaller range`,
+        `the previous values that this transaction would return exceed ${first} bytes: ask for fewer, or delete a smaller range`,
         { limit: first },
       )
     default:

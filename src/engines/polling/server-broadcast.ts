@@ -101,9 +101,13 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
   #lost(): void {
     const { calls, connection } = this.#parts
     if (this.#isListening)
-      calls.world.logger.log('warn', 'the connection for broadcasts was lost: some may be missed', {
-        store: connection.name,
-      })
+      calls.world.logger.log(
+        'warn',
+        'lost the connection that receives bus messages; messages sent before it reconnects are missed',
+        {
+          store: connection.name,
+        },
+      )
     this.#listenAnew()
   }
 

@@ -59,8 +59,12 @@ export class ServerListener {
         if (!hasListened)
           reportFailure(
             this.#world,
-            'could not listen for notifications from the server',
-            new AlthingError('unavailable', 'the subscription failed', { cause }),
+            'could not subscribe to change notifications from the database; watches poll until it succeeds',
+            new AlthingError(
+              'unavailable',
+              "the subscription to the database's change notifications failed",
+              { cause },
+            ),
           )
         this.distrust()
         this.#events.broken()

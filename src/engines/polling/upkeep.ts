@@ -74,7 +74,11 @@ export class Upkeep {
       return await work(this.#calls.attempt(attemptMs))
     } catch (cause) {
       if (!this.#isClosed)
-        reportFailure(this.#world, 'expired leases or old history could not be deleted', cause)
+        reportFailure(
+          this.#world,
+          'could not delete expired leases or old revisions; trying again at the next interval',
+          cause,
+        )
       return undefined
     }
   }

@@ -141,7 +141,12 @@ export class WatchFeed {
     } catch (cause) {
       const error = asAlthingError(cause)
       if (!mayPass(error) && error.code !== 'timeout' && error.code !== 'internal') this.#failAll(error)
-      if (!this.#isClosed) reportFailure(this.#world, 'could not read the changes of the store', error)
+      if (!this.#isClosed)
+        reportFailure(
+          this.#world,
+          "could not read the store's changes for its watches; retrying if the error is temporary",
+          error,
+        )
       pauseMs = this.#calls.retryMs(this.#failures++)
     }
     this.#isRunning = false
@@ -269,7 +274,7 @@ export class WatchFeed {
     if (hasLost)
       this.#world.logger.log(
         'warn',
-        'the server has lost changes that were already acknowledged or delivered to watchers',
+        'the server has lost changes that were already acknowledged or delivered to watchers; check its persistence and failover settings',
         {
           store: this.#storeName,
           lostAfter,

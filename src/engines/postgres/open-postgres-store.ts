@@ -170,7 +170,9 @@ async function poolOf(
   { source }: CheckedOptions,
 ): Promise<{ readonly pool: PostgresPool; readonly release: () => Promise<void> }> {
   const noted = (error: Error): void => {
-    world.logger.log('debug', 'an idle connection to PostgreSQL was lost', { error: error.message })
+    world.logger.log('debug', 'an idle connection to PostgreSQL was lost; a new one is opened when needed', {
+      error: error.message,
+    })
   }
   if ('pool' in source) {
     const { pool } = source

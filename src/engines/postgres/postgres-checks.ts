@@ -25,7 +25,10 @@ function replication(facts: Row): ServerCheck {
   const server = `PostgreSQL ${Math.floor(Number(facts.version) / 10_000)}`
   if (facts.standbys === '') return { severity: 'ok', message: `${server} has no standby` }
   if (facts.lagging === 0) return { severity: 'ok', message: `${server} waits for a synchronous standby` }
-  return warning('commits wait for only some of the standbys', 'promote only a synchronous one')
+  return warning(
+    'commits wait for only some of the standbys, so a failover to another standby can lose acknowledged writes',
+    'in a failover, promote only a synchronous standby',
+  )
 }
 
 function* risks(facts: Row, client: PostgresClient, schema: string): Generator<ServerCheck> {
@@ -35,11 +38,13 @@ function* risks(facts: Row, client: PostgresClient, schema: string): Generator<S
       message: `this role cannot create or use the tables in ${schema}`,
       advice: `run migratePostgres as the owner, then: grant usage on schema ${schema} to ROLE; grant select, insert, update, delete on all tables in schema ${schema} to ROLE`,
     }
-  if (facts.syncs !== true) yield warning('a crash can lose commits', 'set fsync and full_page_writes to on')
-  if (facts.vacuums !== true) yield warning('dead rows are never cleaned up', 'set autovacuum to on')
+  if (facts.syncs !== true)
+    yield warning('a PostgreSQL crash can lose commits', 'set fsync and full_page_writes to on')
+  if (facts.vacuums !== true)
+    yield warning('autovacuum is off, so dead rows are never cleaned up', 'set autovacuum to on')
   if (facts.timeline !== true)
     yield warning(
-      'this role cannot read the timeline, so fencing tokens can repeat after a failover',
+      "this role cannot read PostgreSQL's WAL timeline, so fencing tokens can repeat after a failover",
       'grant execute on function pg_walfile_name, pg_current_wal_lsn to ROLE',
     )
   if (!isDirect(client, facts.pid))

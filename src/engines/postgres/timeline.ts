@@ -53,10 +53,14 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${st
       pid: number
     }
     if (this.#timeline !== '' && timeline !== this.#timeline)
-      this.#world.logger.log('warn', 'PostgreSQL has failed over: revisions and fencing tokens skip ahead', {
-        store: this.#place.name,
-        timeline,
-      })
+      this.#world.logger.log(
+        'warn',
+        'PostgreSQL has failed over: revisions and fencing tokens skip ahead so that none is reused; no action is needed',
+        {
+          store: this.#place.name,
+          timeline,
+        },
+      )
     this.#timeline = timeline
     this.#server = timeline + started
     this.#checked = isDirect(client, pid) ? new WeakSet() : undefined

@@ -87,6 +87,6 @@ export class Channels {
     const link = this.#connection?.link
     this.#timer?.cancel()
     this.#timer = this.#connection = undefined
-    link?.abandon(new Error('the connection was closed'))
+    link?.abandon(new Error('the connection to Redis was closed'))
   }
 }

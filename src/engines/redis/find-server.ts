@@ -89,7 +89,7 @@ async function settingsOf(
     await link.connect()
     return await readSettings(link)
   } finally {
-    link.abandon(new Error('the connection was closed'))
+    link.abandon(new Error('the connection to Redis was closed'))
   }
 }
 

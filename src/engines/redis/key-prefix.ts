@@ -28,25 +28,29 @@ export async function choosePlace(
   const keyPrefix = ((given?.['keyPrefix'] || ofNodes?.['keyPrefix'] || '') as string | Buffer).toString()
   if (keyPrefix === '') return place
   const own = placeOf(storeNameOf(keyPrefix))
-  const advice = `set prefix to '${own.name}' for a separate store, or to '${place.name}' for the shared one`
+  const advice = `set Althing's prefix option to '${own.name}' to keep this client's data separate, or to '${place.name}' to share it`
   const ignoring = (reason: string): Place => {
-    const message = `keyPrefix is ignored because ${reason}: clients with another keyPrefix share this store`
+    const message = `the Redis client's keyPrefix is ignored because ${reason}, so clients with different keyPrefix values share the same Althing data`
     world.logger.log('warn', message, { keyPrefix, store: place.name, advice })
     return place
   }
   if (isNamed)
     return place.name === own.name || place.name.includes(keyPrefix.replace(/:$/, ''))
       ? place
-      : ignoring('prefix is set')
+      : ignoring("Althing's own prefix option is set")
   const [ofOwn, ofDefault] = await presenceOf(world, options, server, [own, place])
   if (ofOwn === 'forbidden') return ignoring(`this client may not use the store '${own.name}'`)
   if (ofDefault !== 'present') return own
   if (ofOwn === 'absent') return ignoring(`the store '${place.name}' already exists`)
-  world.logger.log('warn', 'keyPrefix selects a separate store, but the default store exists too', {
-    keyPrefix,
-    store: own.name,
-    advice,
-  })
+  world.logger.log(
+    'warn',
+    "this Redis server has two Althing stores: one under this client's keyPrefix, which is used, and the default one, whose data this client does not see",
+    {
+      keyPrefix,
+      store: own.name,
+      advice,
+    },
+  )
   return own
 }
 
@@ -69,7 +73,7 @@ function presenceOf(
       await link.connect()
       return await Promise.all(places.map((place) => lookUp(link, place)))
     } finally {
-      link.abandon(new Error('the connection was closed'))
+      link.abandon(new Error('the connection to Redis was closed'))
     }
   })
 }

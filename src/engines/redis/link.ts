@@ -27,7 +27,7 @@ export class Link {
       // Of a cluster the library says that none of its nodes will do, and why beside it.
       this.#problem = (error as { readonly lastNodeError?: Error | null }).lastNodeError ?? (error as Error)
     })
-    client.on('end', () => this.abandon(this.#problem ?? new Error('the connection was closed')))
+    client.on('end', () => this.abandon(this.#problem ?? new Error('the connection to Redis was closed')))
   }
 
   /** Whether the connection is permanently closed. */
@@ -74,7 +74,7 @@ export class Link {
       this.#client.isCluster === true ||
       String(await this.command('info', ['replication'])).includes('role:master')
     if (this.#isPrimary) return await this.command(name, args)
-    const error = new Error('this server is a replica')
+    const error = new Error('this Redis server is a replica: connect to the primary')
     this.abandon(error)
     throw error
   }
@@ -90,7 +90,7 @@ export class Link {
   }
 
   #bounded<T>(start: () => Promise<T>): Promise<T> {
-    if (this.#isOver) return Promise.reject(this.#problem ?? new Error('the connection was closed'))
+    if (this.#isOver) return Promise.reject(this.#problem ?? new Error('the connection to Redis was closed'))
     if (this.#waiting.size === 0) this.#heard()
     return new Promise<T>((resolve, reject) => {
       const fail = (error: Error): void => {

@@ -63,7 +63,7 @@ export async function connectRedis(
     if (founding.isGuarded)
       world.logger.log(
         'warn',
-        "a full server may evict the whole store: set 'maxmemory-policy noeviction', or store only disposable data",
+        "Redis may evict the whole store when its memory is full: set 'maxmemory-policy noeviction', or store only disposable data",
         {
           'maxmemory-policy': settings.evictionPolicy,
         },
@@ -176,7 +176,7 @@ async function inspect({ world, checked, server, connection }: Opening, partitio
     if (Number(await link.command('hget', [checked.place.keys[0] as string, 'partitions'])) !== partitions)
       world.logger.log(
         'error',
-        'plainKeys has changed: restart this process to share caches, limits and sessions',
+        "another client changed this Redis store's plainKeys setting: restart this process, or it will not share caches, rate limits and sessions with the others",
         { store },
       )
   } catch {
@@ -194,7 +194,7 @@ function evicts({ settings }: FoundServer, what: string): AlthingError {
 function ofAnotherProgram({ place }: CheckedOptions, layout: number): AlthingError {
   return refusal(
     'incompatible-peer',
-    `the store '${place.name}' has the layout ${layout}, but this program works with ${layoutVersion}`,
+    `the store '${place.name}' has storage format ${layout}, but this program supports format ${layoutVersion}`,
     { layout },
   )
 }

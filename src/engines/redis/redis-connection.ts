@@ -92,7 +92,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
 
   async run(compose: () => ScriptCall | LinkCall, attempt: Attempt): Promise<unknown> {
     const link = this.#ready ?? (await this.link())
-    if (link.isOver) throw new Error('the connection was closed')
+    if (link.isOver) throw new Error('the connection to Redis was closed')
     const call = attempt.send(compose)
     try {
       if (typeof call === 'function') return await call(link)
@@ -126,7 +126,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
       await link.command('subscribe', [channel])
     }
     start().then(listening, broken)
-    return () => link.abandon(new Error('the subscription was closed'))
+    return () => link.abandon(new Error('the Redis subscription was closed'))
   }
 
   /**
@@ -181,7 +181,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     const before = this.#identity
     await this.found()
     if (this.#identity !== before)
-      world.logger.log('warn', 'the server has lost the store: starting again with an empty one', {
+      world.logger.log('warn', "the Redis server has lost the store's data; continuing with an empty store", {
         store: place.name,
       })
     return new AlthingError(

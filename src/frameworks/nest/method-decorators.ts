@@ -140,7 +140,10 @@ function wrapping<Injected, Given extends readonly unknown[]>(
       const method = methodName(this, key)
       const injected = Reflect.get(this, property) as Injected | undefined
       if (injected === undefined)
-        throw refusal('invalid-argument', `${method} needs the ${token}: let NestJS create its class`)
+        throw refusal(
+          'invalid-argument',
+          `${method} needs the ${token}, which was not injected: let NestJS create the class instead of calling new`,
+        )
       return await around(
         injected,
         given,

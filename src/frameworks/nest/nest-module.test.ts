@@ -239,7 +239,7 @@ test('methods that share a cache do not share results', async () => {
     'last 1',
     'last 2',
   ])
-  await expect(new Names().first(1)).rejects.toThrow('let NestJS create its class')
+  await expect(new Names().first(1)).rejects.toThrow('let NestJS create the class')
 })
 
 test('says what is wrong at the start', async () => {
@@ -251,7 +251,7 @@ test('says what is wrong at the start', async () => {
   const start = (metadata: ModuleMetadata) => NestFactory.createApplicationContext(moduleOf(metadata), quiet)
   await expect(start({ providers: [Mailer] })).rejects.toThrow("@Process('mail') needs its queue")
   const imports = [AlthingModule.forRoot({ althing }), AlthingModule.forFeature({ queues: { mails: {} } })]
-  await expect(start({ imports })).rejects.toThrow('named twice')
+  await expect(start({ imports })).rejects.toThrow('registered twice')
   expect(() => AlthingModule.forFeature({ queues: ['mails'] as never })).toThrow('queues')
   expect(() => Cron({ name: 'a', schedule: 'daily' })).toThrow('schedule')
 })

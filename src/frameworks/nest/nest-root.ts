@@ -51,7 +51,10 @@ export class NestRoot {
   /** Twice would be two sets of options for one name. */
   declare(token: string): void {
     if (this.#declared.has(token))
-      throw refusal('invalid-argument', `the ${token} is named twice: once is enough for all modules`)
+      throw refusal(
+        'invalid-argument',
+        `the ${token} is registered twice: register it once, and every module can use it`,
+      )
     this.#declared.add(token)
   }
 

@@ -173,7 +173,7 @@ export class SessionRecords {
     const { bytesMax } = this.#rules
     const bytes = bytesFromText(resultJson('session', record))
     if (bytes.length <= bytesMax) return bytes
-    const message = `the session has ${bytes.length} bytes, and may have ${bytesMax}: keep large data elsewhere, and their key in the session`
+    const message = `the session has ${bytes.length} bytes, but the limit is ${bytesMax}: keep large data elsewhere, and their key in the session`
     throw refusal('too-large', message, { bytes: bytes.length, bytesMax })
   }
 

@@ -1,4 +1,5 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -16,6 +17,8 @@ export interface SessionStoreOptions {
   /** The idle timeout for sessions whose cookie has no `maxAge`. Default `'1d'`. */
   readonly idle?: Duration
   /** The maximum size of a session, in bytes. Larger ones fail with `too-large`. Default 64 KiB. */
+  readonly maxBytes?: number
+  /** Older name of `maxBytes`. */
   readonly bytesMax?: number
 }
 
@@ -47,7 +50,8 @@ export interface SessionStore {
 /**
  * Creates a shared session store for `@fastify/session`. Throws `invalid-argument` if an option is invalid.
  */
-export function createSessionStore(options: SessionStoreOptions): SessionStore {
+export function createSessionStore(given: SessionStoreOptions): SessionStore {
+  const options = resolveAliases(given, { maxBytes: 'bytesMax' })
   assertKnownOptions(options, [...Object.keys(sessionStoreDefaults), 'althing'])
   const { althing, name, idle, bytesMax } = withDefaults(sessionStoreDefaults, options)
   if (althing?.raw === undefined) throw invalidArgument('althing', althing, 'the result of `open()`')

@@ -154,6 +154,12 @@ export class ShutdownSteps {
 
   #report(problem: string, thrown: unknown = problem): void {
     this.#problems.push(problem)
-    logUserError(this.#plan.althing.world, 'error', 'the shutdown was not clean', thrown, { problem })
+    logUserError(
+      this.#plan.althing.world,
+      'error',
+      'graceful shutdown did not complete; work in flight may have been interrupted',
+      thrown,
+      { problem },
+    )
   }
 }

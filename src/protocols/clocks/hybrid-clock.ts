@@ -1,4 +1,5 @@
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 
 /**
  * A hybrid logical timestamp: 48 bits of Unix milliseconds, followed by a 16-bit counter. Larger values are
@@ -14,6 +15,8 @@ export interface HybridClockOptions {
    * How many milliseconds a remote timestamp may be ahead of the local clock, up to 2^47. Rejecting more
    * keeps one wrong clock from dragging the others along. Default: 500.
    */
+  readonly maxSkewMs?: number
+  /** Older name of `maxSkewMs`. */
   readonly skewMsMax?: number
 }
 
@@ -53,7 +56,9 @@ export class HybridClock {
 
   /** Creates a clock. After a restart, pass `last` to avoid repeating timestamps. */
   constructor(options: HybridClockOptions = {}) {
-    const { last = 0n, skewMsMax = hybridClockDefaults.skewMsMax } = options
+    const { last = 0n, skewMsMax = hybridClockDefaults.skewMsMax } = resolveAliases(options, {
+      maxSkewMs: 'skewMsMax',
+    })
     if (!Number.isFinite(skewMsMax) || skewMsMax < 0 || skewMsMax > 2 ** 47)
       throw invalidArgument('skewMsMax', skewMsMax, 'milliseconds from 0 to 2^47')
     this.#last = checkTimestamp('last', last)
@@ -72,7 +77,7 @@ export class HybridClock {
 
   /**
    * Merges a received timestamp, and returns one greater than both it and all earlier local ones.
-   * @throws `conflict`, with `details.aheadMs`, if it is more than `skewMsMax` ahead of the wall clock. The
+   * @throws `conflict`, with `details.aheadMs`, if it is more than `maxSkewMs` ahead of the wall clock. The
    * timestamp is then not merged.
    */
   receive(remote: HybridTimestamp, wallMs: number): HybridTimestamp {

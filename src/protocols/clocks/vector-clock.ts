@@ -153,7 +153,7 @@ export class VectorClock {
     if (this.#epoch === other.#epoch) return
     throw refusal(
       'conflict',
-      `the clocks are pruned by ${this.#epoch} and by ${other.#epoch} departures: prune both by the same list first`,
+      `the two vector clocks were pruned with different lists of departed nodes (${this.#epoch} and ${other.#epoch} entries): prune both with the same list first`,
       { epochs: [this.#epoch, other.#epoch] },
     )
   }

@@ -169,7 +169,7 @@ function decodeDurable(state: Uint8Array): Durable {
     const durable = JSON.parse(textFromBytes(state)) as Durable
     const { term, vote } = durable.hardState
     if (!Number.isSafeInteger(term) || !Number.isSafeInteger(vote) || !Array.isArray(durable.entries))
-      throw new TypeError('fields are missing')
+      throw new TypeError('the saved election state lacks required fields')
     return durable
   } catch (cause) {
     throw new AlthingError('corrupt', 'the saved election state is not valid Raft state', { cause })

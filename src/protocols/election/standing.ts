@@ -81,7 +81,7 @@ export function checkElectionOptions(options: ElectionOptions): void {
   const areNumbers = members.every((member) => Number.isSafeInteger(member) && member > 0)
   if (!areNumbers || new Set(members).size !== members.length || members.length > membersMax)
     throw invalidArgument('members', members, `up to ${membersMax} different whole numbers > 0`)
-  if (!members.includes(id)) throw invalidArgument('id', id, 'one of the members')
+  if (!members.includes(id)) throw invalidArgument('id', id, "the id of one of the election's members")
   wholeNumber('term', term, 0)
   for (const [name, value] of Object.entries({ delayMsMax, heartbeatMs }))
     if (!(value > 0 && value <= 3_600_000))

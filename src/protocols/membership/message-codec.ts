@@ -53,9 +53,9 @@ export function encodeSwimMessage(message: SwimMessage): Uint8Array {
 export function decodeSwimMessage(bytes: Uint8Array): SwimMessage {
   try {
     const [version, code, from, claims, ...body] = arrayOf(packr.unpack(bytes))
-    if (version !== membershipVersion) throw new Error('unknown version')
+    if (version !== membershipVersion) throw new Error('a membership message has an unknown version')
     const type = typeof code === 'number' ? types[code - 1] : undefined
-    if (type === undefined) throw new Error('unknown message type')
+    if (type === undefined) throw new Error('a membership message has an unknown type')
     const message: Record<string, unknown> = { type, from: idOf(from), claims: claimsOf(claims) }
     for (const [name, check] of Object.entries<(value: unknown) => unknown>(bodies[type]))
       message[name] = check(body.shift())
@@ -92,8 +92,9 @@ function claimsOf(value: unknown): Claim[] {
 function claimOf(value: unknown): Claim {
   const [id, incarnation, stateCode, by, details] = arrayOf(value)
   const state = claimStates[whole(stateCode, claimStates.length)]
-  if (state === undefined) throw new Error('unknown state')
-  if (state === 'alive' && details === null) throw new Error("an alive update lacks the member's details")
+  if (state === undefined) throw new Error('a membership message has an unknown member state')
+  if (state === 'alive' && details === null)
+    throw new Error('a membership message reports a member as alive, but lacks its details')
   return {
     id: idOf(id),
     incarnation: whole(incarnation, membershipLimits.incarnationMax),
@@ -114,16 +115,17 @@ function detailsOf(value: unknown): MemberDetails {
 
 function tagsOf(items: readonly unknown[]): Readonly<Record<string, string>> {
   const { tagsMax, tagBytesMax } = membershipLimits
-  if (items.length % 2 !== 0 || items.length > 2 * tagsMax) throw new Error('malformed member tags')
+  if (items.length % 2 !== 0 || items.length > 2 * tagsMax)
+    throw new Error('malformed member tags in a membership message')
   const texts = items.map((item) => textOf(item, 0, tagBytesMax))
   const names = texts.filter((_, i) => i % 2 === 0)
   const tags = Object.fromEntries(names.map((name, i) => [name, texts[2 * i + 1] as string]))
-  if (tagBytes(tags) > tagBytesMax) throw new Error('member tags are too long')
+  if (tagBytes(tags) > tagBytesMax) throw new Error('member tags are too long in a membership message')
   return tags
 }
 
 function arrayOf(value: unknown): readonly unknown[] {
-  if (!Array.isArray(value)) throw new Error('not an array')
+  if (!Array.isArray(value)) throw new Error('expected an array in a membership message')
   return value
 }
 
@@ -132,24 +134,25 @@ function idOf(value: unknown): string {
 }
 
 function textOf(value: unknown, min: number, max: number): string {
-  if (typeof value !== 'string') throw new Error('expected a string')
+  if (typeof value !== 'string') throw new Error('expected a string in a membership message')
   const bytes = utf8Bytes(value)
-  if (bytes < min || bytes > max) throw new Error('string length is out of range')
+  if (bytes < min || bytes > max) throw new Error('string length is out of range in a membership message')
   return value
 }
 
 function whole(value: unknown, below: number): number {
   if (!Number.isSafeInteger(value) || (value as number) < 0 || (value as number) >= below)
-    throw new Error('expected an integer within range')
+    throw new Error('expected an integer within range in a membership message')
   return value as number
 }
 
 function length(value: unknown): number {
-  if (typeof value !== 'number' || !(value >= 0 && value < 2 ** 40)) throw new Error('expected a duration')
+  if (typeof value !== 'number' || !(value >= 0 && value < 2 ** 40))
+    throw new Error('expected a duration in a membership message')
   return value
 }
 
 function flag(value: unknown): boolean {
-  if (typeof value !== 'boolean') throw new Error('not a boolean')
+  if (typeof value !== 'boolean') throw new Error('expected a boolean in a membership message')
   return value
 }

@@ -103,7 +103,7 @@ function readMessage(reader: BinaryReader, ballot: number): PaxosMessage {
   const fields: Record<string, unknown> = { kind }
   for (const name of numbers[kind]) fields[name] = reader.uint()
   const first = fields['first'] as number
-  if (first === 0 || first > 2 ** 52) throw reader.corrupt('names a slot that cannot exist')
+  if (first === 0 || first > 2 ** 52) throw reader.corrupt('refers to an invalid log slot')
   if (kind === 'accept') fields['values'] = readRest(reader, first, (at) => readValue(reader, at, ballot))
   if (kind === 'promise') fields['votes'] = readRest(reader, first, (at) => readVote(reader, at, ballot))
   reader.end()
@@ -126,7 +126,7 @@ function readValue(reader: BinaryReader, index: number, ballotMax: number): Valu
   const term = reader.uint()
   const kind = valueKinds[reader.byte()]
   const data = reader.bytes()
-  if (term === 0 || term > ballotMax) throw reader.corrupt('has a value of an impossible ballot')
+  if (term === 0 || term > ballotMax) throw reader.corrupt('has a value with an invalid ballot number')
   if (kind === undefined) throw reader.corrupt('has a value of an unknown kind')
   if (kind === 'configuration' && decodeConfiguration(data).voters.length === 0)
     throw reader.corrupt('has a configuration without voters')
@@ -135,6 +135,6 @@ function readValue(reader: BinaryReader, index: number, ballotMax: number): Valu
 
 function readVote(reader: BinaryReader, index: number, ballotMax: number): Vote {
   const ballot = reader.uint()
-  if (ballot > ballotMax) throw reader.corrupt('has a vote above its promise')
+  if (ballot > ballotMax) throw reader.corrupt('has a vote with a higher ballot than the one promised')
   return { ballot, value: readValue(reader, index, ballotMax) }
 }

@@ -13,10 +13,11 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
   try {
     value = JSON.parse(textFromBytes(bytes))
   } catch (cause) {
-    throw new AlthingError('corrupt', 'a configuration is not JSON', { cause })
+    throw new AlthingError('corrupt', 'a stored Raft membership configuration is not valid JSON', { cause })
   }
   const problem = configurationProblem(value)
-  if (problem !== undefined) throw new AlthingError('corrupt', `a configuration is damaged: ${problem}`)
+  if (problem !== undefined)
+    throw new AlthingError('corrupt', `a stored Raft membership configuration is damaged: ${problem}`)
   return trimmed(value as Configuration)
 }
 

@@ -55,7 +55,7 @@ export function layoutOf(layout: Partial<SnowflakeLayout> = {}): SnowflakeLayout
   if (!Number.isSafeInteger(full.epochMs) || full.epochMs < 0)
     throw invalidArgument('epochMs', full.epochMs, 'whole milliseconds since 1970')
   const total = layoutBits(full)
-  if (total > 63) throw invalidArgument('layout', total, 'at most 63 bits together')
+  if (total > 63) throw invalidArgument('layout', total, 'at most 63 bits in total')
   return full
 }
 
@@ -92,7 +92,7 @@ export function snowflakeOf(id: bigint | string): bigint {
   const isText = typeof id === 'string' && /^\d{1,19}$/.test(id)
   const value = isText ? BigInt(id) : id
   if (typeof value !== 'bigint' || value < 0n || value > snowflakeMax)
-    throw invalidArgument('id', id, 'a bigint, or a text of at most 19 decimal digits, below 2^63')
+    throw invalidArgument('id', id, 'a bigint, or a string of at most 19 decimal digits, below 2^63')
   return value
 }
 

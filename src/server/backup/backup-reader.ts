@@ -102,7 +102,8 @@ class BackupScan {
       throw this.corrupt('the backup is truncated in the middle of a block')
     const kind = head.readUInt8(4)
     const checksum = blockChecksum(this.#number, kind, data, this.#checksum)
-    if (checksum !== head.readUInt32LE(5)) throw this.corrupt('a block fails its checksum')
+    if (checksum !== head.readUInt32LE(5))
+      throw this.corrupt('the backup is damaged: a block has a checksum mismatch; use another backup')
     const part = this.#part(kind, data)
     this.#digest.update(head)
     this.#digest.update(data)
@@ -155,14 +156,15 @@ class BackupScan {
   #groupEnd(end: BackupGroupEnd): BackupGroupEnd {
     const sha256 = this.#group?.digest.digest('hex')
     if (end.sha256 !== sha256 || end.bytes !== this.#group?.bytes)
-      throw this.corrupt('the data of a group fails its digest')
+      throw this.corrupt("the backup is damaged: a group's data has a checksum mismatch; use another backup")
     this.#group = undefined
     return end
   }
 
   #end(end: BackupEnd): BackupEnd {
     const isSound = end.sha256 === this.#digest.copy().digest('hex') && end.bytes === this.#offset
-    if (!isSound || end.groups !== this.#groups) throw this.corrupt('the backup fails its digest')
+    if (!isSound || end.groups !== this.#groups)
+      throw this.corrupt('the backup is damaged: it has a checksum mismatch; use another backup')
     this.isComplete = true
     return end
   }

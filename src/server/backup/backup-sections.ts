@@ -28,7 +28,7 @@ export async function* chunksOf(
 ): AsyncGenerator<[Uint8Array, 'data' | 'frames'], void, undefined> {
   for (let offset = 0; ; ) {
     const { data, frames, done } = answerFields(await node.operate('backup.read', { id, offset }))
-    if (!(data instanceof Uint8Array)) throw malformed('answer: data')
+    if (!(data instanceof Uint8Array)) throw malformed('reply to a backup request: invalid data')
     if (done === true) return
     yield [data, frames === true ? 'frames' : 'data']
     offset += data.byteLength
@@ -49,7 +49,8 @@ export function unreadable(part: string, cause: AlthingError): AlthingError {
 export function wholeIn(answer: Readonly<Record<string, unknown>>): (name: string) => number {
   return (name) => {
     const value = answer[name]
-    if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw malformed(`answer: ${name}`)
+    if (typeof value !== 'number' || !Number.isSafeInteger(value))
+      throw malformed(`reply to a backup request: invalid ${name}`)
     return value
   }
 }

@@ -142,7 +142,7 @@ export async function restoreNode(
   if (!storage.created || storage.groups.size > 0)
     throw new AlthingError(
       'conflict',
-      'the folder holds data already: a backup is restored into an empty one',
+      'the folder already contains data: restore the backup into an empty folder',
     )
   for (const [part, groups] of plan.parts) {
     const here = [...groups].filter(([, { voters }]) => voters.includes(node))
@@ -169,7 +169,7 @@ function onlyGroup(backup: VerifiedBackup, { group }: RestorePlanOptions): Verif
   const have = backup.groups.map((each) => `${each.group} (${each.name})`)
   throw new AlthingError(
     'not-found',
-    `the backup has no group ${group ?? 1}; it has ${have.join(', ')}: name one that is to be the store of the new cluster`,
+    `the backup has no group ${group ?? 1}; it has ${have.join(', ')}: choose one with --group as the store of the new cluster`,
   )
 }
 

@@ -43,7 +43,7 @@ function serviceFindings(members: readonly MemberAnswer[], leader: NodeStatus | 
   if (problems.length === 0 && leader !== undefined) {
     const all = members.length
     const forMs = leader.operations?.leadership.forMs
-    return [ok('cluster', `${all} of ${all} nodes answer; node ${leader.id} leads`, { forMs })]
+    return [ok('cluster', `${all} of ${all} nodes answer; node ${leader.id} is the leader`, { forMs })]
   }
   const isReplaceable = !problems.some(({ kind }) => kind === 'no-quorum')
   return problems.map(({ message, kind, node }) => {
@@ -86,11 +86,11 @@ function quorumFinding(members: readonly MemberAnswer[]): Finding {
     return problem('quorum', 'there is no quorum', advice, { command })
   }
   if (total === 1 && spare === 0 && isLocal(voters))
-    return ok('quorum', 'one node on this machine: good for development, but it survives no failure')
+    return ok('quorum', 'one node on this machine: good for development, but it cannot tolerate a failure')
   if (spare === 0) {
     const message = 'if one more node fails, all writes stop'
     if (alive === total) {
-      const advice = 'run three or five nodes: one or two nodes survive no failure'
+      const advice = 'run three or five nodes: one or two nodes cannot tolerate a failure'
       return warning('quorum', message, advice, { command: 'althing member add' })
     }
     const command = `althing member replace ${silent[0]?.id ?? 'ID'}`
@@ -101,7 +101,7 @@ function quorumFinding(members: readonly MemberAnswer[]): Finding {
     const advice = 'run an odd number of voting nodes: add one, or remove one'
     return warning('quorum', message, advice, { command: 'althing member add' })
   }
-  return ok('quorum', `${spare} more ${spare === 1 ? 'node' : 'nodes'} may fail`)
+  return ok('quorum', `${spare} more ${spare === 1 ? 'node' : 'nodes'} may fail without losing the quorum`)
 }
 
 /** Several voters on one machine fail together. */
@@ -148,7 +148,7 @@ function electionFinding(known: NodeStatus | undefined): Finding[] {
   const leadership = known?.operations?.leadership
   if (known === undefined || leadership === undefined || leadership.changesLastHour <= leaderChangesMax)
     return []
-  const message = `the leader changed ${leadership.changesLastHour} times in the last hour, as node ${known.id} saw`
+  const message = `the leader changed ${leadership.changesLastHour} times in the last hour, according to node ${known.id}`
   const advice =
     'each change stops writes for a moment. Look for slow disks, blocked event loops and lost connections'
   return [warning('elections', message, advice)]

@@ -82,7 +82,7 @@ describe('the doctor', () => {
       [],
     )
     expect(messages([answer(1, {}, -200), answer(2, {}, 400), answer(3)], 'warning')).toEqual([
-      'the clock of node 2 is 600ms ahead of that of node 1 (measured to 1 ms)',
+      'the clock of node 2 is 600ms ahead of that of node 1 (measurement accuracy: 1 ms)',
     ])
   })
 
@@ -318,8 +318,8 @@ describe('a cluster on pbft', () => {
 
   test('needs over two thirds of its members, and an even number is no fault', () => {
     expect([quorum(4, 4), quorum(7, 7), quorum(5, 7), quorum(4, 7)]).toEqual([
-      '1 more node may fail',
-      '2 more nodes may fail',
+      '1 more node may fail without losing the quorum',
+      '2 more nodes may fail without losing the quorum',
       'if one more node fails, all writes stop',
       'there is no quorum',
     ])

@@ -32,7 +32,7 @@ export async function examineServer(
     return [...findings, ...(await examineStore())]
   } catch (error) {
     if (!findings.some(({ severity }) => severity === 'problem')) throw error
-    const message = `the store does not open: ${asAlthingError(error).message}`
+    const message = `the store cannot be opened: ${asAlthingError(error).message}`
     return [...findings, problem('store', message, 'fix the problems above')]
   }
 }

@@ -20,7 +20,7 @@ function troubledFindings(troubled: readonly TroubledGroup[]): Finding[] {
   return [...alike.values()].map(([first, ...others]) => {
     const finding = troubledFinding(first as TroubledGroup)
     if (others.length === 0) return finding
-    const more = `more ${familyOf(first?.name ?? '')?.name} with this trouble: ${others.length}`
+    const more = `more ${familyOf(first?.name ?? '')?.name} with the same problem: ${others.length}`
     return { ...finding, message: `${finding.message}; ${more}` }
   })
 }
@@ -79,7 +79,7 @@ function leaderlessFindings(members: readonly MemberAnswer[], except: ReadonlySe
     .filter((name) => !except.has(name))
     .map((name) => {
       const those = answering.filter(({ operations }) => operations?.leaderless.includes(name) === true)
-      const message = `group ${name} has no leader, as node ${those.map(({ id }) => id).join(', ')} says`
+      const message = `group ${name} has no leader, according to node ${those.map(({ id }) => id).join(', ')}`
       const advice =
         'wait a second or two for an election. A majority of its replicas must be reachable, so start their nodes'
       return problem('groups', message, advice, { subject: name, command })

@@ -8,8 +8,8 @@ import { type Finding, ok, warning } from './finding.ts'
 const recipes = Object.values(blocks).map(({ needs }) => needs())
 
 const providers = {
-  openLog: 'with a `log` beside this store',
-  openBlobs: 'with `blobs` beside this store',
+  openLog: 'with a separate engine for topics (the `log` option)',
+  openBlobs: 'with separate blob storage (the `blobs` option)',
   openShards: 'on an Althing cluster',
 }
 
@@ -30,13 +30,16 @@ export function guaranteeFindings(
   const warned = unsafe.filter(({ recipe }) => isBestEffort(capabilities, recipe))
   const atRisk = warning(
     'guarantees',
-    `these start with a warning, since a crash or failover can lose acknowledged writes: ${names(warned)}`,
+    `these blocks run on this engine, but a crash or failover can lose their acknowledged writes: ${names(warned)}`,
     'check that your application tolerates this, or change the set-up (docs/engines/README.md)',
   )
   return [
-    ok('guarantees', `safe here: ${names(safe.filter((each) => !apart.includes(each)))}`),
+    ok(
+      'guarantees',
+      `blocks that are safe on this engine: ${names(safe.filter((each) => !apart.includes(each)))}`,
+    ),
     ...[...grouped(apart, ({ uses = 'openShards' }) => providers[uses])].map(([provider, some]) =>
-      ok('guarantees', `only ${provider}: ${names(some)}`),
+      ok('guarantees', `blocks that are available only ${provider}: ${names(some)}`),
     ),
     ...(warned.length > 0 ? [atRisk] : []),
     ...unsafe.filter((each) => !warned.includes(each)).map(refusal),
@@ -51,7 +54,7 @@ function acceptedFindings(accepted: readonly AcceptedWeakness[], nowMs: number):
     // By the clocks of the programs.
     const forMs = Math.max(0, nowMs - Math.min(...programs.map(({ sinceMs }) => sinceMs)))
     const who = programs.map(({ program }) => program).join('; ')
-    const message = `${what} runs in ${programs.length} program${programs.length === 1 ? '' : 's'}: ${who}`
+    const message = `a block runs without a guarantee that it needs: ${what}, in ${programs.length} program${programs.length === 1 ? '' : 's'}: ${who}`
     return warning(
       'guarantees',
       message,
@@ -73,8 +76,8 @@ function refusal({
 }): Finding {
   return warning(
     'guarantees',
-    `${recipe} needs ${named(missing)}, which the store does not guarantee in this set-up: it starts only if you accept that`,
-    'choose a set-up that guarantees it (docs/engines/README.md), or accept it in your code',
+    `${recipe} needs ${named(missing)}, which the store does not guarantee in this set-up: it refuses to start unless you waive that guarantee`,
+    'choose a set-up that guarantees it (docs/engines/README.md), or list the guarantee in the `accept` option',
     { subject: recipe },
   )
 }

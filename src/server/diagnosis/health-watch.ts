@@ -30,7 +30,11 @@ export class HealthWatch {
     this.#options = options
     const { timers, logger } = options.world
     const failed = (error: unknown): void =>
-      logger.log('debug', 'the periodic health check of the cluster failed', { error })
+      logger.log(
+        'debug',
+        'the periodic health check of the cluster failed; trying again at the next interval',
+        { error },
+      )
     this.#timer = every(timers, options.everyMs ?? everyMsDefault, () => this.examine().catch(failed))
   }
 

@@ -24,7 +24,8 @@ export function learnerFindings(learner: MemberStatus, lastIndex: number): Findi
     ]
   }
   const doing = `node ${id} is catching up, ${behind}${sent}`
-  if (learnerForMs <= catchUpMsMax) return [ok('learner', `${doing}: then it votes`, about)]
+  if (learnerForMs <= catchUpMsMax)
+    return [ok('learner', `${doing}; it becomes a voter once it has caught up`, about)]
   const advice =
     'it is too slow for this load, or has a bad connection to the leader. Check its disk and network'
   return [warning('learner', `${doing}: this is taking too long`, advice, about)]

@@ -44,8 +44,10 @@ function clockFindings(members: readonly MemberAnswer[]): Finding[] {
   const boundMs = slow.boundMs + fast.boundMs
   const bound = shownMs(boundMs)
   if (skewMs - boundMs <= clockSkewMsMax)
-    return [ok('clock', `the clocks agree to ${formatDurationMs(skewMs)} (measured to ${bound})`)]
-  const message = `the clock of node ${fast.id} is ${formatDurationMs(skewMs)} ahead of that of node ${slow.id} (measured to ${bound})`
+    return [
+      ok('clock', `the clocks agree to within ${formatDurationMs(skewMs)} (measurement accuracy: ${bound})`),
+    ]
+  const message = `the clock of node ${fast.id} is ${formatDurationMs(skewMs)} ahead of that of node ${slow.id} (measurement accuracy: ${bound})`
   const advice =
     'run NTP or chrony on every machine. The times in locks, logs and traces are wrong, but no decision depends on them'
   return [warning('clock', message, advice)]
@@ -59,7 +61,7 @@ function loopFinding({ id, vitals }: NodeStatus): Finding[] {
   const worst = Math.max(p99Ms * (loopDelayMsProblem / loopDelayMsWarning), delay.maxMs)
   if (worst < loopDelayMsProblem) return [ok('event-loop', message, { node: id })]
   const advice =
-    'give the machine more CPU, or run less beside the node. A loop that is blocked for the election timeout causes an election'
+    'give the machine more CPU, or move other work off it. A loop that is blocked for the election timeout causes an election'
   return [
     (delay.maxMs >= loopDelayMsProblem ? problem : warning)('event-loop', message, advice, { node: id }),
   ]
@@ -75,7 +77,11 @@ function diskFindings({ id, vitals }: NodeStatus): Finding[] {
   const finding = latencyFinding(name, diskWaitP99Ms, undefined, id)
   const isBrief =
     finding.severity === 'warning' && (vitals.sustainedP99Ms?.disk ?? diskWaitP99Ms) < diskSyncMsWarning
-  return [isBrief ? ok('disk', `${finding.message}, for less than three minutes`, { node: id }) : finding]
+  return [
+    isBrief
+      ? ok('disk', `${finding.message}, which is slow, but has lasted less than three minutes`, { node: id })
+      : finding,
+  ]
 }
 
 function heapFinding({ id, vitals }: NodeStatus): Finding[] {
@@ -106,18 +112,24 @@ function spaceFinding({ id, operations }: NodeStatus): Finding[] {
   }
   if (freeBytes === undefined) return []
   if (freeBytes >= freeBytesWarning) return [ok('disk-space', `disk of node ${id}${left}`, { node: id })]
-  const message = `the disk of node ${id} fills up${left}`
-  return [warning('disk-space', message, 'free space: the log and two snapshots must fit', { node: id })]
+  const message = `the disk of node ${id} is filling up${left}`
+  return [
+    warning('disk-space', message, 'free disk space: the node needs room for its log and two snapshots', {
+      node: id,
+    }),
+  ]
 }
 
 function leadershipFinding({ id, operations }: NodeStatus): Finding[] {
   if (operations === undefined || operations.isEligible || operations.disk.isLow) return []
   if (operations.hindrances.includes('draining')) {
-    const advice = 'stop it, or end the drain'
+    const advice = 'stop the node, or cancel the drain'
     const command = `althing drain ${id} --undo`
-    return [warning('leadership', `node ${id} is draining: it leads nothing`, advice, { node: id, command })]
+    return [
+      warning('leadership', `node ${id} is draining: it cannot become leader`, advice, { node: id, command }),
+    ]
   }
-  const message = `node ${id} does not lead: a write to its disk took longer than an election timeout`
+  const message = `node ${id} has given up leadership: a write to its disk took longer than an election timeout`
   const advice = 'see its findings on disk and event loop: a slow disk or a stalled process causes this'
   return [warning('leadership', message, advice, { node: id })]
 }

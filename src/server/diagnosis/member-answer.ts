@@ -72,7 +72,7 @@ export function statusProblems(answers: readonly MemberAnswer[]): StatusProblem[
     if (status?.problem !== undefined)
       problems.push({ kind: 'not-ready', node: status.id, message: `node ${status.id}: ${status.problem}` })
     if (status !== undefined && status.blocked.length > 0) {
-      const message = `node ${status.id} is cut off from ${status.blocked.join(', ')} by a fault drill`
+      const message = `node ${status.id} is cut off from ${status.blocked.join(', ')} by an injected network partition`
       problems.push({ kind: 'drill', node: status.id, message })
     }
   }

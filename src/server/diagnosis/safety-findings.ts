@@ -61,7 +61,7 @@ function certificateFindings({ id, status }: MemberAnswer, nowMs: number): Findi
 /** Until the node restarts it goes on with what it has read before. */
 function unreadableFindings({ id, status }: MemberAnswer): Finding[] {
   return (status?.vitals?.unreadableCertificates ?? []).map(({ file, problem: why }) => {
-    const message = `the certificate ${file} of node ${id} cannot be used: ${why}. The earlier one stays in use until it ends`
+    const message = `the certificate ${file} of node ${id} cannot be used: ${why}. The earlier one stays in use until it expires`
     const advice =
       'replace it with a complete file that the node may read. Otherwise the node cannot restart (docs/operations/security.md)'
     return problem('certificates', message, advice, { node: id, subject: file })
@@ -76,7 +76,9 @@ function backupFinding(members: readonly MemberAnswer[], nowMs: number): Finding
   const about = { command: 'althing backup FILE --all' }
   if (incompleteBackup !== undefined && incompleteBackup.atMs >= (lastBackup?.atMs ?? 0)) {
     const message = `the last backup is incomplete: it lacks ${incompleteBackup.lacks}`
-    return [warning('backup', message, 'start the nodes that hold these parts, and take another', about)]
+    return [
+      warning('backup', message, 'start the nodes that hold these parts, and take another backup', about),
+    ]
   }
   if (lastBackup === undefined) {
     const message = 'this store has no backup'
@@ -106,7 +108,7 @@ function replicaFindings({ id, status }: MemberAnswer): Finding[] {
         ]
       }
       if (isSound) return []
-      const where = faulty.length === 0 ? '' : `: node ${faulty.join(', ')} is wrong`
+      const where = faulty.length === 0 ? '' : `: node ${faulty.join(', ')} disagrees with the majority`
       const message = `the replicas of group ${name} differ${where}`
       const advice =
         faulty.length === 0

@@ -48,7 +48,7 @@ describe('what the nodes see of each other', () => {
       cluster([alive, failed, alive], [alive, alive, alive], [alive, alive, alive]),
     )
     expect(found).toMatchObject({ severity: 'warning', node: 2 })
-    expect(found?.message).toContain('node 1 had no answer from it')
+    expect(found?.message).toContain('node 1 could not reach it')
   })
 
   test('leaves one that answers nowhere to the finding that says so', () => {

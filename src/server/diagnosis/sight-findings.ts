@@ -13,12 +13,14 @@ export function sightFindings(members: readonly MemberAnswer[]): Finding[] {
   const isWhole =
     seen.length === members.length &&
     seen.every(({ shared: { sight } }) => sight.state === 'alive' || sight.state === 'recovered')
-  return wrong.length > 0 || !isWhole ? wrong : [ok('members', 'the nodes see each other, and none is slow')]
+  return wrong.length > 0 || !isWhole
+    ? wrong
+    : [ok('members', 'all nodes can reach each other, and none is slow')]
 }
 
 function findingOf({ id, status }: MemberAnswer, { sight, by, among }: SharedSight): Finding[] {
   const about = { node: id, subject: sight.state, forMs: sight.forMs }
-  const seers = by.length === among ? 'the others' : `node ${by.join(' and ')}`
+  const seers = by.length === among ? 'the other nodes' : `node ${by.join(' and ')}`
   // A full disk has its own finding.
   if (sight.state === 'degraded' && sight.degraded === 'disk-full' && status?.operations?.disk.isLow === true)
     return []
@@ -35,8 +37,8 @@ function findingOf({ id, status }: MemberAnswer, { sight, by, among }: SharedSig
   if ((sight.state !== 'suspect' && sight.state !== 'failed') || status === undefined) return []
   const verb =
     sight.state === 'failed'
-      ? 'had no answer from it, though it answers here'
-      : 'had no answer from it just now'
+      ? 'could not reach it, although it responds to this command'
+      : 'got no reply to a recent health probe of it'
   const advice = 'check the network between them, and the load of both'
   return [warning('members', `node ${id}: ${seers} ${verb}`, advice, about)]
 }
@@ -44,7 +46,7 @@ function findingOf({ id, status }: MemberAnswer, { sight, by, among }: SharedSig
 const meanings: Readonly<Record<string, string>> = {
   'event-loop': 'its event loop is blocked',
   'response-time': 'it answers the other nodes late',
-  'local-health': 'it hears too little from the other nodes',
+  'local-health': 'it is missing replies from the other nodes',
   'disk-full': 'its disk is almost full',
 }
 

@@ -144,7 +144,7 @@ describe('in a simulated cluster the doctor finds, and finds no more once it is 
       await (await cluster.store(world).openLog()).create({ name: 'orders', partitions: 3 })
       await sleep(world, 5_000)
       expect((await ward.finds('groups', 'warning')).message).toMatch(
-        /^group topic:orders:0 has 2 of 3 replicas, .*; more partitions of topic orders with this trouble: 2$/,
+        /^group topic:orders:0 has 2 of 3 replicas, .*; more partitions of topic orders with the same problem: 2$/,
       )
     }))
 

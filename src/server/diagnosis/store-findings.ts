@@ -40,7 +40,7 @@ function roomFinding(
   freed: string,
 ): Finding {
   const store = name === undefined ? 'the store' : `group ${name}`
-  const message = `${store} has ${shownBytes(bytes)} of its quota of ${shownBytes(quotaBytes)}`
+  const message = `${store} uses ${shownBytes(bytes)} of its quota of ${shownBytes(quotaBytes)}`
   const group = name === undefined ? '' : ` --group ${name}`
   const about = {
     command: `althing quota ${shownBytes(2 * quotaBytes).replace(' ', '')}${group}`,
@@ -59,7 +59,7 @@ function leaseFinding({ leases }: NodeStatus): Finding[] {
   const { leasesMax } = storeBounds
   if (leases < leasesShare * leasesMax) return []
   const message = `there are ${leases} leases; the default limit is ${leasesMax}`
-  return [warning('leases', message, 'let clients share leases, and end those that they no longer need')]
+  return [warning('leases', message, 'let clients share leases, and revoke those that they no longer need')]
 }
 
 function watcherFinding({ id, operations, watchers }: NodeStatus): Finding[] {

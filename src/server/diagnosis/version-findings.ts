@@ -29,7 +29,7 @@ function wireFinding(members: readonly MemberAnswer[]): Finding[] {
   )
   if (old.length === 0) return []
   const list = old.map(({ id, protocol }) => `node ${id} version ${protocol}`).join(', ')
-  const message = `messages between nodes: this version speaks ${peerVersion}, ${list}`
+  const message = `some nodes use an older peer protocol than this release's version ${peerVersion}: ${list}`
   const advice =
     'upgrade those nodes. Until then, they are not monitored. Below version 2, you cannot change members and groups, set quotas or compare replicas'
   return [warning('version', message, advice, { subject: 'wire' })]

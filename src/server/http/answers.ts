@@ -142,14 +142,16 @@ const consensusStatus = z
       leaseReads: z.boolean(),
       transfer: z.boolean().describe('whether leadership can be transferred, and nodes drained'),
       toleratesLiars: z.boolean(),
-      independentSlots: z.boolean().describe('whether consensus is reached on each log entry separately'),
+      independentSlots: z
+        .boolean()
+        .describe('whether the protocol can commit log entries out of order, as Multi-Paxos does'),
     }),
   })
   .describe('consensus protocol of the default store') satisfies Describes<ConsensusStatus>
 
 const doorAddress = z.object({
   name: z.enum(doorNames),
-  address: z.string().describe('host:port for clients'),
+  address: z.string().describe('address that etcd or ZooKeeper clients connect to, as host:port'),
   hasTls: z.boolean(),
 })
 
@@ -182,7 +184,7 @@ export const nodeStatus = z
     watchers: whole,
     clients: whole,
     uptimeMs: z.number(),
-    wallMs: z.number().describe("milliseconds since 1970, by the node's clock"),
+    wallMs: z.number().describe("the node's current time, in milliseconds since the Unix epoch"),
     vitals: z
       .object({
         loopDelay: z.object({
@@ -279,7 +281,7 @@ export const cluster = z
         roundTripMs: z.number().optional(),
       }),
     ),
-    at: z.number().describe('milliseconds since 1970'),
+    at: z.number().describe('when the status was collected, in milliseconds since the Unix epoch'),
   })
   .meta({ id: 'Cluster' })
 
@@ -383,15 +385,17 @@ export const item = z
 const figure = z.number().optional()
 export const figures = z
   .object({
-    atMs: whole.describe('milliseconds since 1970'),
+    atMs: whole.describe('when the sample was taken, in milliseconds since the Unix epoch'),
     entries: figure.describe('total number of committed log entries'),
     changes: figure.describe('total number of store revisions'),
     reads: figure.describe('total number of reads'),
     writes: figure.describe('total number of writes'),
     requests: figure.describe('total number of requests that the gateways answered'),
     errors: figure.describe('total number of gateway requests that failed'),
-    diskMs: figure.describe('99th percentile of durable writes, slowest member'),
-    loopMs: figure.describe('99th percentile of the event loop delay, slowest member'),
+    diskMs: figure.describe(
+      '99th percentile of durable write latency on the slowest member, in milliseconds',
+    ),
+    loopMs: figure.describe('99th percentile of event loop delay on the slowest member, in milliseconds'),
     leaderChanges: figure.describe('leader changes in the last hour'),
   })
   .meta({ id: 'Figures' })

@@ -407,7 +407,8 @@ describe('coordination over HTTP', () => {
     expect(gateway).toMatchObject({
       id: 'g',
       stats: null,
-      problem: 'the gateway has registered no admin address on this machine',
+      problem:
+        'cannot query the gateway: it has no admin address on this machine (see `althing gateway --admin`)',
     })
     await discovery.close()
     await store.close()

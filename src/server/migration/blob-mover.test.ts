@@ -71,7 +71,7 @@ test('refuses before any change where blobs have no place, are taken, or would b
       'the new engine does not store blobs',
     )
     await (await to.openBlobs()).put('own', Buffer.from('other'))
-    await expect(Migration.begin({ from, to, world })).rejects.toThrow('has another blob own')
+    await expect(Migration.begin({ from, to, world })).rejects.toThrow('has a different blob own')
     await cluster.operate(world, 'group.create', { name: 'second' })
     const sibling = cluster.store(world, 'second')
     await expect(Migration.begin({ from, to: sibling, world })).rejects.toThrow('in one cluster')

@@ -67,7 +67,7 @@ export class BlobMover {
         if ((await this.#patiently(() => to.head(key))) !== undefined)
           throw refusal(
             'conflict',
-            `the new store has another blob ${key}: overwrite it (--replace), or ${withoutBlobs}`,
+            `the new store already has a different blob ${key}: overwrite it (--replace), or ${withoutBlobs}`,
           )
     }
   }
@@ -211,7 +211,7 @@ export class BlobMover {
     )
     // The collector may just have taken the last.
     if (found?.blobs[0] === undefined && (await this.#files()).hasBytes)
-      throw shared('the old store keeps the bytes of its files elsewhere, such as on S3')
+      throw shared('the old store keeps its file contents elsewhere, such as on S3')
   }
 
   /** `undefined`: the blobs are in their place already. */

@@ -17,8 +17,7 @@ export interface Moved {
 export async function leftBehind(from: Store, moved: Moved): Promise<string[]> {
   const { holdings, unknown } = await takeInventory(from, { without: ['keys', 'shards'] })
   const lines = [...moved.survey.leased(true)].map(
-    ([owner, { keys }]) =>
-      `${counted(keys, 'key')} (${owner}) on the leases of processes, which end with them`,
+    ([owner, { keys }]) => `${counted(keys, 'key')} (${owner}) attached to the leases of running processes`,
   )
   if (moved.range !== undefined) lines.push(...(await keysOutside(from, moved.range)))
   for (const topic of holdings.flatMap(({ topics }) => topics))

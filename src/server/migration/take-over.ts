@@ -43,7 +43,10 @@ export async function takeOver(
 }
 
 export function occupied(count?: number): AlthingError {
-  const what = count === undefined ? 'was moved from here before' : `has ${count} keys in the range already`
+  const what =
+    count === undefined
+      ? 'was already the target of a migration from this store'
+      : `has ${count} keys in the range already`
   return refusal('conflict', `the new store ${what}: use an empty store, or overwrite its keys (--replace)`)
 }
 

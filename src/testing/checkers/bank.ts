@@ -31,7 +31,7 @@ export function checkBank(operations: readonly Operation[], options: BankOptions
     const sum = balances.reduce((all, [, balance]) => all + balance, 0)
     total ??= sum
     const where = `the read of process ${operation.process} at ${operation.calledAt}`
-    if (sum !== total) findings.add('total', `${where} shows ${sum} in all, not ${total}`)
+    if (sum !== total) findings.add('total', `${where} shows a total of ${sum}, not ${total}`)
     if (options.canBeNegative === true) continue
     for (const [account, balance] of balances) {
       if (balance < 0) findings.add('not-negative', `${where} shows ${balance} in account ${account}`)
@@ -48,5 +48,5 @@ function balancesOf(operation: Operation): (readonly [string, number])[] {
   for (const [account, balance] of entries) if (typeof balance === 'number') balances.push([account, balance])
   if (entries.length > 0 && balances.length === entries.length) return balances
   const where = `the read of process ${operation.process} at ${operation.calledAt}`
-  throw new AlthingError('invalid-argument', `${where} has no object of balances as its result`)
+  throw new AlthingError('invalid-argument', `${where} must return an object of account balances`)
 }

@@ -52,7 +52,9 @@ export function explainViolation<State, Op>(
       `The longest order found (${longest.length} placed) ends in the state ${cut(stateAfterLongest)}.`,
     )
   if (blocked !== undefined) {
-    lines.push(`It cannot go on: ${describeOperation(blocked)} (process ${blocked.process}) has no place.`)
+    lines.push(
+      `It cannot go on: ${describeOperation(blocked)} (process ${blocked.process}) has no place. No valid order of the operations explains its result.`,
+    )
   }
   return { operations, longest, blocked, text: `${lines.join('\n')}\n`, svg: drawTimelineSvg(subject) }
 }

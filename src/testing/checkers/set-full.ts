@@ -80,7 +80,7 @@ function readsOf(operations: readonly Operation[]): Read[] {
     .map((operation) => {
       const { output } = operation
       if (!Array.isArray(output)) {
-        const message = `the read of process ${operation.process} at ${operation.calledAt} has no list as its result`
+        const message = `the read of process ${operation.process} at ${operation.calledAt} must return a list`
         throw new AlthingError('invalid-argument', message)
       }
       return { operation, values: new Set(output.map(canonicalValue)) }

@@ -87,7 +87,7 @@ export class BlobScene extends Stage<Blobs> {
       })
       const page = [...blobs.map(({ key }) => short(key)), ...prefixes.map((each) => `[${short(each)}]`)]
       if (page.length > 0) pages.push(page)
-      check.ok(next === undefined || next !== from, 'a list goes forward')
+      check.ok(next === undefined || next !== from, 'each page of a listing advances')
       from = next
     } while (from !== undefined)
     return pages

@@ -4,8 +4,12 @@ import { type AlthingError, type ErrorCode, isAlthingError } from '../../core/co
 /** The error of a call that must be refused with the code. */
 export async function refused(call: Promise<unknown>, code: ErrorCode, what: string): Promise<AlthingError> {
   const error = await failureOf(call)
-  check.ok(error !== undefined, `${what} is refused with ${code}, but was done`)
-  check.equal(error.code, code, `${what} is refused with ${code}, not with ${error.code}: ${error.message}`)
+  check.ok(error !== undefined, `expected ${what} to fail with ${code}, but it succeeded`)
+  check.equal(
+    error.code,
+    code,
+    `expected ${what} to fail with ${code}, but it failed with ${error.code}: ${error.message}`,
+  )
   return error
 }
 
@@ -16,7 +20,7 @@ export async function refusedChange(
   what: string,
 ): Promise<AlthingError> {
   const error = await refused(call, code, what)
-  check.equal(error.outcome, 'none', `the outcome of ${what} (${error.code})`)
+  check.equal(error.outcome, 'none', `expected ${what} to fail with outcome 'none' (${error.code})`)
   return error
 }
 
@@ -26,7 +30,10 @@ export async function failureOf(call: Promise<unknown>): Promise<AlthingError | 
     await call
     return undefined
   } catch (error) {
-    check.ok(isAlthingError(error), `a call rejects with an AlthingError, not with ${String(error)}`)
+    check.ok(
+      isAlthingError(error),
+      `expected the call to reject with an AlthingError, but got ${String(error)}`,
+    )
     return error
   }
 }

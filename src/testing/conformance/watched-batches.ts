@@ -49,7 +49,7 @@ export class WatchedBatches {
   }
 
   created(): Promise<void> {
-    return this.until('the watch is set', () => this.batches.some(({ kind }) => kind === 'created'))
+    return this.until('the watch is created', () => this.batches.some(({ kind }) => kind === 'created'))
   }
 
   /** Until so many events have come. */
@@ -59,7 +59,7 @@ export class WatchedBatches {
 
   /** Until everything up to `revision` has been told, by events, progress or a resync. */
   told(revision: number): Promise<void> {
-    return this.until(`everything up to revision ${revision} has been told`, () =>
+    return this.until(`everything up to revision ${revision} has been delivered`, () =>
       this.batches.some((batch) => batch.kind !== 'created' && batch.revision >= revision),
     )
   }

@@ -85,7 +85,7 @@ export class OneLog {
   /** A member's state is `state` after entry `index`, by its log or by a snapshot. */
   expectState(id: NodeId, index: number, state: number): void {
     if (this.#states[index] === state) return
-    const problem = `node ${id} has another state at index ${index} than the member that applied it first`
+    const problem = `node ${id} has a different state at log index ${index} than the member that applied it first`
     throw new InvariantViolation('agreement', problem)
   }
 
@@ -119,7 +119,7 @@ export class OneLog {
     if (proposal.term !== term || entry.kind !== 'command')
       return this.#refuse(proposal.command, 'overwritten')
     if (numberOf(entry.data) === proposal.command) return
-    const problem = `node ${id} acknowledges command ${proposal.command}, but entry ${index} is something else`
+    const problem = `node ${id} acknowledges command ${proposal.command}, but entry ${index} holds a different command`
     throw new InvariantViolation('true-answers', problem)
   }
 
@@ -164,10 +164,13 @@ export class OneLog {
     const floor = this.#floors.get(read)
     this.#floors.delete(read)
     if (floor === undefined)
-      throw new InvariantViolation('true-answers', `node ${id} answers read ${read}, which is not open`)
+      throw new InvariantViolation(
+        'true-answers',
+        `node ${id} answers read ${read}, which was never requested or was already answered`,
+      )
     this.answered.add(read)
     if (index >= floor) return
-    const problem = `node ${id} reads at index ${index}, but ${floor} was applied before the read began`
+    const problem = `node ${id} served a stale read at log index ${index}, but ${floor} was applied before the read began`
     throw new InvariantViolation('reads-are-current', problem)
   }
 
@@ -175,7 +178,10 @@ export class OneLog {
     const other = this.#leaders.get(term) ?? id
     this.#leaders.set(term, id)
     if (other !== id)
-      throw new InvariantViolation('one-leader-a-term', `nodes ${other} and ${id} both lead term ${term}`)
+      throw new InvariantViolation(
+        'one-leader-a-term',
+        `nodes ${other} and ${id} are both leader in term ${term}`,
+      )
   }
 }
 

@@ -43,7 +43,7 @@ export class PaxosInvariants {
       this.#setting.reached('acceptedOutOfOrder')
     const promised = this.#setting.diskOf(from).hardState.term
     if (promised >= ballot) return
-    const problem = `node ${from} sent ${message.kind} in ballot ${ballot}, but its disk has promised ${promised}`
+    const problem = `node ${from} sent ${message.kind} in ballot ${ballot}, but the promise saved on its disk is for ballot ${promised}`
     throw new InvariantViolation('promises-are-durable', problem)
   }
 
@@ -55,7 +55,7 @@ export class PaxosInvariants {
     const entry = entryOf(restoredVote(stored).value, this.#termAt(index - 1))
     const { term, kind, data } = chosen.entry
     if (entry.term === term && entry.kind === kind && Buffer.compare(entry.data, data) === 0) return
-    const problem = `in slot ${index}, node ${id} accepts another value in ballot ${ballot} than ballot ${chosen.ballot} chose`
+    const problem = `in slot ${index}, node ${id} accepts a different value in ballot ${ballot} than ballot ${chosen.ballot} chose`
     throw new InvariantViolation('chosen-value-stays', problem)
   }
 
@@ -79,7 +79,7 @@ export class PaxosInvariants {
     const stopIndex = this.#configurationIndex
     const knows = (disk: DiskView): boolean => Math.max(disk.hardState.vote, disk.snapshotIndex) >= stopIndex
     if (isJoint(this.#configuration) && !this.#isTrueOfMajority(knows)) {
-      const problem = `slot ${index} releases the old voters, but most new ones would forget the stop sign in slot ${stopIndex}`
+      const problem = `slot ${index} removes the old voters before a majority of the new ones has durably stored the reconfiguration in slot ${stopIndex}`
       throw new InvariantViolation('new-voters-stand-alone', problem)
     }
     this.#configuration = decodeConfiguration(data)
@@ -91,7 +91,7 @@ export class PaxosInvariants {
   #judgeOrigin({ index, kind }: Entry, origin: number, ballot: number): void {
     const isGhost = origin < this.#termAt(index - 1)
     if (isGhost && kind !== 'empty') {
-      const problem = `a ${kind} of ballot ${origin} takes effect in slot ${index}, after ballot ${this.#termAt(index - 1)} has served`
+      const problem = `a ${kind} of ballot ${origin} takes effect in slot ${index}, after ballot ${this.#termAt(index - 1)} had already taken over`
       throw new InvariantViolation('no-ghosts', problem)
     }
     if (origin === noOp(index).term) this.#setting.reached('gapsFilled')

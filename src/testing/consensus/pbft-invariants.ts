@@ -35,7 +35,7 @@ export class PbftInvariants {
         if (index - 1 > this.#executedMax + 4 * this.#checkpointInterval + term)
           throw new InvariantViolation(
             'within-watermarks',
-            `node ${id} holds slot ${index - 1}, and ${this.#executedMax} is executed`,
+            `node ${id} holds slot ${index - 1}, too far beyond the last executed slot, ${this.#executedMax}`,
           )
       } else if (effect.type === 'send' && effect.after === 0 && effect.message.type === 'protocol') {
         const { data } = effect.message
@@ -53,7 +53,7 @@ export class PbftInvariants {
     if ((this.#prepared.get(slot) ?? claim.digest) !== claim.digest)
       throw new InvariantViolation(
         'one-prepared-log',
-        `node ${id} prepares ${slot} with another digest than a replica before it`,
+        `node ${id} prepares ${slot} with a different request digest than another replica prepared`,
       )
     this.#prepared.set(slot, claim.digest)
   }
@@ -64,7 +64,7 @@ function expectDurable(id: NodeId, message: PbftMessage, disk: DiskView): void {
   if (isDurable(message, disk)) return
   throw new InvariantViolation(
     'durable-before-said',
-    `node ${id} sends a ${message.kind} before the state behind it is on disk`,
+    `node ${id} sends a ${message.kind} before it has saved the corresponding state to disk`,
   )
 }
 

@@ -26,7 +26,7 @@ describe.for(consensusProtocols)('the machines of %s', (protocol) => {
 })
 
 test.for([
-  [{ protocol: 'raft', liars: 1 }, /liars.*raft trusts its members/],
+  [{ protocol: 'raft', liars: 1 }, /liars.*raft does not tolerate Byzantine members/],
   [{ protocol: 'pbft', nodes: 3 }, /nodes.*4 to 64/],
   [{ protocol: 'paxos', nodes: 65 }, /nodes.*1 to 64/],
   [{ protocol: 'pbft', nodes: 4, liars: 3 }, /liars.*at most 2/],

@@ -105,7 +105,8 @@ export function checkConsensusOptions({
   if (nodes !== undefined && (nodes < nodesMin || nodes > nodesMax))
     throw invalidArgument('nodes', nodes, `${nodesMin} to ${nodesMax}`)
   if (liars === undefined || liars === 0) return
-  if (!toleratesLiars) throw invalidArgument('liars', liars, `0: ${protocol} trusts its members`)
+  if (!toleratesLiars)
+    throw invalidArgument('liars', liars, `0: ${protocol} does not tolerate Byzantine members`)
   if (liars > (nodes ?? nodesMin) - 2)
     throw invalidArgument('liars', liars, `at most ${(nodes ?? nodesMin) - 2}: two members must be honest`)
 }

@@ -35,7 +35,10 @@ export class ZabInvariants {
       else if (effect.type === 'apply' && machine.status().role === 'leader')
         this.#commitIsOnQuorum(step, effect.entries.at(-1) as Entry)
       else if (effect.type === 'peerLostData')
-        throw new InvariantViolation('acks-are-durable', `node ${effect.peer} lacks what it acknowledged`)
+        throw new InvariantViolation(
+          'acks-are-durable',
+          `node ${effect.peer} has lost log entries that it acknowledged`,
+        )
       else if (effect.type === 'proposalsAppended') {
         if (machine.term(machine.status().commitIndex) === effect.term) continue
         const problem = `node ${id} proposes in epoch ${effect.term} before its initial history is committed`
@@ -76,7 +79,7 @@ export class ZabInvariants {
     const lacksHistory = (frame.kind === 'ACK' || frame.kind === 'ACK-LD') && lastIndex < frame.index
     if (acceptedEpoch === epoch && !lacksHistory && (frame.kind !== 'ACK-LD' || currentEpoch === epoch))
       return
-    const problem = `node ${from} sends ${frame.kind} in epoch ${epoch} before its disk has what that says`
+    const problem = `node ${from} sends ${frame.kind} in epoch ${epoch} before it has saved the corresponding state to disk`
     throw new InvariantViolation('acks-are-durable', problem)
   }
 

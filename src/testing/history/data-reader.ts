@@ -113,7 +113,7 @@ export class DataReader {
     const start = this.#at
     let end = start
     while (end < this.#text.length && this.#text[end] !== '"') end += this.#text[end] === '\\' ? 2 : 1
-    if (end >= this.#text.length) throw this.#wrong('"', 'no second " closes this text')
+    if (end >= this.#text.length) throw this.#wrong('"', 'the string has no closing quote')
     // EDN allows line ends and tabs in a text, and JSON does not.
     const content = this.#text.slice(start, end).replace(/[\0-\x1f]/g, (c) => JSON.stringify(c).slice(1, -1))
     try {
@@ -121,7 +121,10 @@ export class DataReader {
       this.#at = end + 1
       return text
     } catch {
-      throw this.#wrong(content, 'the escapes in a text are \\" \\\\ \\n \\r \\t \\b \\f and \\u0000')
+      throw this.#wrong(
+        content,
+        'the only valid escapes in a string are \\" \\\\ \\n \\r \\t \\b \\f and \\u0000',
+      )
     }
   }
 
@@ -157,7 +160,7 @@ export class DataReader {
 
   #wrong(token: string | undefined, rule: string): AlthingError {
     const found = token === undefined ? 'it ends here' : `it has ${token.slice(0, 40)}`
-    return this.#error(`is not ${this.#options.notation}: ${found}, but ${rule}`)
+    return this.#error(`the input is not ${this.#options.notation}: ${found}, but ${rule}`)
   }
 
   #error(problem: string): AlthingError {

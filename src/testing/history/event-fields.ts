@@ -17,13 +17,13 @@ export function oneOf<const T extends string>(
 export function text(fields: Fields, field: string, line: number): string {
   const value = fields[field]
   if (typeof value === 'string' && value !== '') return value
-  throw wrong(line, field, mustBe(value, 'a text that is not empty'))
+  throw wrong(line, field, mustBe(value, 'a non-empty string'))
 }
 
 export function name(fields: Fields, field: string, line: number): string {
   const value = optionalName(fields, field, line)
   if (value !== undefined) return value
-  throw wrong(line, field, mustBe(undefined, 'a text or a number'))
+  throw wrong(line, field, mustBe(undefined, 'a string or a number'))
 }
 
 export function optionalName(fields: Fields, field: string, line: number): string | undefined {
@@ -31,7 +31,7 @@ export function optionalName(fields: Fields, field: string, line: number): strin
   if (value === undefined || value === null) return undefined
   if (typeof value === 'string') return value
   if (typeof value === 'number' && Number.isFinite(value)) return String(value)
-  throw wrong(line, field, mustBe(value, 'a text or a number'))
+  throw wrong(line, field, mustBe(value, 'a string or a number'))
 }
 
 export function mustBe(value: unknown, allowed: string): string {

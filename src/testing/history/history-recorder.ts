@@ -1,6 +1,7 @@
 import { assert } from '../../core/base/assert.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 import type { JsonValue } from '../../core/base/json-value.ts'
 import { type CallEvent, type EventOutcome, formatEvent, type HistoryEvent } from './event.ts'
@@ -12,6 +13,8 @@ export interface HistoryRecorderOptions {
    * The maximum number of calls to record. Beyond it, {@link HistoryRecorder.call} throws `overloaded`, since
    * a history with gaps cannot be checked. Default: 1,000,000.
    */
+  readonly maxCalls?: number
+  /** Older name of `maxCalls`. */
   readonly callsMax?: number
   /** Receives each event as a JSON line without a newline. If set, the recorder keeps no events in memory. */
   readonly sink?: (line: string) => void
@@ -46,7 +49,7 @@ export class HistoryRecorder {
   /** Creates a recorder that timestamps events with `clock`. */
   constructor(clock: Pick<Clock, 'monotonicMs'>, options: HistoryRecorderOptions = {}) {
     this.#clock = clock
-    this.#callsMax = options.callsMax ?? 1_000_000
+    this.#callsMax = resolveAliases(options, { maxCalls: 'callsMax' }).callsMax ?? 1_000_000
     this.#sink = options.sink
   }
 
@@ -68,7 +71,7 @@ export class HistoryRecorder {
   /** Records the start of a call. Use the returned handle to record its outcome. */
   call(process: string, op: string, args: CallArguments = {}): RecordedCall {
     if (this.#calls >= this.#callsMax) {
-      throw refusal('overloaded', `the history has reached its limit of ${this.#calls} calls; raise callsMax`)
+      throw refusal('overloaded', `the history has reached its limit of ${this.#calls} calls; raise maxCalls`)
     }
     assert(!this.#open.has(process), 'a process has one call open at a time', { process, op })
     this.#calls += 1

@@ -39,8 +39,8 @@ describe('parsing', () => {
   })
 
   test.each([
-    ['is not JSON', ['{'], 'line 1: is not JSON'],
-    ['is an array', ['[]'], 'line 1: is not a JSON object but an array'],
+    ['is not JSON', ['{'], 'line 1: the input is not JSON'],
+    ['is an array', ['[]'], 'line 1: expected a JSON object, but found an array'],
     ['has no process', [line({ ...call, process: undefined })], 'line 1: field process is missing'],
     [
       'has a wrong type',
@@ -48,7 +48,11 @@ describe('parsing', () => {
       'line 1: field type is "invoke", but must be "call" or "return"',
     ],
     ['has no time', [line({ ...call, time: '0' })], 'line 1: field time is "0", but must be a finite number'],
-    ['has an empty op', [line({ ...call, op: '' })], 'line 1: field op is "", but must be a text'],
+    [
+      'has an empty op',
+      [line({ ...call, op: '' })],
+      'line 1: field op is "", but must be a non-empty string',
+    ],
     ['has a list as key', [line({ ...call, key: [] })], 'line 1: field key is an array'],
     [
       'returns without an outcome',
@@ -58,7 +62,7 @@ describe('parsing', () => {
     [
       'returns without a call',
       ['', line(end)],
-      'line 2: field process: process "1" returns without an open call',
+      'line 2: field process: process "1" has a result without a preceding call',
     ],
     [
       'calls twice',
@@ -68,7 +72,7 @@ describe('parsing', () => {
     [
       'returns another op',
       [line(call), line({ ...end, op: 'read' })],
-      'line 2: field op: "read" is not that of the call at line 1, "write"',
+      'line 2: field op: "read" does not match the call at line 1, where it is "write"',
     ],
     ['goes back in time', [line(call), line({ ...end, time: -1 })], 'line 2: field time: -1 is before 0'],
     [

@@ -44,7 +44,7 @@ export function jepsenEvents(
       const allowed = 'a map with process, type, f and value'
       throw new AlthingError(
         'invalid-argument',
-        `line ${line}: has ${show(value)}, but an operation must be ${allowed}`,
+        `line ${line}: the input has ${show(value)}, but an operation must be ${allowed}`,
       )
     }
     const fields = value as Fields

@@ -81,7 +81,7 @@ class Pairing {
     }
     const last = this.#lastTime.get(process)
     if (last !== undefined && event.time < last) {
-      const message = `${event.time} is before ${last}, the time of the event before it of process ${show(process)}`
+      const message = `${event.time} is before ${last}, the time of the previous event of process ${show(process)}`
       throw this.#error(position, 'time', message)
     }
     const open = this.#open.get(process)
@@ -94,12 +94,16 @@ class Pairing {
   #close(event: ReturnEvent, position: number): void {
     const call = this.#open.get(event.process)
     if (call === undefined) {
-      throw this.#error(position, 'process', `process ${show(event.process)} returns without an open call`)
+      throw this.#error(
+        position,
+        'process',
+        `process ${show(event.process)} has a result without a preceding call`,
+      )
     }
     for (const field of ['op', 'key', 'id'] as const) {
       const [asked, answered] = [call.event[field], event[field]]
       if (answered === undefined || asked === answered || (field === 'id' && asked === undefined)) continue
-      const message = `${show(answered)} is not that of the call at ${this.#locate(call.position)}, ${asked === undefined ? 'absent' : show(asked)}`
+      const message = `${show(answered)} does not match the call at ${this.#locate(call.position)}, where it is ${asked === undefined ? 'absent' : show(asked)}`
       throw this.#error(position, field, message)
     }
     this.#open.delete(event.process)

@@ -53,7 +53,7 @@ export function parseEvents(text: string, limits: HistoryLimits): PlacedEvents {
   const lines: number[] = []
   for (const [line, content] of linesOf(text)) {
     if (content.length > limits.lineCharactersMax) {
-      throw tooLarge(`line ${line}`, `${content.length} characters`, limits.lineCharactersMax)
+      throw tooLarge(`line ${line}`, `more characters (${content.length})`, limits.lineCharactersMax)
     }
     if (content.trim() === '') continue
     if (events.length >= limits.eventsMax) throw tooLarge(`line ${line}`, 'more events', limits.eventsMax)
@@ -109,10 +109,15 @@ function parseObject(content: string, line: number): Fields {
     parsed = JSON.parse(content)
   } catch (cause) {
     const reason = errorText(cause)
-    throw new AlthingError('invalid-argument', `line ${line}: is not JSON: ${shorten(reason)}`, { cause })
+    throw new AlthingError('invalid-argument', `line ${line}: the input is not JSON: ${shorten(reason)}`, {
+      cause,
+    })
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) {
-    throw new AlthingError('invalid-argument', `line ${line}: is not a JSON object but ${show(parsed)}`)
+    throw new AlthingError(
+      'invalid-argument',
+      `line ${line}: expected a JSON object, but found ${show(parsed)}`,
+    )
   }
   return { ...parsed }
 }

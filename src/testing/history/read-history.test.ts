@@ -63,16 +63,28 @@ test('our own format stays ours, whatever its values hold', () => {
 })
 
 test.each([
-  ['\nprocess,type\n', 'line 2: has "process,type", but a history must be one JSON event a line, Jepsen'],
-  [`[${maps[0]}\n${maps[2]}`, 'line 2: is not EDN: it ends here, but ] must first close the [ of line 1'],
-  ['{:process 0\n :type}', 'line 2: is not EDN: it has }, but the last key of the map must have a value'],
-  ['{:value "open\n\n', 'line 1: is not EDN: it has ", but no second " closes this text'],
-  ['[{"type": invoke}]', 'line 1: is not JSON: it has invoke, but a value is expected'],
-  [`${maps[0]}\n7`, 'line 2: has 7, but an operation must be a map with process, type, f and value'],
+  [
+    '\nprocess,type\n',
+    'line 2: the input has "process,type", but a history must be one JSON event a line, Jepsen',
+  ],
+  [
+    `[${maps[0]}\n${maps[2]}`,
+    'line 2: the input is not EDN: it ends here, but ] must first close the [ of line 1',
+  ],
+  [
+    '{:process 0\n :type}',
+    'line 2: the input is not EDN: it has }, but the last key of the map must have a value',
+  ],
+  ['{:value "open\n\n', 'line 1: the input is not EDN: it has ", but the string has no closing quote'],
+  ['[{"type": invoke}]', 'line 1: the input is not JSON: it has invoke, but a value is expected'],
+  [
+    `${maps[0]}\n7`,
+    'line 2: the input has 7, but an operation must be a map with process, type, f and value',
+  ],
   ['\n{:process 0 :type :done :f :read}', 'line 2: field type is "done", but must be "invoke" or "ok" or'],
   [`${columns[0]}\n0 :okay :write 1`, 'line 2: field type is "okay"'],
   [`${columns[0]}\n0 :ok`, 'line 2: field f is null'],
-  [`${columns[0]}\n1 :invoke :cas [1`, 'line 2: is not EDN: it ends here'],
+  [`${columns[0]}\n1 :invoke :cas [1`, 'line 2: the input is not EDN: it ends here'],
   [
     '{:process 0 :type :invoke :f :txn :value [[:scan 1]]}',
     'line 1: field value has a wrong step 1; it must be',

@@ -61,7 +61,10 @@ function formatOf(text: string): HistoryFormat {
   const line = text.slice(0, start).split('\n').length
   const allowed = "one JSON event a line, Jepsen's EDN, JSON or log, or a log of porcupine"
   const found = show(head.split(/\r?\n/, 1)[0])
-  throw new AlthingError('invalid-argument', `line ${line}: has ${found}, but a history must be ${allowed}`)
+  throw new AlthingError(
+    'invalid-argument',
+    `line ${line}: the input has ${found}, but a history must be ${allowed}`,
+  )
 }
 
 /** The value of our first event may have a member `type` of its own. */
@@ -77,7 +80,7 @@ function eventsOf(text: string, format: HistoryFormat, options: ReadHistoryOptio
     if (!isIndependent) return parseEvents(text, limits)
     throw new AlthingError(
       'invalid-argument',
-      "only Jepsen's formats have independent pairs; ours has the field key",
+      "the independent option applies only to Jepsen's formats; in Althing's format, set the key field of each event",
     )
   }
   const records =

@@ -32,7 +32,7 @@ function checkWrite(
       return `${what} was acknowledged at revision ${revision}, and ${at === undefined ? 'is lost' : `is at ${at}`}`
     }
     if ((outcome === 'none' || outcome === 'refused') && at !== undefined) {
-      return `${what} was said not to have happened, and was applied at revision ${at}`
+      return `${what} failed with outcome 'none', but was applied at revision ${at}`
     }
   }
   return undefined

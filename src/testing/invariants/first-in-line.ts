@@ -15,6 +15,9 @@ export function checkFirstInLine(
 ): InvariantViolation | undefined {
   const earlier = model.range({ ...line, keysOnly: true }).kvs.find((kv) => kv.createRevision < token)
   if (earlier === undefined) return undefined
-  const what = `${user} is told that it has ${key} with token ${token}, and ${earlier.key}`
-  return new InvariantViolation('first-in-line', `${what} with ${earlier.createRevision} is still before it`)
+  const what = `${user} believes that it holds ${key} with token ${token}, and ${earlier.key}`
+  return new InvariantViolation(
+    'first-in-line',
+    `${what} with ${earlier.createRevision} is still ahead of it in the wait queue`,
+  )
 }

@@ -13,9 +13,10 @@ export function checkHeldIsInStore(
 ): InvariantViolation | undefined {
   const [kv] = model.range({ key, keysOnly: true }).kvs
   if (kv?.createRevision === token) return undefined
-  const found = kv === undefined ? 'the store does not have the key' : `the store has ${kv.createRevision}`
+  const found =
+    kv === undefined ? 'the store does not have the key' : `the token in the store is ${kv.createRevision}`
   return new InvariantViolation(
     'held-is-in-store',
-    `${user} is told that it has ${key} with token ${token}, and ${found}`,
+    `${user} believes that it holds ${key} with token ${token}, and ${found}`,
   )
 }

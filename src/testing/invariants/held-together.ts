@@ -31,7 +31,7 @@ export function checkHeldTogether(
       const weight = holders.reduce((sum, each) => sum + each.weight, 0)
       const isTooMuch = rule.kind === 'permits' ? weight > rule.limit : weight > 0 && holders.length > 1
       const who = holders.map((each) => `${each.user} (${each.weight})`).join(', ')
-      return isTooMuch ? `${name} is held by ${who} at one time` : undefined
+      return isTooMuch ? `${name} is held by ${who} at the same time` : undefined
     },
   )
 }

@@ -34,7 +34,7 @@ export class InSyncHoldCommitted implements RaftInvariant {
     const hasSnapshot = (id: number): boolean => (cluster.members.get(id)?.status?.firstIndex ?? 0) > index
     const lacking = view.sync.inSync.filter((id) => !holders.includes(id) && !hasSnapshot(id))
     if (lacking.length > 0)
-      return `entry ${index} is committed, and [${lacking}] of the copies in sync [${view.sync.inSync}] lack it`
+      return `entry ${index} is committed, and [${lacking}] of the in-sync replicas [${view.sync.inSync}] lack it`
     if (isNew && holders.length < (this.#minimums.get(member.id) ?? 0))
       return `commits entry ${index}, which only [${holders}] have on their disks`
     return undefined

@@ -31,19 +31,19 @@ function problemOf(
   seat: KeyValue,
 ): string | undefined {
   const who = nameIn(seat)
-  if (before.has(keys.leader)) return `${who} takes the seat of another`
+  if (before.has(keys.leader)) return `${who} became leader while another candidate still was`
   const heir = before.get(keys.heir)
   if (heir !== undefined) {
     const named = textFromBytes(heir.value)
-    return named === who ? undefined : `${who} leads, and the heir was ${named}`
+    return named === who ? undefined : `${who} became leader, but leadership was handed to ${named}`
   }
   const waiting = [...before.values()]
     .filter(({ key }) => key !== keys.leader && key !== keys.heir)
     .sort((a, b) => a.createRevision - b.createRevision)
   const first = waiting[0]
-  if (first === undefined) return `${who} leads, who did not stand`
+  if (first === undefined) return `${who} became leader without being a candidate`
   const firstName = nameIn(first)
-  return firstName === who ? undefined : `${who} leads, and ${firstName} has waited longer`
+  return firstName === who ? undefined : `${who} became leader, but ${firstName} has waited longer`
 }
 
 function nameIn({ value }: KeyValue): string {

@@ -12,11 +12,11 @@ export function checkLeasesEnded(
     const what = `lease ${lease.lease} of ${lease.ttlMs} ms`
     return new InvariantViolation(
       'lease-ends',
-      `${what} is there ${waitedMs} ms after the last client has gone`,
+      `${what} still exists ${waitedMs} ms after the last client has gone`,
     )
   }
   const orphan = keysWithLease[0]
   if (orphan === undefined) return undefined
-  const what = `${JSON.stringify(orphan.key)} is there after its lease ${orphan.lease} has ended`
+  const what = `${JSON.stringify(orphan.key)} still exists after its lease ${orphan.lease} has ended`
   return new InvariantViolation('lease-ends', what)
 }

@@ -32,7 +32,7 @@ export function checkFencedWrites(
       const before = newest.get(lock) ?? 0
       newest.set(lock, Math.max(before, token))
       if (token >= before) continue
-      const what = `the holder with token ${token} wrote at revision ${revision}, after that with token ${before}`
+      const what = `the holder with token ${token} wrote at revision ${revision}, after a write with the newer token ${before}`
       return new InvariantViolation(name, `lock ${lock}: ${what}`)
     }
   }

@@ -59,7 +59,7 @@ function problemOf(
   { stalls, ttlMs, maxStallMs }: LossCircumstances,
 ): string | undefined {
   if (!isAlthingError(reason, 'lost') || reason.outcome !== 'none')
-    return `${String(reason)} is no loss with outcome none`
+    return `${String(reason)} is not a 'lost' error with outcome 'none'`
   const cause = reason.details?.['cause']
   if (!causes.has(cause)) return `${String(cause)} is none of the causes (${reason.message})`
   const own = stalls.filter((stall) => stall.process === process && stall.fromMs <= atMs)

@@ -9,6 +9,6 @@ export function checkNothingLeftBehind(
   const left = kvs.filter(({ key }) => prefixes.some((prefix) => key.startsWith(prefix)))
   const [first] = left
   if (first === undefined) return undefined
-  const what = `${left.length} keys are left, as ${JSON.stringify(first.key)}`
+  const what = `${left.length} keys were not cleaned up, such as ${JSON.stringify(first.key)}`
   return new InvariantViolation('nothing-left-behind', what)
 }

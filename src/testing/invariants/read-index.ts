@@ -18,7 +18,7 @@ export class ReadIndexIsCurrent implements RaftInvariant {
       const committed = this.#askedAt.get(reader(effect.id)) ?? 0
       this.#askedAt.delete(reader(effect.id))
       if (effect.index < committed) {
-        problem ??= `serves a reader at index ${effect.index}, who asked when ${committed} was committed`
+        problem ??= `serves a stale read at index ${effect.index}, although it began after index ${committed} was committed`
       }
     }
     return problem

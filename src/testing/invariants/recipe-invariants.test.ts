@@ -104,7 +104,7 @@ describe('of barriers', () => {
   })
 
   test('finds who passes with a generation that never was, as another did, or before one of it came', () => {
-    expect(judge(opened(), [{ generation: 2 }])).toContain('never was')
+    expect(judge(opened(), [{ generation: 2 }])).toContain('never existed')
     expect(judge(opened(), [{}, { user: 'v' }])).toContain('as did')
     expect(judge(opened(), [{}, { user: 'v', index: 1, cameMs: 6, passedMs: 7 }])).toContain('before v')
   })
@@ -121,7 +121,7 @@ describe('of trees', () => {
     const once = new History().put(node('/q/n-0000000001')).put(node('/q/n-0000000002'))
     expect(checkTreeNumbers('/q', once.events)).toBeUndefined()
     const again = once.delete(nodeKey('/q/n-0000000002')).put(node('/q/m-0000000002'))
-    expect(checkTreeNumbers('/q', again.events)?.message).toContain('number 2 was given at revision 4')
+    expect(checkTreeNumbers('/q', again.events)?.message).toContain('number 2 was assigned at revision 4')
   })
 
   test('finds half a multi, and a count that was lost', () => {
@@ -225,7 +225,7 @@ describe('of configurations', () => {
   })
 
   test('finds what was never written, what is older than before, and what is older than at the opening', () => {
-    expect(judge(seen(3, 0, 30))).toContain('never meant for it')
+    expect(judge(seen(3, 0, 30))).toContain('never released to it')
     expect(judge(seen(1, 0, 20))).toContain('and it is')
     expect(judge(seen(2, 0, 20), seen(1, 0, 10))).toContain('after 2')
     expect(judge(seen(2, 0, 20, { openedAt: { version: 2, globalVersion: 1 } }))).toContain('after 2 with 1')

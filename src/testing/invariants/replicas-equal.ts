@@ -28,7 +28,7 @@ export class ReplicasEqual {
     for (const field of ['revision', 'compactRevision', 'keys', 'leases', 'sessions'] as const) {
       if (expected === undefined || found[field] === expected[field]) continue
       const what = `node ${id} at index ${index} has ${field} ${found[field]}`
-      return new InvariantViolation(this.name, `${what}, the log leads to ${expected[field]}`)
+      return new InvariantViolation(this.name, `${what}, but replaying the log gives ${expected[field]}`)
     }
     const isDue = index - (this.#hashedAt.get(id) ?? 0) >= hashEvery
     if (!isDue || index !== this.#log.index) return undefined
@@ -41,7 +41,7 @@ export class ReplicasEqual {
     if (model.hash() === this.#log.model.hash()) return undefined
     return new InvariantViolation(
       this.name,
-      `node ${id} at index ${index} is not in the state that the log leads to`,
+      `node ${id} at index ${index} is not in the state that replaying the log produces`,
     )
   }
 }

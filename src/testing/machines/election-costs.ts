@@ -78,7 +78,7 @@ function costOf(cluster: ElectionCluster, begin: readonly number[]): ElectionCos
   if (!hasBegun()) network.runUntil(network.nowMs + 20 * heartbeatMs, hasBegun)
   const beginMs = network.nowMs
   if (!network.runUntil(beginMs + heartbeatMs / 2, () => cluster.hasAgreed))
-    throw new Error('nobody was elected')
+    throw new Error('no leader was elected in the simulated election')
   const delays = (network.nowMs - beginMs) / delayMsMax
   // What is still under way counts too.
   network.runUntil(network.nowMs + 10_000)

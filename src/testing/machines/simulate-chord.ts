@@ -108,7 +108,7 @@ class ChordRun {
     const healMs = 30_000 + 2_000 * this.ring.members.length
     network.runUntil(churnMs + healMs)
     if (!isIdeal(this.ring, successorsMax))
-      return `the places are not right ${healMs} ms after the end of the churn`
+      return `the ring has not stabilized ${healMs} ms after the end of the churn`
     return this.#missingKey()
   }
 

@@ -54,7 +54,7 @@ export function simulateElection(options: ElectionRunOptions): ElectionRunReport
     (isSynchronous ? firstDouble : undefined) ??
     (agreed && cluster.hasAgreed
       ? undefined
-      : `no agreement on the greatest within ${limitMs} ms of the end of all faults`)
+      : `the nodes did not elect the highest id within ${limitMs} ms of the end of all faults`)
   return {
     seed: options.seed,
     nodes: size,

@@ -28,7 +28,9 @@ export class FarStore {
     await pause(world, fault === 'slow' ? 2_000 : random.exponential(10))
     if (fault === undefined || fault === 'slow') return call()
     if (fault !== 'lost') stage.after(fault === 'late' ? random.integer(1, 3_000) : 0, call)
-    throw new AlthingError('unavailable', 'the link broke', { outcome: 'unknown' })
+    throw new AlthingError('unavailable', 'simulated loss of the connection to the store', {
+      outcome: 'unknown',
+    })
   }
 
   #txn({ compare = [], then = [], else: otherwise = [] }: TxnRequest): TxnReply {

@@ -28,18 +28,23 @@ export async function healRecipe(run: RecipeRun): Promise<void> {
   const mustCome = mustComeIn(simulation)
   bed.heal()
   const due = workload.rounds + configuration.users
-  await mustCome('makes-progress', 'its users get on', progressMs, () => workload.rounds >= due)
+  await mustCome(
+    'makes-progress',
+    'the simulated clients make progress',
+    progressMs,
+    () => workload.rounds >= due,
+  )
   run.phase.isStopping = true
   run.phase.isClosing = workload.observe === undefined
   // On one engine they share a process: it ends when the observers do, too.
   if (configuration.engine === 'cluster')
-    await mustCome('calls-end', 'every user has ended', usersEndMs, () => bed.areUsersDone)
+    await mustCome('calls-end', 'every simulated client has finished', usersEndMs, () => bed.areUsersDone)
   await mustCome('observers-converge', 'observers know the last state', convergeMs, () =>
     workload.hasConverged(),
   )
   run.phase.isClosing = true
   const areAllDone = (): boolean => bed.areUsersDone && bed.areObserversDone
-  await mustCome('calls-end', 'everybody has ended', usersEndMs, areAllDone)
+  await mustCome('calls-end', 'all simulated processes have finished', usersEndMs, areAllDone)
   await mustSucceed(run, mustCome)
   await mustEndLeases(simulation, bed.log, leasesMs + workload.unrenewedMs)
   const { kvs } = bed.log.model.range({ key: '', end: null })
@@ -59,11 +64,11 @@ async function mustSucceed({ bed, simulation, workload }: RecipeRun, mustCome: M
   })
   const { entersMs } = recipeHealingLimits
   bed.enter(marking('first', (user) => workload.take(user)))
-  await mustCome('makes-progress', 'one that comes now is served', entersMs, () => has.first)
+  await mustCome('makes-progress', 'a new client is served', entersMs, () => has.first)
   bed.queue(marking('next', (user) => workload.takeOver(user)))
   await simulation.runUntil(simulation.nowMs + inLineMs)
   bed.killFirst()
   const limitMs = workload.takeOverMs + bed.lateMs
-  await mustCome('succession', 'the death of one has been made good', limitMs, () => has.next)
+  await mustCome('succession', 'another client has taken over from the killed one', limitMs, () => has.next)
   bed.killNext()
 }

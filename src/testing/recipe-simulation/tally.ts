@@ -36,7 +36,7 @@ export class Tally {
   /** What was acknowledged is in the sum, what failed for sure is not. */
   judge(name: string, sum: bigint): InvariantViolation | undefined {
     if (sum >= this.#sure && sum <= this.#sure + this.#unknown) return undefined
-    const what = `${this.#sure} were added, and perhaps ${this.#unknown} more, and the ${name} says ${sum}`
+    const what = `${this.#sure} additions were acknowledged and ${this.#unknown} had an unknown outcome, but the ${name} reads ${sum}`
     return new InvariantViolation('counted-once', what)
   }
 }

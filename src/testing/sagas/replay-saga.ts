@@ -35,7 +35,7 @@ export async function replaySaga<Input>(
   const list = problems.slice(0, shownMax).join('\n')
   throw new AlthingError(
     'conflict',
-    `the code does not fit ${problems.length} of ${all.length} histories:\n${list}`,
+    `the workflow code cannot replay ${problems.length} of ${all.length} histories:\n${list}`,
     {
       details: { problems },
     },

@@ -43,7 +43,7 @@ test('a failure in a thread', async () => {
   process.env.MARK = 'second'
   const failure = await failureOf(scenario, { seeds: [1, 102, 104, 106], threads: 2 })
   assert.match(failure.message, /^seed 102 fails.*\\n  AssertionError: an even seed\\n\\nFaults: none/)
-  assert.doesNotMatch(failure.message, /another course/)
+  assert.doesNotMatch(failure.message, /behaved differently/)
 })
 
 test('an unhandled rejection stays in its simulation', () =>

@@ -93,7 +93,11 @@ function overridesIn(environment: NodeJS.ProcessEnv): Partial<Plan> {
     const [, seed, list] =
       /^(\d{1,15})(?::(none|(?:[\w.-]+\.[a-z]+\d+(?:@\d+)?(?:,(?!$)|$))+))?$/.exec(one) ?? []
     if (seed === undefined)
-      throw invalidArgument('ALTHING_SEED', one, "a seed, or what a report gives, such as '7:shop.request2'")
+      throw invalidArgument(
+        'ALTHING_SEED',
+        one,
+        "a seed, or the replay value from a failure report, such as '7:shop.request2'",
+      )
     return { seeds: [Number(seed)], replay: { points: list === 'none' ? [] : list?.split(',') } }
   }
   if (count === '') return {}

@@ -77,7 +77,7 @@ function reportOf(finding: Finding): string {
 }
 
 const notReplayed =
-  'This seed took another course when it ran again. Look for state that outlives a run, such as a variable of a module.'
+  'This seed behaved differently when it ran again. Look for state that outlives a run, such as a module-level variable.'
 
 function replayOf({ first, short }: Finding): string {
   if (short === undefined || short.faults.length > faultsMax) return String(first.seed)

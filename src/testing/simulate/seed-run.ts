@@ -170,7 +170,11 @@ class SeedRun implements Stage {
     checkHostName('name', name)
     checkHostName('host', host)
     if (this.simulation.processes.some((each) => each.name === name))
-      throw invalidArgument('name', name, "one that no other process has; the scenario itself is 'test'")
+      throw invalidArgument(
+        'name',
+        name,
+        "a unique process name other than 'test', which the scenario itself uses",
+      )
     if (typeof main !== 'function') throw invalidArgument('main', main, 'a function that starts the service')
     if (typeof faults !== 'boolean') throw invalidArgument('faults', faults, 'true or false')
     const process = new ServiceProcess(this, name, main, faults)
@@ -191,6 +195,6 @@ function checkHostName(field: string, name: unknown): void {
 }
 
 function unfinished(when: string): Error {
-  const message = `the scenario had not ended ${when}. Something waits for ever, or for real work such as import() outside sim.real. Or raise the limit.`
+  const message = `the scenario had not ended ${when}. It may be waiting forever, or for real work such as import() outside sim.real. If it only needs longer, raise the limit.`
   return Object.assign(new Error(message), { name: 'UnfinishedError', stack: '' })
 }

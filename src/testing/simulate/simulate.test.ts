@@ -65,7 +65,7 @@ describe('a seed that fails', () => {
   test('says so if it does not replay', async () => {
     let runCount = 0
     const { message } = await failureOf(() => assert.notEqual(++runCount, 2))
-    expect(message).toMatch(/^seed 2 [^]*took another course/)
+    expect(message).toMatch(/^seed 2 [^]*behaved differently/)
   })
 
   test('keeps to 30 lines, however much was noted and thrown', async () => {
@@ -101,7 +101,7 @@ describe('a seed that fails', () => {
     [
       'names two processes alike',
       (sim) => [1, 2].map(() => sim.start('a', () => {})),
-      /name .*no other process/,
+      /name .*unique process name/,
     ],
     ['gives a port with a name', (sim) => sim.start('a:80', () => {}), /a host name without a port/],
   ])('is reported if the scenario %s', async (_, scenario, report) => {

@@ -70,7 +70,9 @@ export class SimulatedHttp {
       if (redirect === 'error') break
       request = next
     }
-    throw new TypeError('fetch failed', { cause: new Error('unexpected redirect, or too many') })
+    throw new TypeError('fetch failed', {
+      cause: new Error('the response is an unexpected redirect, or there were too many redirects'),
+    })
   }
 
   #exchange(life: Life, request: SentRequest, signal: AbortSignal | undefined): Promise<SentAnswer> {

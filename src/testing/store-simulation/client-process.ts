@@ -110,7 +110,7 @@ export async function attempt<T>(
     if (!expected.has(code) && !codes.includes(code)) {
       observations.violated(
         'expected-failures',
-        `${name} got an error that nothing explains: ${message} [${code}]`,
+        `${name} got an error that no injected fault explains: ${message} [${code}]`,
       )
     }
     return undefined

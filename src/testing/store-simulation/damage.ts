@@ -72,7 +72,10 @@ export function judgeRefusal(error: unknown, { path, byteOffset }: Damage): 'ref
   const offset = error.details?.['offset']
   // An engine does not tell where a record is.
   if (typeof file === 'string' && (typeof offset === 'number' || path.endsWith('.engine'))) return 'refused'
-  return new InvariantViolation(name, `the refusal of ${path} names no file and offset: ${error.message}`)
+  return new InvariantViolation(
+    name,
+    `the error for the damaged file ${path} names no file and offset: ${error.message}`,
+  )
 }
 
 function judgeGroup(restored: RestoredState | undefined, flip: Damage, { durable }: Member): DamageVerdict {
@@ -87,7 +90,7 @@ function judgeGroup(restored: RestoredState | undefined, flip: Damage, { durable
 /** Compares indexes and terms as the disk holds them, and so needs to know no protocol. */
 function judgeLog(restored: RestoredState, flip: Damage, durable: DurableState): DamageVerdict {
   const { hardState, snapshot, entries } = restored
-  const where = `damage to ${flip.path} at ${flip.byteOffset} goes unseen`
+  const where = `damage to ${flip.path} at ${flip.byteOffset} was not detected`
   if (hardState.term < durable.term) return new InvariantViolation(name, `${where}, and the term goes back`)
   const terms = new Map(entries.map(({ index, term }) => [index, term]))
   const firstIndex = entries[0]?.index ?? (snapshot?.index ?? 0) + 1

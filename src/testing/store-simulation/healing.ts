@@ -38,10 +38,16 @@ export async function heal(run: StoreRun): Promise<void> {
   await expectServing(run)
   await mustEndLeases(simulation, run.log, leasesMs)
   const groups = [...cluster.groups.values()]
-  await mustCome('watch-delivery', 'every watcher was told all', watchesMs, () => groups.every(hasToldAll))
-  await mustCome('replicas-converge', 'all nodes have applied the same', convergeMs, () => haveConverged(run))
-  await mustCome('removed-stays-out', 'what was removed is gone', tidyMs, () => isTidy(run))
-  await mustCome('groups-whole', 'every group has its copies', copiesMs, () => areWhole(run))
+  await mustCome('watch-delivery', 'every watcher has received all events', watchesMs, () =>
+    groups.every(hasToldAll),
+  )
+  await mustCome('replicas-converge', 'all nodes have applied the same log entries', convergeMs, () =>
+    haveConverged(run),
+  )
+  await mustCome('removed-stays-out', 'everything that was removed has been cleaned up', tidyMs, () =>
+    isTidy(run),
+  )
+  await mustCome('groups-whole', 'every group has all its replicas', copiesMs, () => areWhole(run))
   mustHold(simulation, cluster.checkReplicas())
 }
 

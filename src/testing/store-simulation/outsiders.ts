@@ -105,6 +105,9 @@ async function mustFail(
     const { code } = asAlthingError(error)
     return code === (isReader ? 'permission-denied' : 'unauthenticated')
   }
-  observations.violated('access-is-refused', `${name} was let in (${isReader ? 'reader' : 'stranger'})`)
+  observations.violated(
+    'access-is-refused',
+    `${name} was given access without permission (${isReader ? 'reader' : 'stranger'})`,
+  )
   return false
 }

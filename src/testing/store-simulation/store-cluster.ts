@@ -183,7 +183,7 @@ export class StoreCluster {
       if (node === undefined || this.processOf(id)?.isRunning !== true) continue
       const isLeading = [...node.groups.values()].some(({ group }) => group.role === 'leader')
       if (!isLeading && !node.status().isReady) continue
-      const what = `node ${id} came back with an empty disk, and ${isLeading ? 'leads' : 'serves'}`
+      const what = `node ${id} restarted with an empty disk and should be rejected, but it ${isLeading ? 'leads' : 'serves'}`
       this.#options.violated(new InvariantViolation('wiped-node-stays-out', what))
     }
   }
@@ -358,5 +358,9 @@ function toViolation(id: NodeId, error: unknown): InvariantViolation {
   }
   const { code, message } = asAlthingError(error)
   const stack = error instanceof Error ? error.stack : undefined
-  return new InvariantViolation('node-goes-on', `node ${id} ended by itself: ${message} [${code}]`, stack)
+  return new InvariantViolation(
+    'node-goes-on',
+    `node ${id} stopped unexpectedly: ${message} [${code}]`,
+    stack,
+  )
 }

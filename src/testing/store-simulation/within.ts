@@ -14,7 +14,7 @@ export type MustCome = (
 export function mustComeIn(simulation: Simulation): MustCome {
   return async (invariant, what, limitMs, isSo) => {
     const cancel = simulation.after(limitMs, () => {
-      const message = `${limitMs} ms after the end of all faults it is not so that ${what}`
+      const message = `expected within ${limitMs} ms after the last fault, but still not true: ${what}`
       simulation.fail(message, new InvariantViolation(invariant, message))
     })
     await simulation.runUntil(isSo)

@@ -36,7 +36,7 @@ export class DatagramPort implements Datagrams {
         this.#loop.unref()
         if (host === this.#host && this.#network.bind(socket)) resolve(socket.opened())
         else {
-          const message = `cannot bind ${address}: the address is taken or not of this machine`
+          const message = `cannot bind ${address}: the address is in use, or does not belong to this machine`
           reject(new AlthingError('unavailable', message))
         }
       })

@@ -84,7 +84,9 @@ export class DiskPort implements Disk {
     return this.#submit('names', directory, (normal) => {
       const present = this.#disk.takeLock(normal, this.#holder)
       if (present !== undefined) {
-        throw refusal('conflict', `the folder '${directory}' is held by ${present}`, { holder: present })
+        throw refusal('conflict', `the folder '${directory}' is held by ${present}`, {
+          holder: present,
+        })
       }
       return this.#createLock(normal)
     })

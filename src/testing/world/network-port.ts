@@ -45,7 +45,7 @@ export class NetworkPort implements Network {
         reject(
           new AlthingError(
             'unavailable',
-            `cannot listen on ${address}: the address is taken or not of this machine`,
+            `cannot listen on ${address}: the address is in use, or does not belong to this machine`,
           ),
         )
       else resolve(listener.opened())

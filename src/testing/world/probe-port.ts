@@ -53,7 +53,14 @@ export class ProbePort implements Probes {
           const { status, text } = JSON.parse(textFromBytes(frame)) as HttpProbeReply
           resolve({ status, text: text.slice(0, probeTextBytesMax) })
         },
-        closed: (cause) => reject(new AlthingError('unavailable', `${request.url}: closed`, { cause })),
+        closed: (cause) =>
+          reject(
+            new AlthingError(
+              'unavailable',
+              `${request.url}: the connection was closed before a response arrived`,
+              { cause },
+            ),
+          ),
       })
       connection.send(jsonBytes({ method: 'GET', ...request }))
       return () => connection.close()

@@ -142,7 +142,7 @@ describe('the simulation', () => {
 
   test('fails when nothing is left to happen', async () => {
     const simulation = new Simulation({ seed: 42 })
-    await expect(simulation.runUntil(() => false)).rejects.toThrow(/nothing is left/)
+    await expect(simulation.runUntil(() => false)).rejects.toThrow(/no timers or messages are pending/)
   })
 
   test('fails past its bound of events', async () => {

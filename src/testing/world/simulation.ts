@@ -1,5 +1,6 @@
 import { assert } from '../../core/base/assert.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
+import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { drive } from './driver.ts'
 import { type ScheduledEvent, VirtualTime } from './virtual-time.ts'
@@ -19,6 +20,8 @@ export interface SimulationOptions {
   /** Called for each logged event, for tracing. It must not change the simulation or use its randomness. */
   readonly onEvent?: (event: LoggedEvent) => void
   /** Fails the run after this many events, to catch endless loops. Default: 50 million. */
+  readonly maxEvents?: number
+  /** Older name of `maxEvents`. */
   readonly eventsMax?: number
   /** Wraps each event handler, given the event loop's name. It must call `action` once, synchronously. */
   readonly around?: (loop: string, action: () => void) => void
@@ -55,7 +58,7 @@ export class Simulation {
   constructor(options: SimulationOptions) {
     this.seed = options.seed
     this.around = options.around
-    this.#eventsMax = options.eventsMax ?? 50_000_000
+    this.#eventsMax = resolveAliases(options, { maxEvents: 'eventsMax' }).eventsMax ?? 50_000_000
     this.#root = new SeededRandom(options.seed)
     this.log = new EventLog(options.logCapacity ?? 200, options.onEvent)
     this.network = new SimulatedNetwork(this)
@@ -182,7 +185,7 @@ export class Simulation {
       const isIdle = this.#time.isOver
       this.fail(
         isIdle
-          ? 'the simulation is stuck: nothing is left to happen'
+          ? 'the simulation is stuck: the condition is not met, and no timers or messages are pending'
           : `the condition did not come true within ${limitMs} ms`,
       )
       return false
@@ -197,7 +200,7 @@ export class Simulation {
     this.#current = undefined
     if (this.#turn > this.#eventsMax)
       this.fail(
-        `the simulation ran more than ${this.#eventsMax} events; look for an endless loop, or raise eventsMax`,
+        `the simulation ran more than ${this.#eventsMax} events; look for an endless loop, or raise maxEvents`,
       )
     else this.#perform(action)
     return true

@@ -63,7 +63,7 @@ class Twins {
     const ours = await this.#callers[1].outcome(method, request)
     this.outcomes.add(typeof ours === 'string' ? ours : 'ok')
     // Refused before any change, as the page says.
-    if (typeof ours === 'string' && ours.includes('a new key in its range')) return
+    if (typeof ours === 'string' && ours.includes('a newly created key could change')) return
     const theirs = await this.#callers[0].outcome(method, request)
     expect(
       essence(ours, without),

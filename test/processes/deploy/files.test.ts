@@ -111,6 +111,14 @@ describe('the Helm chart', () => {
       expect(JSON.stringify(each)).toMatch(/"1024Mi".*"mountPath":"\/tmp".*"emptyDir"/)
   })
 
+  test('doors is the older name of endpoints', () => {
+    const under = (name: string) => `${name}.etcd=true,${name}.zookeeper=true,${name}.certificate=a`
+    const manifests = render(under('endpoints'))
+    expect(JSON.stringify(manifests)).toContain('--etcd=')
+    expect(render(under('doors'))).toEqual(manifests)
+    expect(render(under('endpoints'), 'doors.etcd=false')).toEqual(manifests)
+  })
+
   test('holds no secret, so an upgrade changes none', () => {
     const manifests = render()
     expect(manifests.map(({ kind }) => kind)).not.toContain('Secret')
@@ -125,7 +133,9 @@ describe('the Helm chart', () => {
     ['storage.size=10', /storage.size/],
     ['memoryMiB=512', /memoryMiB is 512, but a store of 512 MiB needs 1024/],
     ['security.secret=a,security.certificates=b', /Give one of them/],
-    ['doors.etcd=true', /Set doors\.certificate/],
+    ['endpoints.etcd=true', /Set endpoints\.certificate/],
+    ['doors.etcd=true', /Set endpoints\.certificate/],
+    ['doors.etdc=true', /etdc/],
     ['metrics.podMonitor=true', /Set http\.certificate/],
   ])('refuses %s', (value, message) => {
     expect(() => render(value)).toThrow(new RegExp(`Error: [^]*${message.source}`))

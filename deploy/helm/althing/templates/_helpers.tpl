@@ -62,12 +62,18 @@ althing://{{ regexReplaceAll "[0-9]+=" (include "althing.members" .) "" }}
 {{ .Values.backup.claim | default (printf "%s-backups" (include "althing.name" .)) }}
 {{- end }}
 
+{{/* `doors` is the older name of `endpoints`. A value set under either counts, also with --reuse-values. */}}
+{{- define "althing.endpoints" -}}
+{{ merge (dict) (.Values.doors | default dict) (.Values.endpoints | default dict) | toYaml }}
+{{- end }}
+
 {{/* The ports that other pods reach, by name. */}}
 {{- define "althing.ports" -}}
+{{- $endpoints := include "althing.endpoints" . | fromYaml -}}
 althing: 7400
 {{ if include "althing.scheme" . }}http: 7500{{ end }}
-{{ if .Values.doors.etcd }}etcd: 2379{{ end }}
-{{ if .Values.doors.zookeeper }}zookeeper: 2181{{ end }}
+{{ if $endpoints.etcd }}etcd: 2379{{ end }}
+{{ if $endpoints.zookeeper }}zookeeper: 2181{{ end }}
 {{- end }}
 
 {{/* Takes the context and a path. The kubelet calls a pod from outside, so it cannot reach HTTP on 127.0.0.1. */}}

@@ -9,9 +9,9 @@
 {{- if lt (int (include "althing.memoryMiB" .)) (int (include "althing.memoryMinMiB" .)) -}}
 {{- fail (printf "memoryMiB is %d, but a store of %d MiB needs %s. Raise it, or lower quotaMiB" (int .Values.memoryMiB) (int .Values.quotaMiB) (include "althing.memoryMinMiB" .)) -}}
 {{- end -}}
-{{- with .Values.doors -}}
+{{- with include "althing.endpoints" . | fromYaml -}}
 {{- if and (or .etcd .zookeeper) (not (or .certificate .insecure $.Values.security.certificates)) -}}
-{{- fail "etcd and ZooKeeper clients cannot use the cluster secret. Set doors.certificate, or doors.insecure=true on a network that you trust" -}}
+{{- fail "etcd and ZooKeeper clients cannot use the cluster secret. Set endpoints.certificate, or endpoints.insecure=true on a network that you trust" -}}
 {{- end -}}
 {{- end -}}
 {{- if and .Values.metrics.podMonitor (not (include "althing.scheme" .)) -}}

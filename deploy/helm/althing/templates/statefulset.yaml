@@ -1,8 +1,9 @@
 {{- $name := include "althing.name" . -}}
-{{- $hasDoors := or .Values.doors.etcd .Values.doors.zookeeper -}}
+{{- $endpoints := include "althing.endpoints" . | fromYaml -}}
+{{- $hasDoors := or $endpoints.etcd $endpoints.zookeeper -}}
 {{- $secrets := dict "security" (include "althing.secret" .) -}}
 {{- with .Values.http.certificate }}{{ $_ := set $secrets "http" . }}{{ end -}}
-{{- with and $hasDoors .Values.doors.certificate }}{{ $_ := set $secrets "doors" . }}{{ end -}}
+{{- with and $hasDoors $endpoints.certificate }}{{ $_ := set $secrets "doors" . }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -97,16 +98,16 @@ spec:
             {{- else if eq (include "althing.scheme" .) "HTTP" }}
             - --http-insecure
             {{- end }}
-            {{- if .Values.doors.etcd }}
+            {{- if $endpoints.etcd }}
             - --etcd=0.0.0.0:2379
             {{- end }}
-            {{- if .Values.doors.zookeeper }}
+            {{- if $endpoints.zookeeper }}
             - --zookeeper=0.0.0.0:2181
             {{- end }}
             {{- if $secrets.doors }}
             - --door-cert=/etc/althing/doors/tls.crt
             - --door-key=/etc/althing/doors/tls.key
-            {{- else if and $hasDoors .Values.doors.insecure }}
+            {{- else if and $hasDoors $endpoints.insecure }}
             - --door-insecure
             {{- end }}
             {{- range .Values.extraArgs }}

@@ -21,7 +21,10 @@ export const alertRuleForm = z.strictObject({
     .describe('text of the alert; {LABEL} and {value} are replaced with their values'),
   advice: z.string().max(1_024).optional(),
   metric: z.string().regex(/^[A-Za-z_:][\w:]{0,127}$/, 'the name of a metric'),
-  where: z.record(label, z.string().max(256)).optional().describe('only series with these labels'),
+  where: z
+    .record(label, z.string().max(256))
+    .optional()
+    .describe('evaluate only the metric series that have these labels'),
   by: z.array(label).max(8).optional().describe('raise a separate alert for each value of these labels'),
   measure: z.enum(['value', 'age', 'increase', 'perSecond']).optional(),
   over: duration.optional().describe('window over which the increase of a counter is measured (default 5m)'),

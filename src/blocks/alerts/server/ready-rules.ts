@@ -36,9 +36,9 @@ export const readyRules: readonly AlertRule[] = [
     measure: 'age',
     combine: 'min',
     below: 600,
-    summary: 'A program wrote under a lock that it had lost, and was refused',
+    summary: 'A write with a stale fencing token was rejected: its process had lost the lock',
     advice:
-      'Nothing was harmed in the store. Find out what stopped that program for so long: althing_event_loop_delay_seconds, swapping, a paused machine.',
+      'The store is intact. Find out why that process stalled until its lock expired: check althing_event_loop_delay_seconds, swapping and paused machines.',
   },
   {
     name: 'AlthingProblem',
@@ -48,7 +48,7 @@ export const readyRules: readonly AlertRule[] = [
     by: ['check'],
     above: 0,
     for: '2m',
-    summary: 'The doctor finds a problem: {check}',
+    summary: 'althing doctor reports a problem: {check}',
     advice: 'althing doctor says what is wrong, since when, and what to do.',
   },
   {
@@ -126,7 +126,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '5m',
     summary: 'A durable write takes more than 100 ms (p99)',
     advice:
-      'Every write waits for it. See what else writes to that disk; drain the node if it stays so: althing drain ID.',
+      'Every write waits for this disk. Check what else writes to it, and drain the node if it stays slow: althing drain ID.',
   },
   {
     name: 'AlthingDiskFillsUp',
@@ -136,7 +136,7 @@ export const readyRules: readonly AlertRule[] = [
     recovers: 1_181_116_006,
     for: '5m',
     summary: 'The disk of node {node} has less than 1 GiB free',
-    advice: 'Make room: the log and two snapshots must fit.',
+    advice: 'Free disk space: the node needs room for its log and two snapshots.',
   },
   {
     name: 'AlthingDiskFull',
@@ -146,7 +146,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     summary: 'The disk of node {node} is almost full: it does not lead, and refuses writes that need space',
     advice:
-      'Make room on it now; deletes are still let in. See docs/operations/troubleshooting.md, "A full disk".',
+      'Free disk space now; deletes are still accepted. See docs/operations/troubleshooting.md, "A full disk".',
   },
   {
     name: 'AlthingBlocksUnreadable',
@@ -185,7 +185,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0.85,
     recovers: 0.8,
     for: '5m',
-    summary: 'Blocks take more than 85 % of the room that node {member} has for them',
+    summary: 'File blocks use more than 85 % of the disk space available to them on node {member}',
     advice: 'Delete files, or add a node. The replicas of a lost node need room on the others.',
   },
   {
@@ -198,7 +198,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '5m',
     summary: 'The event loop of node {node} is lagging',
     advice:
-      'Give the machine more CPU, or run less beside the node. A loop that is blocked for the election timeout causes an election.',
+      'Give the machine more CPU, or move other work off it. A loop that is blocked for the election timeout causes an election.',
   },
   {
     name: 'AlthingHeapNearlyFull',
@@ -213,7 +213,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '5m',
     summary: 'The store has used most of its quota',
     advice:
-      'Delete what is not needed, or raise the quota: althing quota SIZE. At 100 % whatever grows is refused (no-space).',
+      'Delete what is not needed, or raise the quota: althing quota SIZE. At 100 % writes that need space are rejected (no-space).',
   },
   {
     name: 'AlthingGroupNearlyFull',
@@ -240,7 +240,7 @@ export const readyRules: readonly AlertRule[] = [
     by: ['node'],
     above: 1,
     for: '15m',
-    summary: 'Node {node} refuses requests of callers past their rate limit',
+    summary: 'Node {node} is rejecting requests from callers that exceed their rate limit',
     advice: 'Find the caller in its log, and slow it down, or raise the limit.',
   },
   {
@@ -270,7 +270,7 @@ export const readyRules: readonly AlertRule[] = [
     by: ['group'],
     above: day,
     summary: 'The replicas of group {group} have not been compared for a day',
-    advice: 'althing check replicas says what is in the way.',
+    advice: 'Run althing check replicas to see why the comparison fails.',
   },
   {
     name: 'AlthingCertificateEnds',
@@ -279,7 +279,7 @@ export const readyRules: readonly AlertRule[] = [
     by: ['node', 'file'],
     above: -14 * day,
     summary: 'The certificate {file} of node {node} expires in less than two weeks',
-    advice: 'Put a renewed one in its place: it is read again without a restart.',
+    advice: 'Replace the file with a renewed certificate. It is reloaded without a restart.',
   },
   {
     name: 'AlthingAuditFails',
@@ -325,7 +325,8 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     for: '10m',
     summary: 'Steps of {name} have been failing for ten minutes',
-    advice: 'althing tx list shows which. A party in doubt may be holding locks meanwhile.',
+    advice:
+      'althing tx list shows the failing transactions. An in-doubt participant may be holding locks meanwhile.',
   },
   {
     name: 'AlthingJobsWait',
@@ -378,8 +379,7 @@ export const readyRules: readonly AlertRule[] = [
     combine: 'max',
     above: 0,
     summary: 'Stream job {stream} has dropped late or bad events',
-    advice:
-      'althing streams show {stream} counts them for each stage, and the log of its program names some.',
+    advice: "althing streams show {stream} counts them for each stage, and the job's log has examples.",
   },
   {
     name: 'AlthingBreakerOpen',

@@ -22,10 +22,10 @@ export function checkHeard(heard: readonly Heard[]): InvariantViolation | undefi
   const seen = new Set<string>()
   for (const { subscriber, pattern, subject, message } of heard) {
     const name = `${subscriber} ${message}`
-    if (seen.has(name)) return violated(`${subscriber} was given message ${message} twice`)
+    if (seen.has(name)) return violated(`${subscriber} received message ${message} twice`)
     seen.add(name)
     if (!fitsPattern(pattern, subject))
-      return violated(`${subscriber} was given a message to ${subject}, but wants ${pattern}`)
+      return violated(`${subscriber} received a message for ${subject}, but subscribed to ${pattern}`)
   }
   return undefined
 }
@@ -52,7 +52,9 @@ export function checkExchange(log: CommittedLog, name: string): InvariantViolati
     const wanted = [...new Set(bound)].toSorted().join(', ')
     const found = queues.toSorted().join(', ')
     if (found !== wanted)
-      return violated(`a message to ${subject} is in the queues ${found}, but was bound to go to ${wanted}`)
+      return violated(
+        `a message to ${subject} is in the queues ${found}, but its bindings route it to ${wanted}`,
+      )
   }
   return undefined
 }

@@ -1,4 +1,5 @@
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -15,8 +16,12 @@ export interface HttpCacheOptions {
   /** A cache from `althing.caches`, to share responses between processes. Default: this process's memory. */
   readonly cache?: Cache<SharedPage>
   /** The memory limit in bytes, if no `cache` is given. Default 64 MiB. */
+  readonly maxBytes?: number
+  /** Older name of `maxBytes`. */
   readonly bytesMax?: number
   /** The size of the largest body to cache, in bytes. Default 1 MiB. */
+  readonly maxBodyBytes?: number
+  /** Older name of `maxBodyBytes`. */
   readonly bodyBytesMax?: number
   /**
    * How long a request waits for a concurrent load of the same page before it calls the handler itself.
@@ -48,7 +53,10 @@ export interface HttpCache {
 
 /** Creates an HTTP response cache. Throws `invalid-argument` if an option is invalid. */
 export function createHttpCache(given: HttpCacheOptions): HttpCache {
-  const options = withDefaults(httpCacheDefaults, given)
+  const options = withDefaults(
+    httpCacheDefaults,
+    resolveAliases(given, { maxBytes: 'bytesMax', maxBodyBytes: 'bodyBytesMax' }),
+  )
   const { world, cache } = options
   const bytesMax = wholeNumber('bytesMax', options.bytesMax, 1, Number.MAX_SAFE_INTEGER)
   const pages = new PageCache(

@@ -214,14 +214,24 @@ export class PageCache {
 
   /** For an error that no client sees, because a stored response stands in. */
   handlerFailed(url: string, error: unknown): void {
-    logUserError(this.#world, 'warn', 'a handler behind the HTTP cache failed', error, { url })
+    logUserError(
+      this.#world,
+      'warn',
+      'a handler behind the HTTP cache failed; serving the cached response instead',
+      error,
+      { url },
+    )
   }
 
   #report(url: string, error: unknown): void {
-    this.#world.logger.log('warn', 'the HTTP cache could not use its storage', {
-      url,
-      error: errorText(error),
-    })
+    this.#world.logger.log(
+      'warn',
+      'the HTTP cache could not read or write its storage; the request continues without it',
+      {
+        url,
+        error: errorText(error),
+      },
+    )
   }
 }
 

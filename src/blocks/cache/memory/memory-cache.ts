@@ -1,4 +1,5 @@
 import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
+import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import { type Defaulted, withDefaults } from '../../../core/base/with-defaults.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -17,7 +18,7 @@ export interface MemoryCache<V> {
   /** Returns whether the key is cached, without affecting eviction or statistics. */
   has(key: string): boolean
   /**
-   * Caches a value, and evicts others if the cache is full. A value heavier than `weightMax` is not cached.
+   * Caches a value, and evicts others if the cache is full. A value heavier than `maxWeight` is not cached.
    */
   set(key: string, value: V, options?: EntryOptions): void
   /** Deletes an entry, and returns whether it existed. */
@@ -67,8 +68,12 @@ export interface MemoryCacheOptions<V> {
    */
   readonly policy?: CachePolicy | undefined
   /** The maximum number of entries in memory. Default 1,000. */
+  readonly maxEntries?: number | undefined
+  /** Older name of `maxEntries`. */
   readonly entriesMax?: number | undefined
   /** The maximum total weight of all entries, as measured by `weigh`. Default: no limit. */
+  readonly maxWeight?: number | undefined
+  /** Older name of `maxWeight`. */
   readonly weightMax?: number | undefined
   /** The TTL of entries in milliseconds, or `Infinity` for no expiry. Default 300,000 (5 minutes). */
   readonly ttlMs?: number | undefined
@@ -107,7 +112,7 @@ const entryWeightMax = 2 ** 32 - 1
  * ```
  */
 export function createMemoryCache<V>(options: MemoryCacheOptions<V>): MemoryCache<V> {
-  return new SlottedCache(options)
+  return new SlottedCache(resolveAliases(options, { maxEntries: 'entriesMax', maxWeight: 'weightMax' }))
 }
 
 /** Each entry has a slot: the place of its key, value, weight and times in arrays. */
@@ -275,7 +280,8 @@ function checkOptions(options: Defaulted<typeof memoryCacheDefaults, MemoryCache
   if (!policies.includes(options.policy))
     throw invalidArgument('policy', options.policy, "'lru', 'lfu' or 'fifo'")
   wholeNumber('entriesMax', options.entriesMax, 1, entriesLimit)
-  if (!(options.weightMax >= 1)) throw invalidArgument('weightMax', options.weightMax, 'a number from 1')
+  if (!(options.weightMax >= 1))
+    throw invalidArgument('weightMax', options.weightMax, 'a number of at least 1')
   checkTimes(options.ttlMs, options.idleMs)
 }
 
@@ -290,7 +296,7 @@ function checkEntry(key: string, value: unknown, weight: number, ttlMs: number, 
 
 function checkTimes(ttlMs: number, idleMs: number): void {
   if (typeof ttlMs !== 'number' || !(ttlMs > 0))
-    throw invalidArgument('ttlMs', ttlMs, 'milliseconds, more than 0')
+    throw invalidArgument('ttlMs', ttlMs, 'a positive number of milliseconds')
   if (typeof idleMs !== 'number' || !(idleMs > 0))
-    throw invalidArgument('idleMs', idleMs, 'milliseconds, more than 0')
+    throw invalidArgument('idleMs', idleMs, 'a positive number of milliseconds')
 }

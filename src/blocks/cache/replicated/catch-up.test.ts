@@ -59,7 +59,7 @@ test('it opens beside an unreachable member, and names the option to set', () =>
     const { warnings } = await join(bed, 'b', ['a'])
     await sleep(world, 60_000)
     expect(warnings).toEqual([
-      expect.stringContaining('opened without'),
+      expect.stringContaining('opened before it had received'),
       expect.stringMatching(/a:1.*'advertise'/),
     ])
   }))

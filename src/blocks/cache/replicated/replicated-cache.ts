@@ -2,6 +2,7 @@ import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { hostsOf, isLoopback } from '../../../core/contracts/address.ts'
+import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { asAlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { callListener, logUserError } from '../../../core/contracts/log-user-error.ts'
@@ -48,8 +49,12 @@ export interface ReplicatedCacheOptions<V> {
    */
   readonly ttl?: Duration
   /** The maximum number of entries. Deleted keys count until `ttl` has passed. Default 100,000. */
+  readonly maxEntries?: number
+  /** Older name of `maxEntries`. */
   readonly entriesMax?: number
   /** The maximum total size of keys and JSON values, in bytes. Default 64 MiB. */
+  readonly maxBytes?: number
+  /** Older name of `maxBytes`. */
   readonly bytesMax?: number
   /** How often this member syncs with another to recover lost updates. Default one second. */
   readonly compareEvery?: Duration
@@ -162,7 +167,8 @@ export class ReplicatedCache<V, Read = V> {
   #closed: Promise<void> | undefined
 
   /** Use {@link openReplicatedCache}. */
-  constructor({ world, members }: ReplicatedCacheDependencies, options: ReplicatedCacheOptions<V>) {
+  constructor({ world, members }: ReplicatedCacheDependencies, given: ReplicatedCacheOptions<V>) {
+    const options = resolveAliases(given, { maxEntries: 'entriesMax', maxBytes: 'bytesMax' })
     const { name, resolve = 'last-writer', listen = loopbackAddress, secret } = options
     if (typeof resolve !== 'function' && resolve !== 'last-writer' && resolve !== 'siblings')
       throw invalidArgument(
@@ -210,9 +216,13 @@ export class ReplicatedCache<V, Read = V> {
     const loading = this.#load(this.#world.clock.monotonicMs() + catchUpMsMax.open)
     void this.#followMembers()
     if (!(await loading))
-      this.#world.logger.log('warn', 'a replicated cache opened without the entries of some members', {
-        name,
-      })
+      this.#world.logger.log(
+        'warn',
+        'a replicated cache opened before it had received the entries of every member; it catches up in the background',
+        {
+          name,
+        },
+      )
     this.#compareLater()
     this.#checkLater()
   }
@@ -373,7 +383,9 @@ export class ReplicatedCache<V, Read = V> {
       if (received.message.kind === 'entries') this.#asked.get(received.message.answers)?.()
     } catch (error) {
       const reason = asAlthingError(error).message
-      this.#world.logger.log('warn', 'received a malformed message for a replicated cache', { reason })
+      this.#world.logger.log('warn', 'ignored a malformed message from a member of a replicated cache', {
+        reason,
+      })
     }
   }
 
@@ -401,7 +413,11 @@ export class ReplicatedCache<V, Read = V> {
   #meetAgain(): void {
     this.#meet().catch((error: unknown) => {
       const reason = asAlthingError(error).message
-      this.#world.logger.log('warn', 'could not advertise the address of a replicated cache', { reason })
+      this.#world.logger.log(
+        'warn',
+        'could not advertise the address of a replicated cache; other members may not reach this one',
+        { reason },
+      )
     })
   }
 
@@ -439,7 +455,13 @@ export class ReplicatedCache<V, Read = V> {
     callListener(
       () => onConflict({ key, kept: valuesOf(kept), lost: valuesOf(lost) }),
       (error) =>
-        logUserError(this.#world, 'error', 'onConflict of a replicated cache failed', error, { key }),
+        logUserError(
+          this.#world,
+          'error',
+          'the onConflict listener of a replicated cache threw; the conflict is still resolved',
+          error,
+          { key },
+        ),
     )
   }
 
@@ -460,7 +482,7 @@ function checkKey(key: string): void {
     /\p{Surrogate}/u.test(key) ||
     Buffer.byteLength(key) > keyBytesMax
   )
-    throw invalidArgument('key', key, `a text of 1 to ${keyBytesMax} bytes`)
+    throw invalidArgument('key', key, `a string of 1 to ${keyBytesMax} bytes`)
 }
 
 function jsonOf(value: unknown): string {

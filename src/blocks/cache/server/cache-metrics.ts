@@ -14,7 +14,10 @@ export const plugin = blockMetrics({
           [name, 'nowhere', misses],
         ]),
     ],
-    'cache_entries{cache}': ['Entries in the shared level', (caches) => byName(caches, 'entries')],
+    'cache_entries{cache}': [
+      'Entries in the shared cache, which all processes read',
+      (caches) => byName(caches, 'entries'),
+    ],
     'cache_processes{cache}': ['Processes that have the cache open', (caches) => byName(caches, 'processes')],
     'cache_stale_answers{cache}': [
       'Cache reads that returned an expired value',

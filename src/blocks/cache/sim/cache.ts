@@ -136,7 +136,7 @@ export class CacheWorkload extends Workload<RunningLoad> {
       await pause(user.world, user.random.exponential(50))
       if (user.random.chance(0.05)) {
         this.counts.failed++
-        throw new Error('the source is down')
+        throw new Error("simulated failure of the cache's data source")
       }
       return number
     } finally {
@@ -160,7 +160,7 @@ export class CacheWorkload extends Workload<RunningLoad> {
     this.#write(key, number)
     this.counts.saved++
     if (token === undefined)
-      user.observations.violated('one-loader', `${user.name} saves ${key} beside others`)
+      user.observations.violated('one-loader', `${user.name} saves ${key} concurrently with another writer`)
     await pause(user.world, user.random.exponential(50))
   }
 }

@@ -228,9 +228,9 @@ class CacheRun {
       )
       const successor = this.#settled.get(name)
       if (isThere && successor !== undefined && isKnown(successor))
-        return `the write ${name} is there again, after ${nameOf(successor)} had taken its place`
+        return `the write ${name} reappeared, after ${nameOf(successor)} had replaced it`
       if (!isThere && successor === undefined && isKnown(write))
-        return `the write ${name} is gone, and nothing has decided so`
+        return `the write ${name} was lost without being overwritten or losing a conflict`
     }
     return undefined
   }

@@ -40,7 +40,8 @@ async function run(performer: Performer, call: TaskCall): Promise<void> {
     (method: keyof TaskServices) =>
     async (...args: unknown[]): Promise<unknown> => {
       // A timer that an earlier task left behind must not write for the present one.
-      if (current !== own) throw refusal('stale-token', 'this attempt has ended')
+      if (current !== own)
+        throw refusal('stale-token', 'this task attempt has ended, so its context can no longer be used')
       const reply = createDeferred<unknown>()
       asked.set(++lastId, reply)
       send({ althing: 'ask', id: lastId, method, args })

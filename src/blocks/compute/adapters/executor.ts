@@ -38,7 +38,10 @@ export class Executor {
     const oldMiB = Math.max(16, Math.floor((0.7 * memory) / mebibyte))
     const youngMiB = Math.max(1, Math.min(16, Math.floor(memory / mebibyte / 32)))
     const full: TaskOutcome = {
-      failure: { reason: 'out-of-memory', message: `its heap outgrew its ${formatBytes(memory)} of memory` },
+      failure: {
+        reason: 'out-of-memory',
+        message: `the task ran out of heap memory (limit: ${formatBytes(memory)})`,
+      },
     }
     if (isolation === 'thread') {
       const resourceLimits = { maxOldGenerationSizeMb: oldMiB, maxYoungGenerationSizeMb: 3 * youngMiB }
@@ -49,7 +52,7 @@ export class Executor {
       )
       this.#thread = thread
       this.#ended = new Promise<number>((resolve) => thread.once('exit', resolve)).then((code) =>
-        this.#die(failed(`its thread ended with exit code ${code}`)),
+        this.#die(failed(`the task's thread ended with exit code ${code}`)),
       )
       return
     }
@@ -72,8 +75,8 @@ export class Executor {
       process.stderr.write(bytes)
     })
     this.group = group
-    this.#ended = group.ended.then((how = 'ended before it') =>
-      this.#die(isFull ? full : failed(`its process ${how}`)),
+    this.#ended = group.ended.then((how = 'exited before the task finished') =>
+      this.#die(isFull ? full : failed(`the task's process ${how}`)),
     )
   }
 
@@ -105,7 +108,7 @@ export class Executor {
 
   /** Resolves when it is gone. */
   async kill(): Promise<void> {
-    this.#die(failed('it was killed'))
+    this.#die(failed('the task was killed'))
     await this.#ended
   }
 

@@ -20,13 +20,15 @@ import { coresIn } from './work-command.ts'
 const takes = {
   '<job>': "name of the job, as exported by the workers' task module",
   '<files...>': 'files or folders that the workers see at the same path',
-  '--stored': 'the paths are those of `althing fs`; tasks run where the blocks are stored',
+  '--stored':
+    "read the paths from Althing's file storage (`althing fs`), and run tasks on the nodes that hold the data",
   '--format <name>': 'format of the input files: lines (default), jsonl, csv or tsv',
   '--encoding <name>': 'text encoding of the files, such as windows-1252 or gbk (default utf-8)',
   '--delimiter <character>': 'CSV field delimiter (default: detected from the file)',
   '--skip-lines <number>': 'lines to ignore at the top of each file',
   '--input <json>': 'other options of the input, such as {"header":false}',
-  '--save <path>': 'write the results to this path of `althing fs` instead',
+  '--save <path>':
+    "write the results to this path in Althing's file storage (`althing fs`) instead of printing them",
   '--params <json>': 'JSON parameters passed to map and reduce',
   '--partitions <number>': 'number of reduce tasks',
   '--cpu <cores>': 'CPU cores for each task (default 1)',

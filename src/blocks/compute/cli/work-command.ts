@@ -9,7 +9,7 @@ import { untilStopped } from '../../../cli/until-stopped.ts'
 /** `althing compute work ./tasks.mjs`, until SIGTERM or SIGINT. */
 export function registerWorkCommand(compute: Command): void {
   addCommand(compute, 'work', {
-    about: 'join the pool as a worker, until you stop it',
+    about: 'run a worker that executes compute tasks, until you stop it',
     takes: {
       '[tasks]': 'the module that exports the tasks',
       '--commands <programs...>': 'programs that tasks may start',

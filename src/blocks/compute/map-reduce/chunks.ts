@@ -16,7 +16,7 @@ export class LostData extends Error {
   readonly address: string
 
   constructor(address: string) {
-    super(`the data at ${address} cannot be fetched`)
+    super(`intermediate map-reduce data cannot be fetched from the worker at ${address}`)
     this.address = address
   }
 }

@@ -66,7 +66,7 @@ function jsonValues(lines: readonly string[], first: number): Numbered {
     try {
       result.items.push(parseExactJson(text, 'shared'))
     } catch (error) {
-      throw new BadLine(first + at, `it is not one whole JSON value: ${errorText(error)}`)
+      throw new BadLine(first + at, `the line is not one complete JSON value: ${errorText(error)}`)
     }
     result.lines.push(first + at)
   }

@@ -78,7 +78,8 @@ export class FileText {
       yield text
     }
     const rest = attempt(decode)
-    if (rest === undefined) throw new Undecodable(`it ends within a character of ${this.#encoding}`)
+    if (rest === undefined)
+      throw new Undecodable(`the file ends in the middle of a ${this.#encoding} character`)
     yield rest
   }
 
@@ -99,7 +100,7 @@ export class FileText {
     }
     yield text
     throw new Undecodable(
-      `its bytes are not ${this.#encoding}. Set the input's encoding, such as 'windows-1252' or 'gbk'. If the file is only damaged, set invalidBytes to 'replace'`,
+      `the file is not valid ${this.#encoding}. Set the input's encoding, such as 'windows-1252' or 'gbk'. If the file is only damaged, set invalidBytes to 'replace'`,
     )
   }
 

@@ -68,7 +68,7 @@ export function checkSplitCount(count: number, splitSize: unknown): void {
     throw invalidArgument(
       'splitSize',
       splitSize,
-      `larger: it gives ${count} map tasks, and ${splitsMax} are allowed`,
+      `larger: this size creates ${count} map tasks, but at most ${splitsMax} are allowed`,
     )
 }
 

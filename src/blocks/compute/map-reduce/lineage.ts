@@ -58,6 +58,6 @@ export function unreachable(address: string): AlthingError {
   const advice = unreachableAdvice(address, addressOption)
   return new AlthingError(
     'unavailable',
-    `data could not be fetched ${lossesMax} times, last from ${address}; ${advice}`,
+    `intermediate map-reduce data could not be fetched ${lossesMax} times, last from ${address}; ${advice}`,
   )
 }

@@ -59,7 +59,8 @@ export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<st
       rest = lines.pop() as string
       if (lines.length > 0) yield lines
       count += lines.length
-      if (rest.length > lineCharsMax) throw new BadLine(count, `it has more than ${lineCharsMax} characters`)
+      if (rest.length > lineCharsMax)
+        throw new BadLine(count, `the line has more than ${lineCharsMax} characters`)
     }
   } catch (error) {
     throw error instanceof Undecodable ? new BadLine(count, error.message) : error

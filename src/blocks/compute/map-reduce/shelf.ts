@@ -184,7 +184,11 @@ export class Shelf {
     for (const chunk of chunks) if (chunk instanceof Uint8Array) this.#keptBytes -= chunk.length
     await this.#open.close(`shelf/${file}`)
     await machine.disk.remove(`shelf/${file}`).catch((error: unknown) => {
-      world.logger.log('warn', 'intermediate data could not be removed', { error: String(error) })
+      world.logger.log(
+        'warn',
+        'could not delete a temporary map-reduce file; it stays in the scratch folder',
+        { error: String(error) },
+      )
     })
   }
 }

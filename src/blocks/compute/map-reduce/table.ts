@@ -12,7 +12,7 @@ export interface Numbered {
 const delimiters = [',', ';', '\t', '|']
 /** Looked at to find the delimiter. */
 export const sampleLines = 100
-const titleAdvice = 'If a title stands above the header, set skipLines'
+const titleAdvice = 'If there are title lines above the header, set skipLines'
 
 /** The shape of one file. */
 export class Table {
@@ -50,11 +50,14 @@ export class Table {
     if (format.header === false) return
     if (at < 0 && isMalformed) throw badQuote(this.top)
     if (at < 0 && lines.length >= sampleLines)
-      throw new BadLine(this.top, `no header ends within ${sampleLines} lines`)
+      throw new BadLine(this.top, `the header row does not end within the first ${sampleLines} lines`)
     const names = (data[at] ?? []).map((name) => name.trim())
     const twice = names.find((name, i) => name !== '' && names.indexOf(name) < i)
     if (twice !== undefined)
-      throw new BadLine(this.top + at, `the header names ${JSON.stringify(twice)} twice. Set header to false`)
+      throw new BadLine(
+        this.top + at,
+        `the header row has the column ${JSON.stringify(twice)} twice. Set header to false`,
+      )
     for (const cells of data.slice(0, at + 1)) this.top += heightOf(cells)
     this.#names = names
     this.#blank = Object.fromEntries(names.flatMap((name, i) => (isNamed(names, i) ? [[name, '']] : [])))
@@ -129,13 +132,13 @@ function dialectOf(quote: Dialect['quote'], lines: readonly string[], top: numbe
   const [found, rival] = even.length > 0 ? even : dividing
   if (found !== undefined && rival !== undefined) {
     const both = [found, rival].map(({ delimiter }) => JSON.stringify(delimiter)).join(' or ')
-    throw new BadLine(top, `the delimiter could be ${both}. Set delimiter`)
+    throw new BadLine(top, `cannot detect the delimiter, which could be ${both}. Set delimiter`)
   }
   const below = readings.find(({ others }) => 2 * others.filter((width) => width > 1).length > others.length)
   if (found === undefined && below !== undefined)
     throw new BadLine(
       top,
-      `it has one cell, but the rows below have ${JSON.stringify(below.delimiter)} in them. ${titleAdvice}; otherwise set delimiter`,
+      `the header row has one cell, but the rows below have ${JSON.stringify(below.delimiter)} in them. ${titleAdvice}; otherwise set delimiter`,
     )
   if (found === undefined) return { delimiter: ',', quote, space: 'data' }
   const { delimiter } = found
@@ -168,6 +171,6 @@ function heightOf(cells: readonly string[]): number {
 function badQuote(line: number): BadLine {
   return new BadLine(
     line,
-    'a quoted cell goes on behind its quote. If quotes are ordinary text, set quote to false',
+    'a quoted cell has text after its closing quote. If quotes are ordinary text, set quote to false',
   )
 }

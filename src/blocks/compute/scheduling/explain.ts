@@ -54,7 +54,7 @@ export function obstacleText({ mismatch, short, savedFor }: Obstacle): string {
     ({ resource, needed, free }) =>
       `${resource}: needs ${formatResource(resource, needed)}, ${formatResource(resource, free)} free`,
   )
-  return [...lacks, ...(savedFor === undefined ? [] : [`saving room for ${savedFor}`])].join('; ')
+  return [...lacks, ...(savedFor === undefined ? [] : [`reserved for ${savedFor}`])].join('; ')
 }
 
 export function sentenceOf(
@@ -73,12 +73,12 @@ export function sentenceOf(
     .join(', ')
   const sentences: Readonly<Record<Reason, string>> = {
     starting: `It can start now on ${workers.join()}.`,
-    'no-scheduler': 'It fits, but no worker is the scheduler right now.',
+    'no-scheduler': 'A worker has capacity for it, but no scheduler is running right now.',
     'no-worker': counted === '' ? 'There are no workers.' : `No worker can run it: ${counted}.`,
     'too-large': `It needs more than any worker has: ${counted}.`,
-    'no-room': `It waits for room: ${counted}.`,
-    'retry-pause': 'It pauses after a failed attempt.',
-    'tenant-limit': `Tenant ${task.tenant} would exceed its largest share.`,
+    'no-room': `It is waiting for free capacity: ${counted}.`,
+    'retry-pause': 'It is waiting to be retried after a failed attempt.',
+    'tenant-limit': `Tenant ${task.tenant} would exceed its maximum share.`,
     locality: 'It waits a little for a worker that it prefers.',
     gang: `It waits until all ${task.gang?.size} members of its gang can start together.`,
     preempting: 'Other tasks are stopped to make room for it.',

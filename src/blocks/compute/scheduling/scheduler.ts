@@ -185,7 +185,12 @@ class SchedulerTerm {
         await this.#measureQueues()
         await endedTasks.sweep(store, world.clock.wallMs(), signal)
       } catch (error) {
-        await loopFailed(world, signal, 'could not measure queues or remove old tasks', error)
+        await loopFailed(
+          world,
+          signal,
+          'the compute scheduler could not read queue lengths for autoscaling, or delete expired task results; retrying',
+          error,
+        )
       }
       await pause(world, choresMs, signal)
     }

@@ -109,7 +109,7 @@ class ComputeWorkload extends PoolWorkload {
     else this.counts.resumed++
     await pause(world, random.chance(0.05) ? 1_500 : random.integer(10, 300), signal)
     if (signal.aborted) this.counts.stopped++
-    if (random.chance(0.1)) throw new Error('as chance has it')
+    if (random.chance(0.1)) throw new Error('simulated random failure of a task')
     context.atEnd([putJson(effects + id, 1)])
     this.rounds++
   }

@@ -62,7 +62,7 @@ export class Attempt {
   /** A task may finish. A service never would. */
   drain(): void {
     this.#isDraining = true
-    if (this.#isService) this.stop('its worker is draining')
+    if (this.#isService) this.stop("the task's worker is draining")
   }
 
   /** Rejects when the store cannot be told. */
@@ -94,7 +94,13 @@ export class Attempt {
       const traced = { id, header: task, destination: task.name, waitedMs }
       const outcome = await handleTraced(traced, () => this.#execute(call, isSame))
       if (outcome !== undefined && 'failure' in outcome)
-        logUserError(world, 'warn', 'a task has failed', outcome.failure, { task: task.name, id })
+        logUserError(
+          world,
+          'warn',
+          'a compute task failed; it is retried if it has attempts left',
+          outcome.failure,
+          { task: task.name, id },
+        )
       if (outcome !== undefined && (await this.#report(task, outcome, isSame))) return
     }
     await this.#write([fenceCompare(this.fence)], [deleteKey(this.fence.key)])

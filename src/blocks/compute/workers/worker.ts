@@ -107,9 +107,13 @@ export class ComputeWorker {
       .then(() => this.#shelf.close())
       .then(() => machine.close())
       .catch((error: unknown) =>
-        world.logger.log('warn', 'a compute worker could not release its resources', {
-          error: String(error),
-        }),
+        world.logger.log(
+          'warn',
+          'a compute worker could not clean up while closing; temporary files may remain',
+          {
+            error: String(error),
+          },
+        ),
       )
   }
 
@@ -138,7 +142,7 @@ export class ComputeWorker {
   /** Closes the worker and stops its tasks. They restart on other workers without using up an attempt. */
   async close(): Promise<void> {
     this.#leave()
-    await settledWithin(this.#parts.world, this.#stopAll('its worker is closing'), 2 * graceMs)
+    await settledWithin(this.#parts.world, this.#stopAll("the task's worker is closing"), 2 * graceMs)
     this.#closing.abort()
     await this.closed
   }
@@ -179,7 +183,7 @@ export class ComputeWorker {
       ])
     } finally {
       over.abort()
-      await this.#stopAll('its worker lost its lease')
+      await this.#stopAll("the task's worker lost its lease")
     }
   }
 

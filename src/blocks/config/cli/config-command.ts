@@ -31,7 +31,7 @@ const signed = {
 const released = {
   ...signed,
   '--share <percent>': 'release the version to this percentage of the instances first',
-  '--match <label...>': 'release it to instances with these labels first, NAME=VALUE',
+  '--match <label...>': 'release the version to instances with these labels first, NAME=VALUE',
 } as const
 const written = { ...released, '--instance <id>': 'set values for this instance only' } as const
 
@@ -198,13 +198,13 @@ function registerReleases(config: Command): void {
     },
   })
   addCommand(config, 'promote', {
-    about: 'release the staged version to all instances',
+    about: 'finish a staged rollout: release the staged version to all instances',
     takes: { ...scope, ...signed },
     run: ({ scope, ...options }) =>
       runOperation(operations.promote, { scope, ...writeOf(options) }, deskOf(options)),
   })
   addCommand(config, 'abort', {
-    about: 'withdraw the staged version',
+    about: 'cancel a staged rollout, and return all instances to the stable version',
     takes: { ...scope, ...signed },
     run: ({ scope, ...options }) =>
       runOperation(operations.abort, { scope, ...writeOf(options) }, deskOf(options)),
@@ -213,13 +213,13 @@ function registerReleases(config: Command): void {
 
 function registerKeys(config: Command): void {
   addCommand(config, 'rotate-keys', {
-    about: 'encrypt all secrets again with the first key, also in the history',
+    about: 're-encrypt all secrets, including those of old versions, with the first key in the key file',
     takes: { '[scope]': scope['<scope>'], ...read },
     run: ({ scope, ...options }) =>
       run(
         options,
         (service) => service.rotateKeys({ scope }),
-        ({ resealed, unchanged }) => `${resealed} encrypted again, ${unchanged} already had this key\n`,
+        ({ resealed, unchanged }) => `${resealed} secrets re-encrypted, ${unchanged} already had this key\n`,
       ),
   })
   config

@@ -47,7 +47,7 @@ export function checkConfigVersions(
     latest.set(reader, state)
     const problem = problemOf(state, before, global, own) ?? forbidden(own, isAllowed)
     if (problem === undefined) continue
-    const what = `${reader} was told of version ${version} with ${globalVersion} of the global layer, ${problem}`
+    const what = `${reader} received configuration version ${version} (global layer version ${globalVersion}), ${problem}`
     return new InvariantViolation('config-versions', what)
   }
   return undefined
@@ -59,7 +59,7 @@ function problemOf(
   global: StoredVersion | undefined,
   own: StoredVersion | undefined,
 ): string | undefined {
-  if (global === undefined || own === undefined) return 'which was never meant for it'
+  if (global === undefined || own === undefined) return 'which was never released to it'
   for (const known of [before, openedAt])
     if (known !== undefined && (known.version > version || known.globalVersion > globalVersion))
       return `after ${known.version} with ${known.globalVersion}`

@@ -101,9 +101,13 @@ export class NodeServices {
       const duty = this.#duty
       this.#duty = undefined
       duty.close().catch((error: unknown) => {
-        world.logger.log('debug', 'could not hand over health checking to another node', {
-          error: String(error),
-        })
+        world.logger.log(
+          'debug',
+          'could not hand over health checking to another node; one takes over when the lease expires',
+          {
+            error: String(error),
+          },
+        )
       })
     }
   }

@@ -35,7 +35,10 @@ export function checkLiveSets(
       .join()
     if (shown !== truth) problem ??= `[${shown}] of revision ${revision}, which was [${truth}]`
     if (problem === undefined) continue
-    return new InvariantViolation('live-sets-show-the-store', `${observer} was told of ${service} ${problem}`)
+    return new InvariantViolation(
+      'live-sets-show-the-store',
+      `${observer} received a wrong instance list for ${service} ${problem}`,
+    )
   }
   return undefined
 }

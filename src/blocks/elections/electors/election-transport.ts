@@ -162,7 +162,7 @@ export class ElectionTransport<Message extends Addressed> {
     const address = this.#addresses.get(this.#self) ?? ''
     if (this.#hasWarned || isLoopback(address)) return
     this.#hasWarned = true
-    const message = 'connections are not secured: whoever reaches this address can disturb the election'
+    const message = 'connections are not secured: anyone who can reach this address can disturb the election'
     this.#world.logger.log('warn', message, {
       election: this.#election,
       address,

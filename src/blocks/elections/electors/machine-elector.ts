@@ -238,7 +238,11 @@ export class MachineElector<Message extends Addressed> implements Elector {
     if (this.#end !== undefined) return
     this.#end = error
     this.#timer?.cancel()
-    this.#held?.lose(new AlthingError('lost', `the elector has ended: ${error.message}`, { cause: error }))
+    this.#held?.lose(
+      new AlthingError('lost', `this node has stopped taking part in the election: ${error.message}`, {
+        cause: error,
+      }),
+    )
     this.#held = undefined
     this.#waiting?.reject(error)
     this.#waiting = undefined

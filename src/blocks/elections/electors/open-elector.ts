@@ -1,4 +1,5 @@
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { PeerKey, World } from '../../../core/contracts/world.ts'
@@ -36,6 +37,8 @@ export interface MemberElectorOptions {
    * For `bully` and `ring`: the longest time to deliver and handle a message. Set it generously, because a
    * later message can cause two leaders. Default 200 ms.
    */
+  readonly maxDelay?: Duration
+  /** Older name of `maxDelay`. */
   readonly delayMax?: Duration
   /**
    * The folder for the election's state. `raft` requires it. With `bully` and `ring`, it prevents a restarted
@@ -86,8 +89,9 @@ async function openMachine(
 ): Promise<Elector> {
   const { world, algorithm, election, id, members } = options
   const heartbeatMs = durationArgument('heartbeat', options.heartbeat ?? electionMachineDefaults.heartbeatMs)
+  const resolved = resolveAliases(options, { maxDelay: 'delayMax' })
   // The machines differ in their messages only, which each sends to its like.
-  const machine = createMachine(options, heartbeatMs, state) as ElectionMachine<{ from: number; to: number }>
+  const machine = createMachine(resolved, heartbeatMs, state) as ElectionMachine<{ from: number; to: number }>
   const silenceMsMax = heartbeatsMissedMax * heartbeatMs
   const elector = new MachineElector({ world, algorithm, id, heartbeatMs, silenceMsMax, machine, savedState })
   const transport = new ElectionTransport<{ from: number; to: number }>(

@@ -85,7 +85,7 @@ export function checkedChunks(name: string, first: number, framed: Uint8Array, b
     const number = first + chunks.length
     const chunk = buffer.subarray(at + sumBytes, at + framedChunkBytes)
     if (chunk.byteLength === 0 || buffer.readUInt32LE(at) !== sumOf(seed, number, chunk))
-      throw damaged(name, number, 'fails its checksum')
+      throw damaged(name, number, 'has a checksum mismatch')
     chunks.push(chunk)
   }
   return chunks

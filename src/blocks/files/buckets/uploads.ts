@@ -147,7 +147,11 @@ export class Uploads {
     for await (const part of this.#buckets.entries(directory.id)) {
       const { key, entry } = part
       if (entry.kind !== 'file' || entry.writer !== undefined || !/^(0\d{4}|10000)$/.test(key))
-        throw conflict('changed', [...pathOf(name), key], 'is not a part; remove it, or abort the upload')
+        throw conflict(
+          'changed',
+          [...pathOf(name), key],
+          'is not a valid part of this multipart upload; remove it, or abort the upload',
+        )
       parts.set(Number(key), part)
     }
     return parts

@@ -133,7 +133,7 @@ async function pairsOf(
   for (const typed of sources) {
     const from = placeAt(typed)
     const found = await from.look()
-    if (found === undefined) throw refusal('not-found', `there is no ${from.shown}`)
+    if (found === undefined) throw refusal('not-found', `there is no file or directory ${from.shown}`)
     if (found.kind === 'other')
       throw invalidArgument('source', typed, 'a file or directory; use - to read from a pipe')
     if (found.kind === 'directory' && !isRecursive)

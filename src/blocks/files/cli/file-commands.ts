@@ -131,7 +131,10 @@ function registerReports(parent: Command): void {
     onlyReads: true,
     about: 'check the file system and list damaged files; exits with 1 if there are any',
     more: '\nIf your applications use separate blob storage, pass it with --blobs. Otherwise every file appears lost.',
-    takes: { ...directory, '--deep': 'read every byte, not only the last of each block' },
+    takes: {
+      ...directory,
+      '--deep': 'verify all file contents; by default only the last byte of each block is read',
+    },
     run: async ({ path: typed, deep = false, ...options }) => {
       const path = storePath(typed)
       await withDesk(options, async (desk) => {

@@ -78,7 +78,7 @@ function healthOf({ degraded, unreadable, pending, pendingBytes, repairs }: Bloc
     unreadable > 0 && `${counted(unreadable, 'block')} cannot be read`,
     degraded > 0 && `${counted(degraded, 'block')} can be read, but with too few replicas`,
     pending > 0 &&
-      `${counted(pending, 'block')} (${formatBytes(pendingBytes)}) to repair, move or encode; ${repairs.length} under way`,
+      `${counted(pending, 'block')} (${formatBytes(pendingBytes)}) to repair, move or encode; ${repairs.length} in progress`,
   ]
   return facts.filter((fact) => fact !== false)
 }

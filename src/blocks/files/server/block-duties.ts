@@ -134,7 +134,7 @@ export class BlockDuties implements NodeDuty {
 
   #openLink(): BlockLink {
     const { world, book, openPool } = this.#options
-    if (this.#isClosed) throw refusal('closed', 'the node is closing')
+    if (this.#isClosed) throw refusal('closed', 'the node is shutting down; retry on another node')
     return (this.#link ??= new BlockLink(world, openPool(), (node) => book.addressOf(node)))
   }
 

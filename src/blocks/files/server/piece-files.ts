@@ -110,7 +110,7 @@ export class PieceFiles {
   }
 
   #begin(name: string): Incoming {
-    if (this.#isClosed) throw refusal('unavailable', 'the node is closing')
+    if (this.#isClosed) throw refusal('unavailable', 'the node is shutting down; retry on another node')
     if (this.#incoming.size >= incomingMax)
       throw refusal(
         'overloaded',

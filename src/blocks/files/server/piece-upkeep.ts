@@ -149,10 +149,14 @@ export class PieceUpkeep {
       return true
     } catch (error) {
       if (signal.aborted || (isAlthingError(error, 'not-found') && this.#isUseless(name))) return true
-      world.logger.log('warn', 'a block is damaged, and will be replaced', {
-        file: name,
-        reason: errorText(error),
-      })
+      world.logger.log(
+        'warn',
+        'a block of file data on this node is damaged, and will be replaced from another replica',
+        {
+          file: name,
+          reason: errorText(error),
+        },
+      )
       await reportDamaged(record.id, piece).catch(() => (this.#scrubbedAtMs = Number.NEGATIVE_INFINITY))
       return false
     }

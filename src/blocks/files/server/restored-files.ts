@@ -42,5 +42,5 @@ export function assertBytesRestored(store: string, marks: FileMarks, own: StoreS
 
 export const fileListing: BackupListing = {
   order: 3,
-  elsewhere: (state, own) => (hasBytesElsewhere(marksIn(state), own) ? ['the bytes of files'] : []),
+  elsewhere: (state, own) => (hasBytesElsewhere(marksIn(state), own) ? ['file contents'] : []),
 }

@@ -55,7 +55,11 @@ export class FileHistory {
     if (missing !== undefined) return lost(missing)
     const late = writes.find(({ token = 0 }, i) => token < (writes[i - 1]?.token ?? 0))
     return (
-      late && new InvariantViolation('files-fenced', `the former writer ${late.token} appended to ${path}`)
+      late &&
+      new InvariantViolation(
+        'files-fenced',
+        `a writer with the stale token ${late.token} appended to ${path}`,
+      )
     )
   }
 
@@ -80,12 +84,12 @@ export class FileHistory {
 }
 
 function wrongBytes(path: string, { length }: Uint8Array): InvariantViolation {
-  return new InvariantViolation('files-right-bytes', `${path} has ${length} bytes that nobody wrote so`)
+  return new InvariantViolation('files-right-bytes', `${path} has ${length} bytes that match no write`)
 }
 
 function lost({ id, path }: FileWriteRecord): InvariantViolation {
   return new InvariantViolation(
     'files-keep-writes',
-    `write ${id} of ${path} was acknowledged, and is not read`,
+    `write ${id} of ${path} was acknowledged, but a read does not return it`,
   )
 }

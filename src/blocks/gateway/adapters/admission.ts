@@ -55,7 +55,7 @@ interface MutableRequest extends Pick<IncomingRequest, 'method' | 'httpVersion' 
 function refusedFraming({ headers, httpVersion }: MutableRequest): Verdict | undefined {
   const coding = headers['transfer-encoding']
   if (coding === undefined) return undefined
-  const error = invalidArgument('transfer-encoding', coding, 'chunked, alone, in HTTP/1.1')
+  const error = invalidArgument('transfer-encoding', coding, "exactly 'chunked', and used only with HTTP/1.1")
   if (httpVersion !== '1.1') return { status: 400, error }
   return coding.toLowerCase() === 'chunked' ? undefined : { status: 501, error }
 }

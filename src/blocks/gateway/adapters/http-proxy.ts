@@ -2,6 +2,7 @@ import type { AddressInfo } from 'node:net'
 import { Server as NetServer } from 'node:net'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { formatAddress, parseAddress } from '../../../core/contracts/address.ts'
+import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type {
   HttpProxyHost,
   HttpProxyOptions,
@@ -34,7 +35,14 @@ export const httpProxyDefaults = {
   requestTimeoutMs: 60_000,
 } as const
 
-type Bounds = Required<Omit<HttpProxyOptions, 'address' | 'tls'>>
+const aliases = {
+  maxRequestBodyBytes: 'requestBodyBytesMax',
+  maxReplayBytes: 'replayBytesMax',
+  maxClientConnections: 'clientConnectionsMax',
+  maxInstanceConnections: 'instanceConnectionsMax',
+} as const
+
+type Bounds = Required<Omit<HttpProxyOptions, 'address' | 'tls' | keyof typeof aliases>>
 
 const replyHeadBytesMax = 256 * 1024
 /** For a request that is on its way on a kept connection while the server drains. */
@@ -52,7 +60,7 @@ export class NodeHttpProxyHost implements HttpProxyHost {
 
   /** Starts an HTTP proxy server whose requests are routed by `handler`. */
   async listen(options: HttpProxyOptions, handler: ProxyHandler): Promise<HttpProxyServer> {
-    const { address, tls, ...given } = options
+    const { address, tls, ...given } = resolveAliases(options, aliases)
     const { host, port } = parseAddress(address, 'listen')
     const bounds: Bounds = withDefaults(httpProxyDefaults, given)
     const names = Object.keys(httpProxyDefaults) as (keyof Bounds)[]

@@ -248,14 +248,20 @@ export class ReplyParser {
     const max = this.#state === 'trailers' ? this.#headBytesMax - this.#trailerBytes : chunkLineBytesMax
     const line = this.#begun + bytes.toString('latin1', at, Math.min(end, at + max + 1))
     if (line.length > max)
-      throw new ReplyError('HPE_HEADER_OVERFLOW', `a line inside the response is over ${max} bytes`)
+      throw new ReplyError(
+        'HPE_HEADER_OVERFLOW',
+        `a chunk header or trailer of the response is over ${max} bytes`,
+      )
     if (newline < 0) {
       this.#begun = line
       return end
     }
     this.#begun = ''
     if (!line.endsWith('\r\n') || forbiddenPattern.test(line))
-      throw new ReplyError('HPE_CR_EXPECTED', 'a line inside the response has a control character')
+      throw new ReplyError(
+        'HPE_CR_EXPECTED',
+        'a chunk header or trailer of the response has a control character',
+      )
     this.#takeLine(line.slice(0, -2), line)
     return end
   }

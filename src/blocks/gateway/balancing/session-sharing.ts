@@ -60,7 +60,10 @@ export class SessionSharing {
     const range = prefixRange(this.#prefix)
     const onState = (state: RangeState): void => this.#hear(state)
     followRange({ store, world, range, signal, onState, survivesDenial: true }).catch((error: unknown) => {
-      this.#report('could not watch the sticky sessions of other gateways', error)
+      this.#report(
+        'could not watch the sticky sessions of other gateways; gateways may route the same client to different instances',
+        error,
+      )
       this.#ready.resolve()
     })
     await settledWithin(world, this.#ready.promise, readyMsMax)
@@ -118,7 +121,10 @@ export class SessionSharing {
       this.#lease = undefined
       this.places.failed(key)
       if (!signal.aborted && !this.#isTroubled)
-        this.#report('could not notify other gateways of moved sessions', error)
+        this.#report(
+          'could not notify other gateways of moved sessions; gateways may route the same client to different instances',
+          error,
+        )
       this.#isTroubled = true
       return false
     }

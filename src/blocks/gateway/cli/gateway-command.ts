@@ -26,11 +26,11 @@ const takes = {
   '--listen <address>': ['address to listen on for requests', '127.0.0.1:7480'],
   '--cert <files...>': 'certificates for HTTPS and HTTP/2 (PEM), read again when they change',
   '--key <files...>': 'private keys of the certificates, in the same order',
-  '--insecure': 'accept other machines without TLS, for example behind a proxy that adds it',
+  '--insecure': 'accept connections from other machines without TLS, for example behind a proxy that adds it',
   '--admin <address>': ['address on this machine for /metrics', '127.0.0.1:0'],
   '--data <folder>':
     'folder that caches rules and instances, so that the gateway can start while the store (althing://) is down',
-  '--traces': 'trace requests, for the console',
+  '--traces': 'record request traces, which you can view in the console',
   '--head-sampling <share>': 'trace only this share of requests (0..1), which costs far less than --traces',
   '--trusted-proxies <networks...>': 'proxies whose X-Forwarded-For and X-Request-Id headers are trusted',
   '--balancer <name>': [`how to choose an instance: ${balancerNames.join(', ')}`, 'consistent-hash'],
@@ -49,7 +49,8 @@ Examples:
 
 /** `althing gateway`: a reverse proxy before services in discovery, until SIGTERM or SIGINT; and questions to those that run. */
 export function registerGatewayCommand(program: Command): void {
-  const about = 'run an HTTP and WebSocket gateway for services in discovery, or ask one where requests go'
+  const about =
+    'run an HTTP and WebSocket gateway for services in discovery, or inspect its routing decisions'
   const command = addCommand(program, 'gateway', { about, isLocal: true, takes, more, run: runGateway })
   for (const [name, operation] of Object.entries(operations)) registerOperation(command, name, operation)
   // Both have it, and commander gives it to the first.
@@ -94,7 +95,7 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
     throw invalidArgument(
       '--admin',
       admin,
-      'an address of this machine: whoever reaches it sees all requests',
+      'an address of this machine: anyone who can reach it sees all requests',
     )
   const balancer = balancerNames.find((name) => name === options.balancer)
   if (balancer === undefined)

@@ -95,7 +95,7 @@ test('a gateway that registered an address elsewhere is not asked', async () => 
     metadata,
   })
   const { err } = await runCommand(['gateway', 'why', 'no-such', '--url', url()])
-  expect(err).toContain('far: the gateway has registered no admin address on this machine')
+  expect(err).toContain('far: cannot query the gateway: it has no admin address on this machine')
   await registration.deregister()
 })
 

@@ -117,7 +117,11 @@ function openGateway(
   registering: Promise<Registration | undefined>,
 ): GatewayServer {
   registering.catch((error: unknown) =>
-    althing.world.logger.log('error', 'the gateway cannot register itself', { error: errorText(error) }),
+    althing.world.logger.log(
+      'error',
+      'the gateway could not register in service discovery; it serves requests, but the console and `althing gateway why` cannot find it',
+      { error: errorText(error) },
+    ),
   )
   const end = async (): Promise<void> => {
     try {
@@ -125,9 +129,13 @@ function openGateway(
       const registration = await registering.catch(() => undefined)
       // Requests under way do not need the store.
       await registration?.drain().catch((error: unknown) =>
-        althing.world.logger.log('warn', 'the gateway could not announce its shutdown to service discovery', {
-          error: errorText(error),
-        }),
+        althing.world.logger.log(
+          'warn',
+          'the gateway could not announce its shutdown to service discovery; its registration will expire',
+          {
+            error: errorText(error),
+          },
+        ),
       )
       await gateway.drain({ within: graceMs })
       await registration?.deregister()

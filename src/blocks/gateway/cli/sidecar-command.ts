@@ -12,7 +12,8 @@ const takes = {
   '--url <url>':
     'URL of the store that holds the service registry (or $ALTHING_URL; default: the store that runs in this project)',
   '--listen <address>': ['address to listen on for requests', '127.0.0.1:7481'],
-  '--insecure': 'accept other machines: whoever reaches the address can call every service',
+  '--insecure':
+    'accept connections from other machines; anyone who can reach the address can then call every service',
   '--grace <duration>': ['how long requests in flight may take to finish after SIGTERM', '25s'],
 } as const
 
@@ -35,7 +36,7 @@ async function runSidecar(options: Typed<typeof takes>): Promise<void> {
     throw invalidArgument(
       '--listen',
       listen,
-      'an address of this machine (127.0.0.1, localhost or [::1]), because whoever reaches it can call every service; in a network that may, use --insecure',
+      'an address of this machine (127.0.0.1, localhost or [::1]), because anyone who can reach it can call every service; on a trusted network, use --insecure',
     )
   const sidecar = await namingOptions({ '--listen': listen }, async () =>
     Sidecar.start({ url: await targetUrl(commandWorld(), options), listen }),

@@ -68,7 +68,8 @@ export class Sidecar implements ProxyHandler {
       )
     const place = this.#placeOf(request)
     if (place === undefined) {
-      const message = 'no instance of such a service: call /SERVICE/PATH, or give the service as the host'
+      const message =
+        'the requested service has no instances: call /SERVICE/PATH, or give the service as the host'
       return refusedExchange(refusal('unavailable', message))
     }
     const { leftMs, retriesLeft } = limitsInHeaders(headers)

@@ -174,7 +174,7 @@ export class GatewayExchange implements ProxyExchange {
   ended(end: ExchangeEnd): void {
     const { policy, counters, recent } = this.#context
     if (end === 'broken' || end === 'abandoned') counters.count(end)
-    if (end === 'broken') this.#attempt?.judge('failure', 'broke off inside a reply')
+    if (end === 'broken') this.#attempt?.judge('failure', 'aborted its response midway')
     this.#attempt?.end()
     this.#cancelWait?.()
     this.#cancelWait = undefined
@@ -182,7 +182,7 @@ export class GatewayExchange implements ProxyExchange {
     if (this.#admission !== undefined) policy.admission.ended(this.#admission)
     if (this.#status === 101) this.#closeTunnel()
     else counters.count('requestsOpen', -1)
-    if (end === 'broken') this.#served?.end('failed', 'the instance broke off inside its reply')
+    if (end === 'broken') this.#served?.end('failed', 'the instance aborted its response midway')
     if (end === 'abandoned') this.#served?.end('succeeded')
     endHttp(this.#served, this.#status, { problem: this.#refusal })
     recent.end(this.#recentNumber, end)
@@ -303,7 +303,7 @@ export class GatewayExchange implements ProxyExchange {
     const message =
       route.cause === 'no-instances'
         ? `no instance of ${service} is registered`
-        : `none of the ${known} instances of ${service} takes new work: all are draining, unhealthy or of weight 0`
+        : `none of the ${known} instances of ${service} accepts new requests: all are draining, unhealthy or of weight 0`
     return this.#refuse(503, refusal('unavailable', message))
   }
 

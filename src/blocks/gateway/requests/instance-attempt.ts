@@ -113,7 +113,11 @@ export class InstanceAttempt {
 export function reportEjection(context: AttemptContext, instance: ServiceInstance, cause: string): void {
   const details = { service: context.service, instance: instance.id, address: instance.address, cause }
   context.counters.count('ejections')
-  context.logger.log('warn', 'instance ejected from the gateway', details)
+  context.logger.log(
+    'warn',
+    'the gateway ejected a failing instance, and routes around it until the ejection ends',
+    details,
+  )
 }
 
 /** The time until the reply to a long upload is the client's as much as the instance's. */

@@ -1,6 +1,12 @@
 import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import { registryName } from '../../discovery/instance-entry.ts'
-import { parseRoutingOptions, type RoutingConfig, type RoutingOptions } from '../gateway-options.ts'
+import {
+  parseRoutingOptions,
+  routingAliases,
+  type RoutingConfig,
+  type RoutingOptions,
+} from '../gateway-options.ts'
 import type { GatewayRule } from './gateway-rule.ts'
 import { RuleTable } from './rule-table.ts'
 import { cookieOfService } from '../clients/sticky-cookie.ts'
@@ -34,13 +40,13 @@ export function gatewayPlan(rules: readonly GatewayRule[], shared: RoutingOption
     const service = registryName(`routes[${i}].service`, rule.service)
     const options = own.get(service) ?? {}
     own.set(service, options)
-    for (const [name, value] of Object.entries(rule)) {
+    for (const [name, value] of Object.entries(resolveAliases(rule, routingAliases))) {
       if (ownFields.has(name) || value === undefined) continue
       if (name in options && JSON.stringify(options[name]) !== JSON.stringify(value))
         throw invalidArgument(
           `routes[${i}].${name}`,
           value,
-          `${JSON.stringify(options[name])}, as another rule for the service ${service} has it; one of them is enough`,
+          `${JSON.stringify(options[name])}, to match another rule for the service ${service}; set it in only one of them`,
         )
       options[name] = value
     }

@@ -11,7 +11,7 @@ const reasons: Readonly<Record<string, string>> = {
   balanced: 'chosen by the balancer',
   moved: "the client's session had to move",
   retry: 'tried again',
-  hedge: 'sent there too, as the first took long',
+  hedge: 'hedged request, because the first attempt was slow',
   panic: 'all instances are ejected or unhealthy, so one of them serves',
 }
 

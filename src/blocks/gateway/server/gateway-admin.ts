@@ -16,9 +16,12 @@ export async function askGateway({ metadata }: ServiceInstance, target: string):
   const { admin, machine = hostname() } = metadata
   // Anyone who may write to the store can write this address: only this machine's own are asked.
   if (admin === undefined || !isLoopback(admin))
-    throw refusal('unavailable', 'the gateway has registered no admin address on this machine')
+    throw refusal(
+      'unavailable',
+      'cannot query the gateway: it has no admin address on this machine (see `althing gateway --admin`)',
+    )
   if (machine !== hostname())
-    throw refusal('unavailable', `the gateway runs on ${machine}, and answers only there`)
+    throw refusal('unavailable', `the gateway runs on ${machine}, and can be queried only from that machine`)
   const { request } = await import('undici')
   const reply = await request(`http://${admin}${target}`, {
     headersTimeout: replyTimeoutMs,

@@ -11,7 +11,7 @@ import { formatNextRoutes, formatWhy } from './format-why.ts'
 import { askGateway } from './gateway-admin.ts'
 import { gatewayService } from './gateway-service.ts'
 
-export const about = 'ask the gateways of this machine where requests go'
+export const about = 'inspect the routing decisions of the gateways on this machine'
 export const tag = 'live'
 
 const moved = z.object({ instanceId: z.string(), cause: z.string() }).optional()
@@ -63,7 +63,7 @@ const nextRoute = z
       instance: z.object({ id: z.string(), address: z.string() }).optional(),
       reason: z.string().optional(),
       movedFrom: moved,
-      cause: z.string().optional().describe('why no instance can serve'),
+      cause: z.string().optional().describe('why no instance can serve the request'),
     }),
   })
   .meta({ id: 'NextRoute' })
@@ -112,7 +112,7 @@ class GatewayQuestions {
     const [newest] = answers.toSorted((a, b) => b.atMs - a.atMs)
     if (newest !== undefined) return newest
     const silent = problems.length === 0 ? '' : ` (not asked: ${problems.join('; ')})`
-    throw refusal('not-found', `no gateway here remembers a request ${request}${silent}`)
+    throw refusal('not-found', `no gateway on this machine has a record of the request ${request}${silent}`)
   }
 
   async next(client: Readonly<Record<string, string | undefined>>, call: CallOptions): Promise<NextRoute[]> {

@@ -20,7 +20,7 @@ export const plugin: HttpPlugin = {
       id: 'listGateways',
       isQuiet: true,
       tag: 'live',
-      summary: 'Every gateway that has registered, with its own statistics',
+      summary: 'List every registered gateway with its statistics',
       answer: { json: gatewayAnswer.array() },
       handle: async ({ signal }) => {
         const { instances } = await readRegistry(

@@ -56,7 +56,11 @@ export class SidecarExchange implements ProxyExchange {
     // The answer is on its way to the client, whatever it says.
     this.#scope.retriesLeft = 0
     if (isFailingStatus(status))
-      this.#fail(new AlthingError('unavailable', `status ${status}`, { outcome: 'unknown' }))
+      this.#fail(
+        new AlthingError('unavailable', `the instance responded with status ${status}`, {
+          outcome: 'unknown',
+        }),
+      )
     else this.#attempt?.resolve()
   }
 

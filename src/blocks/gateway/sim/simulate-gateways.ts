@@ -276,7 +276,7 @@ class GatewaySimulation {
     if (instance.condition === 'well') {
       const wellMs = this.#nowMs - instance.unwellMs
       if (wellMs > 2 * replyMs.hang)
-        this.#broken(`${gateway.name} ejects ${id}, which has been well for ${wellMs} ms`)
+        this.#broken(`${gateway.name} ejects ${id}, which has been healthy for ${wellMs} ms`)
       return
     }
     const count = (instance.ejections.get(gateway) ?? 0) + 1

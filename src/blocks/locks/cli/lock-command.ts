@@ -22,7 +22,7 @@ const takes = {
   '--wait <duration>': ['wait for the lock for at most this time', '1h'],
   '--accept <guarantee...>': ['run even if the store lacks this guarantee', undefined, guarantees],
   '--read': 'share the lock with other readers',
-  '--also <name...>': 'take these locks too, all or none',
+  '--also <name...>': 'also acquire these locks; either all are acquired or none',
   '--limit <number>': 'use a semaphore called NAME, with this many permits',
   '--permits <number>': 'take this many permits of the semaphore (default: 1)',
   '--grace <duration>': ['if the lock is lost: time between SIGTERM and SIGKILL', '2s'],
@@ -102,8 +102,8 @@ function askedFor(options: LockOptions): Asked {
   if (kinds.length > 1)
     throw invalidArgument(
       'options',
-      kinds.length,
-      '1: use only one of --read, --also, and --limit with --permits',
+      'a mix of lock kinds',
+      'only one of --read, --also, and --limit with --permits',
     )
   const semaphore = {
     permits: wholeNumber('--permits', permits ?? '1'),
@@ -159,7 +159,7 @@ async function runUnder(
     await lock.release().catch((error: unknown) => {
       process.stderr.write(
         textLines([
-          `althing: the lock could not be released, and ends after its ttl: ${(error as Error).message}`,
+          `althing: the lock could not be released, and will expire after its TTL: ${(error as Error).message}`,
         ]),
       )
     })

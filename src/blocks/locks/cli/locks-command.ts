@@ -9,9 +9,9 @@ import { addCommand, type Typed } from '../../../cli/command-form.ts'
 export const release = {
   '--release': 'force a release (needs --by and --reason)',
   '--token <number>': 'release only the holder with this token; required if there are several',
-  '--by <who>': 'your name, for the record',
-  '--reason <text>': 'the reason, for the record',
-  '--releases': 'show what was released by force',
+  '--by <who>': 'your name, for the audit record',
+  '--reason <text>': 'the reason, for the audit record',
+  '--releases': 'show the history of forced releases',
 } as const
 
 /** `althing locks [NAME]` */
@@ -49,12 +49,12 @@ export function showOne(
 }
 
 export function given(name: string | undefined): string {
-  if (name === undefined) throw invalidArgument('name', name, 'a name')
+  if (name === undefined) throw invalidArgument('name', name, 'the name of the lock or semaphore')
   return name
 }
 
 export function orderOf({ by = '', reason = '', token }: ReleaseOptions) {
-  if (by === '') throw invalidArgument('--by', by, 'your name')
-  if (reason === '') throw invalidArgument('--reason', reason, 'the reason')
+  if (by === '') throw invalidArgument('--by', by, 'your name, for the audit record')
+  if (reason === '') throw invalidArgument('--reason', reason, 'a reason, for the audit record')
   return { by, reason, token: wholeNumber('--token', token) }
 }

@@ -1,4 +1,5 @@
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { FenceStamp } from '../../../core/block/fencing.ts'
 import { admit, type FenceState, initialFenceState } from './fence-state.ts'
@@ -31,11 +32,12 @@ export class ProcessFenceMemory implements FenceMemory {
   readonly #resourcesMax: number
 
   /**
-   * `resourcesMax` limits the tracked resources, from 1 to 10,000,000 (default 100,000). Beyond it, new
+   * `maxResources` limits the tracked resources, from 1 to 10,000,000 (default 100,000). Beyond it, new
    * resources fail with `overloaded`.
    */
-  constructor(options: { readonly resourcesMax?: number } = {}) {
-    this.#resourcesMax = wholeNumber('resourcesMax', options.resourcesMax ?? 100_000, 1, 10_000_000)
+  constructor(options: { readonly maxResources?: number; readonly resourcesMax?: number } = {}) {
+    const { resourcesMax } = resolveAliases(options, { maxResources: 'resourcesMax' })
+    this.#resourcesMax = wholeNumber('resourcesMax', resourcesMax ?? 100_000, 1, 10_000_000)
   }
 
   /** Records the stamp for `resource`. Returns false, and changes nothing, if the stamp is stale. */
@@ -44,7 +46,7 @@ export class ProcessFenceMemory implements FenceMemory {
     if (before === undefined && this.#states.size >= this.#resourcesMax) {
       throw refusal(
         'overloaded',
-        `the guard already tracks ${this.#resourcesMax} resources; raise resourcesMax, or forget deleted ones`,
+        `the guard already tracks ${this.#resourcesMax} resources; raise maxResources, or forget deleted ones`,
       )
     }
     const after = admit(before ?? initialFenceState, stamp)

@@ -21,7 +21,7 @@ export function checkStamp(stamp: FenceStamp): void {
     throw invalidArgument(
       'stamp.live',
       `${live.length} tokens`,
-      `at most ${liveMax}: guard a semaphore of fewer holders`,
+      `at most ${liveMax}: a guard cannot track a semaphore with more holders`,
     )
   }
   if (!live.every(isToken) || !live.includes(token)) throw invalidArgument('stamp', stamp, allowed)
@@ -40,7 +40,7 @@ export function isToken(token: unknown): token is number {
 export function refusedStamp(resource: string, { token }: FenceStamp, what = `"${resource}"`): AlthingError {
   return refusal(
     'stale-token',
-    `token ${token} is refused, and nothing was changed: a higher one has used ${what} before. Either a newer holder took over, or the lock store was reset`,
+    `fencing token ${token} is stale, and nothing was changed: ${what} has already seen a higher token. Either a newer holder took over, or the lock store was reset`,
     { token, resource },
   )
 }

@@ -85,7 +85,7 @@ function passing(
   for (const passage of passages) {
     const { user, generation, index } = passage
     const what = `${user} passed with generation ${generation} as number ${index}`
-    if (!openings.has(generation) || index >= parties) return `${what}, which never was`
+    if (!openings.has(generation) || index >= parties) return `${what}, but that generation never existed`
     const other = places.get(`${generation}/${index}`)
     if (other !== undefined) return `${what}, as did ${other.user}`
     places.set(`${generation}/${index}`, passage)

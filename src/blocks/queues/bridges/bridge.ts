@@ -69,7 +69,7 @@ export class Bridge {
     const mayRepeat = (error: unknown): boolean => {
       if (isRefused(error) || lost.aborted) return false
       if (!this.#isStuck)
-        logUserError(this.#world, 'warn', 'a bridge could not deliver a message; retrying', error, {
+        logUserError(this.#world, 'warn', 'a queue bridge could not deliver a message; retrying', error, {
           id: message.id,
         })
       this.#isStuck = true
@@ -121,7 +121,7 @@ async function connected(
     mayRepeat: (error) => {
       const mayPass = isAlthingError(error) && error.retryable
       if (mayPass)
-        world.logger.log('warn', 'a bridge could not connect to its broker; retrying', {
+        world.logger.log('warn', 'a queue bridge could not connect to its broker; retrying', {
           error: error.message,
         })
       return mayPass

@@ -35,7 +35,7 @@ export class Chore {
           if (batch.kind !== 'events' || batch.events.some(({ type }) => type === on)) this.request()
       } catch (error) {
         if (isAlthingError(error, 'closed')) return
-        await loopFailed(this.#link.world, signal, 'could not watch a queue', error, {
+        await loopFailed(this.#link.world, signal, 'could not watch a queue; retrying', error, {
           queue: this.#link.keys.name,
         })
       }
@@ -52,7 +52,9 @@ export class Chore {
         await this.#work()
       } catch (error) {
         if (this.#signal.aborted || isAlthingError(error, 'closed')) break
-        await loopFailed(world, this.#signal, 'could not maintain a queue', error, { queue: keys.name })
+        await loopFailed(world, this.#signal, 'background maintenance of a queue failed; retrying', error, {
+          queue: keys.name,
+        })
         this.#isDue = true
         await pause(world, retryMs, this.#signal)
       }

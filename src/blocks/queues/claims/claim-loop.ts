@@ -255,7 +255,9 @@ export class ClaimLoop implements Claimer, ClaimOwner {
         this.#options.onLook?.(status)
       })
     } finally {
-      over.abort(refusal('lost', 'the worker has lost its registration'))
+      over.abort(
+        refusal('lost', "the worker's lease expired, so its jobs will be redelivered to other workers"),
+      )
       stopListening?.()
       batcher.claimers.delete(this)
       await this.#leave(member).catch(() => {})

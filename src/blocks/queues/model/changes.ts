@@ -50,7 +50,7 @@ function nextNumber(queue: QueueState, reserved: ReadonlySet<string> | undefined
     const id = String(queue.head.lastNumber)
     if (queue.unclaimed(id) === undefined && reserved?.has(id) !== true) return id
   }
-  throw new RangeError('the queue has no number left for a job')
+  throw new RangeError('the queue has run out of numeric job ids; give the job an id')
 }
 
 /** The job, if it is as the change expects. */

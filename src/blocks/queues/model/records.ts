@@ -201,7 +201,7 @@ class Fields {
   name(): string {
     const from = this.#at
     this.#at = this.#text.indexOf('/', from) + 1
-    if (this.#at === 0) throw new SyntaxError('a record of the queue ends early')
+    if (this.#at === 0) throw new SyntaxError('a stored queue record is truncated')
     return this.#text.slice(from, this.#at - 1)
   }
 
@@ -215,7 +215,7 @@ class Fields {
       else if (digit === slashCode - zeroCode) {
         this.#at = at + 1
         return sign * value
-      } else throw new SyntaxError('a record of the queue has a malformed number')
+      } else throw new SyntaxError('a stored queue record has a malformed number')
     }
   }
 

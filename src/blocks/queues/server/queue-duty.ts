@@ -64,7 +64,11 @@ export class QueueDuty implements NodeDuty {
     this.#sweepAtMs = world.clock.monotonicMs() + receiptKeptMs
     for (const copy of stores)
       this.#sweep(copy).catch((error: unknown) =>
-        reportFailure(world, 'could not remove old receipts of queue calls', error),
+        reportFailure(
+          world,
+          'could not delete expired deduplication records of queue calls; trying again at the next interval',
+          error,
+        ),
       )
   }
 
@@ -123,7 +127,7 @@ function callIn(body: unknown): { stamp: Stamp; steps: CheckedStep[]; wallMs: nu
   const isStamped =
     typeof caller === 'string' && /^[\da-f]{24}$/.test(caller) && Number.isSafeInteger(sequence)
   if (!isStamped || !Array.isArray(steps) || steps.length === 0 || !steps.every(Boolean))
-    throw malformed('call of a queue')
+    throw malformed('queue request')
   const checked = (steps as JobStep[]).map((step) => withoutSystemKeys(checkedStep(step)))
   // Only a caller that may write a queue gets a receipt for nothing.
   const namesQueue = checked.some(({ commands }) => commands.length > 0)

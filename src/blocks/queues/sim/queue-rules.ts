@@ -60,7 +60,8 @@ export function checkQueueRules(log: CommittedLog, rules: QueueRules): Invariant
         if (typeof body === 'string') jobs.set(id, seenJob(body, event.kv, timeMs))
       }
       if (event.type !== 'put' || !key.startsWith(effects)) continue
-      if (event.kv.version > 1) return violated(`job ${id} had its effect ${event.kv.version} times`)
+      if (event.kv.version > 1)
+        return violated(`job ${id} took effect ${event.kv.version} times instead of once`)
       if (before.get(id) !== Number(textFromBytes(event.kv.value)))
         return violated(`job ${id} was completed by a worker that had lost it`)
       written.add(id)
@@ -73,7 +74,7 @@ export function checkQueueRules(log: CommittedLog, rules: QueueRules): Invariant
     }
   }
   const lost = [...rules.acknowledged].find((id) => !written.has(id))
-  return lost === undefined ? undefined : violated(`job ${lost} was acknowledged, and never done`)
+  return lost === undefined ? undefined : violated(`job ${lost} was acknowledged, but never completed`)
 }
 
 function jobIn(event: WatchEvent, { prefix }: QueueKeys): Job | undefined {
@@ -107,7 +108,7 @@ function wrongStart(
   for (const [name, other] of jobs) {
     if (job.after.includes(name)) return `before the end of ${name}, which it waits for`
     if (job.key === '' || other.key !== job.key) continue
-    if (active.has(name)) return `while ${name} of its key ${job.key} was at work`
+    if (active.has(name)) return `while ${name} of its key ${job.key} was running`
     // A transaction that commits during an `add` is concurrent with it: either may come first.
     const isFirst =
       other.isFromInbox && !job.isFromInbox ? other.order <= job.calledAt : other.order < job.order
@@ -133,5 +134,8 @@ export function checkRate(
   const at = starts.findIndex((timeMs, i) => i >= max && timeMs - (starts[i - max] as number) < perMs)
   if (at < 0) return undefined
   const tookMs = (starts[at] as number) - (starts[at - max] as number)
-  return new InvariantViolation('queue-rules', `${max + 1} jobs of one key began within ${tookMs} ms`)
+  return new InvariantViolation(
+    'queue-rules',
+    `${max + 1} jobs of one key began within ${tookMs} ms, which exceeds the rate limit`,
+  )
 }

@@ -99,7 +99,7 @@ class QueueWorkload extends Workload {
     await pause(user.world, Math.min(user.random.exponential(50), 500))
     if (user.random.chance(0.1)) {
       this.counts.failed++
-      throw new Error('as chance has it')
+      throw new Error('simulated random failure of a job')
     }
     job.atEnd([{ op: 'put', key: effects + job.id, value: Buffer.from(String(job.fence.token)) }])
     this.rounds++

@@ -107,7 +107,12 @@ export class ProducerInterop {
       // A role that may only add jobs leaves this to others.
       if (isAlthingError(error, 'closed') || isAlthingError(error, 'permission-denied'))
         return void (this.#isUsed = true)
-      reportFailure(world, 'could not check a queue for 0.1.0 workers', error, { queue: keys.name })
+      reportFailure(
+        world,
+        'could not check whether a queue still has Althing 0.1.0 workers; checking again later',
+        error,
+        { queue: keys.name },
+      )
     }
     const delayMs = this.#isSettled
       ? settledMs
@@ -155,7 +160,12 @@ export class ProducerInterop {
       await emptyInbox(link)
     } catch (error) {
       if (!isAlthingError(error, 'permission-denied'))
-        reportFailure(world, 'could not return a queue to its 0.1.0 workers', error, { queue: keys.name })
+        reportFailure(
+          world,
+          'could not convert a queue back to the format of its Althing 0.1.0 workers; start an upgraded worker to process its jobs',
+          error,
+          { queue: keys.name },
+        )
     }
   }
 }

@@ -147,7 +147,13 @@ export class QueueMove {
       } catch (error) {
         if (isAlthingError(error, 'closed')) return
         const { world, keys } = this.#old.link
-        await loopFailed(world, signal, 'could not upgrade a queue', error, { queue: keys.name })
+        await loopFailed(
+          world,
+          signal,
+          'could not convert a queue from the storage format of Althing 0.1.0; retrying',
+          error,
+          { queue: keys.name },
+        )
       }
     }
   }
@@ -173,7 +179,11 @@ export class QueueMove {
         then: [putJson(roleKey, true), ...sealing],
       })
       if (succeeded && seal === undefined)
-        world.logger.log('info', 'a queue is moving from the layout of version 0.1.0', { queue: keys.name })
+        world.logger.log(
+          'info',
+          'converting a queue from the storage format of Althing 0.1.0 to the current one',
+          { queue: keys.name },
+        )
     }
   }
 
@@ -291,7 +301,10 @@ export class QueueMove {
 }
 
 export function layoutChanged({ keys }: QueueLink): Error {
-  return refusal('conflict', `queue ${keys.name} keeps changing between the layouts of two versions`)
+  return refusal(
+    'conflict',
+    `queue ${keys.name} keeps being converted between the storage formats of two Althing releases; finish upgrading its clients`,
+  )
 }
 
 function isNew(entry: OldEntry): boolean {

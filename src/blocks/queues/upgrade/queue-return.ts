@@ -78,7 +78,11 @@ export class QueueReturn {
       [],
       [...marks.map(deleteKey), { op: 'delete', ...old.range('after') }],
     )
-    world.logger.log('info', 'a queue has returned to the layout of version 0.1.0', { queue: keys.name })
+    world.logger.log(
+      'info',
+      'converted a queue back to the storage format of Althing 0.1.0, so that its older workers can process it',
+      { queue: keys.name },
+    )
   }
 
   /** Appends the jobs that were added to the new layout of an unsealed queue. */

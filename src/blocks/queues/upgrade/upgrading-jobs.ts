@@ -322,9 +322,13 @@ function warnOfOldQueue({ store, world, keys }: QueueLink, state: LayoutState, w
   if (state.hasOldWorkers || store.hasRole !== true)
     warnOfEarlierRelease(world, 'this store has a queue that Althing 0.1 wrote')
   if (willMove && state.hasOldWorkers && !state.hasNewWorkers)
-    world.logger.log('warn', 'this queue now needs an upgraded worker, but has only 0.1.0 workers', {
-      queue: keys.name,
-    })
+    world.logger.log(
+      'warn',
+      'this queue is being converted to a format that its Althing 0.1.0 workers cannot read; start an upgraded worker',
+      {
+        queue: keys.name,
+      },
+    )
 }
 
 function singly(command: JobCommand): JobCommand[] {

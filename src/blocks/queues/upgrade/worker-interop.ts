@@ -52,7 +52,7 @@ export class WorkerInterop {
       if (this.#hasOldWorkers)
         world.logger.log(
           'warn',
-          'could not return a queue to its 0.1.0 workers; it needs an upgraded worker or producer',
+          'could not convert a queue back to the format of its Althing 0.1.0 workers; start an upgraded worker or producer',
           {
             queue: keys.name,
             error: errorText(error),

@@ -85,7 +85,10 @@ export class CallService extends Service {
     if (known !== undefined) {
       const isAsked = Object.values(options).some((option) => option !== undefined)
       if (isAsked && !isDeepStrictEqual(known.given, given))
-        throw refusal('conflict', `this program has a client of "${service}" already, with other options`)
+        throw refusal(
+          'conflict',
+          `this process already has a client for the service "${service}" with different options; reuse it, or pass the same options`,
+        )
       return known.client as unknown as ServiceClient<Api>
     }
     registryName('service', service)

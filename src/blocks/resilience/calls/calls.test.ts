@@ -214,7 +214,7 @@ describe('a client of a service', () => {
     const orders = althing.calls.to('orders', quick)
     expect(althing.calls.to('orders')).toBe(orders)
     expect(althing.calls.to('orders', { rules: { ...quick.rules } })).toBe(orders)
-    expect(() => althing.calls.to('orders', { rules: {} })).toThrow('with other options')
+    expect(() => althing.calls.to('orders', { rules: {} })).toThrow('with different options')
     expect(() => althing.calls.to('payments', { balancer: { policy: 'x' as 'random' } })).toThrow('policy')
   })
 

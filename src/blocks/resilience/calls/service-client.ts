@@ -220,7 +220,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
   }
 
   #brokenOff(cause: unknown): AlthingError {
-    const message = `${this.service} broke off its answer: ${errorText(cause)}`
+    const message = `${this.service} aborted its response midway: ${errorText(cause)}`
     return new AlthingError('unavailable', message, { cause, outcome: 'unknown' })
   }
 }

@@ -227,8 +227,10 @@ export class SharedLimit implements RateLimit {
   #goAlone(error: unknown): void {
     const { world, name } = this.#parts
     const { clock, random } = world
-    const effect = this.#failsOpen ? 'admits all calls (failOpen)' : 'admits only its aloneShare'
-    reportFailure(world, `a shared limit cannot use the store, and ${effect}`, error, { limit: name })
+    const effect = this.#failsOpen
+      ? 'admits all calls (failOpen)'
+      : "admits only this process's fallback share of calls (aloneShare)"
+    reportFailure(world, `a shared rate limit cannot use the store, and ${effect}`, error, { limit: name })
     this.#isAway = true
     this.#pausedUntilMs = clock.monotonicMs() + awayMs * (0.5 + random.float())
   }

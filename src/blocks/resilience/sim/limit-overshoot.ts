@@ -23,7 +23,7 @@ export function checkLimitOvershoot(
     left = Math.min(full, left + (atMs - lastMs) * perMs) - 1
     lastMs = atMs
     if (left < -1e-6) {
-      const what = `${name}: at ${atMs} ms more calls have passed than ${calls} in ${everyMs} ms and the overshoot`
+      const what = `${name}: at ${atMs} ms more calls were admitted than the limit of ${calls} in ${everyMs} ms plus the allowed overshoot`
       return new InvariantViolation('limit-overshoot', what)
     }
   }

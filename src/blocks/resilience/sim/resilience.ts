@@ -62,7 +62,10 @@ class ResilienceWorkload extends Workload {
     this.#isOpen = isOpen
     this.counts[isOpen ? 'opened' : 'closed']++
     if (isOpen && !this.#hasOutages)
-      this.stage.observations.violated('breaker-quorum', 'one instance has opened the breaker of all')
+      this.stage.observations.violated(
+        'breaker-quorum',
+        'failures at a single instance opened the shared circuit breaker for all instances',
+      )
   }
 
   override judge(): InvariantViolation | undefined {
@@ -88,7 +91,7 @@ class ResilienceWorkload extends Workload {
       passed.push(nowMs)
       if (!this.#isFailing(user, nowMs)) return true
       this.counts.failed++
-      throw new Error('the dependency is down')
+      throw new Error('simulated outage of a dependency')
     }
     const isDone = await policy.run(work, { key }).catch(() => false)
     if (isDone) this.rounds++

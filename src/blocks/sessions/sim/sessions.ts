@@ -245,7 +245,7 @@ class CountingClient {
     const awayMs = this.#stage.nowMs() - this.#awaySinceMs
     const mayBe = this.#kind === 'plain' && this.#stage.configuration.faultPlan.size > 0
     if (!mayBe && awayMs < awayMsMax)
-      this.#violated('session-goes-on', `had to begin anew after ${awayMs} ms`)
+      this.#violated('session-goes-on', `had to start a new session after ${awayMs} ms`)
     this.#workload.counts.begunAnew++
     this.#sent = this.answered = 0
   }

@@ -56,7 +56,10 @@ export class ShardRouter {
     const { id, settings } = this.map
     const { map } = await this.link.map(settings.name, version, options)
     if (map.id !== id)
-      throw refusal('not-found', `the sharded store ${settings.name} was removed: open the new one`)
+      throw refusal(
+        'not-found',
+        `the sharded store ${settings.name} was removed: if it was recreated, open it again`,
+      )
     if (map.version > this.map.version) this.#finder = new ShardFinder(map)
   }
 }

@@ -249,7 +249,7 @@ describe('dividing anew', () => {
         await admin.remove('s')
         await expect(get(store, 'a')).rejects.toMatchObject({ code: 'not-found' })
         expect(await get(await open(), 'a')).toBeUndefined()
-        await expect(put(store, 'a', 'x')).rejects.toThrow(/was removed: open the new one/)
+        await expect(put(store, 'a', 'x')).rejects.toThrow(/was removed: if it was recreated/)
       },
       one,
     ))
@@ -397,7 +397,9 @@ describe('a session', () => {
   test.each(['x', '1~', '1~a', '1~a-', '2~a-1', '1~a-zzzzzzzzzzz', '1~a-1;', 7])(
     'refuses the token %j',
     (token) => {
-      expect(() => new Session(token as string)).toThrow(/but must be the token of a session/)
+      expect(() => new Session(token as string)).toThrow(
+        /but must be a token taken from an earlier store session/,
+      )
     },
   )
 })

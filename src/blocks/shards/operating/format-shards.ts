@@ -5,7 +5,7 @@ import { formatBytes } from '../../../core/contracts/byte-size.ts'
 import type { CopyStatus, ShardSettings, ShardsStatus, ShardStatus } from '../../../core/contracts/shards.ts'
 
 export function formatStores(stores: readonly ShardsStatus[]): string {
-  if (stores.length === 0) return 'there is no sharded store\n'
+  if (stores.length === 0) return 'there are no sharded stores\n'
   return formatTable([
     ['STORE', 'BY', 'REPLICATION', 'SHARDS', 'KEYS', 'SIZE', 'CALLS/S', ''],
     ...stores.map(({ settings: { name, by, replication }, shards, transfers }) => {

@@ -21,8 +21,10 @@ export const shardSettings = z.object({
   minInSync: whole.optional(),
   r: whole.optional(),
   w: whole.optional(),
-  splitCallsPerSecond: z.number().describe('threshold for splitting a shard automatically; 0 disables it'),
-  splitBytes: z.number().describe('threshold for splitting a shard automatically; 0 disables it'),
+  splitCallsPerSecond: z
+    .number()
+    .describe('calls per second above which a shard is split automatically; 0 disables it'),
+  splitBytes: z.number().describe('size in bytes above which a shard is split automatically; 0 disables it'),
   leaderRegion: z.string().optional(),
 }) satisfies Describes<ShardSettings>
 
@@ -30,7 +32,9 @@ const copyReport = z.object({
   role: z.string(),
   serves: z
     .enum(['everything', 'reads', 'nothing'])
-    .describe('what the replica serves; reads means only those that need no other replica'),
+    .describe(
+      'which requests the replica can serve now; `reads` means only reads that need no other replica',
+    ),
   hasQuorum: z.boolean().describe('whether the replica can reach a quorum'),
   keys: whole,
   bytes: whole,
@@ -38,7 +42,9 @@ const copyReport = z.object({
   calls: whole.describe('calls served since the replica started'),
   staleness: z
     .object({ checked: whole, stale: whole, behindMsMax: z.number() })
-    .describe('staleness of the weak reads that were checked against other replicas'),
+    .describe(
+      "how stale this replica's non-linearizable reads were, measured by comparing a sample with other replicas",
+    ),
   conflicts: whole.optional().describe('number of conflicts between concurrent writes'),
   tombstones: whole.optional().describe('tombstones that not every replica has confirmed yet'),
   hints: whole.optional().describe('keys awaiting hinted handoff to a replica that was down'),

@@ -28,7 +28,7 @@ const oneOperation: form.Format<Operation> = {
   read(reader) {
     const txn = decodeCommand(reader.bytes())
     const isOne = txn.type === 'txn' && txn.compare.length + txn.else.length === 0 && txn.then.length === 1
-    if (!isOne) throw reader.corrupt('is not one operation')
+    if (!isOne) throw reader.corrupt('does not contain exactly one operation')
     return txn.then[0] as Operation
   },
 }

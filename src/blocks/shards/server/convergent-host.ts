@@ -155,8 +155,14 @@ function requestOf(call: ConvergentCall, settings: ShardSettings, wallMs: number
     return operation.end === undefined
       ? { ...writing, op: 'write', value: undefined, replaces }
       : { ...writing, op: 'clear' }
-  if (operation.revision !== undefined) throw invalidArgument('revision', operation.revision, 'left out')
-  if (call.wantsSiblings && operation.end !== undefined) throw invalidArgument('end', end, 'left out')
+  if (operation.revision !== undefined)
+    throw invalidArgument(
+      'revision',
+      operation.revision,
+      'omitted for a store with quorum or multi-primary replication',
+    )
+  if (call.wantsSiblings && operation.end !== undefined)
+    throw invalidArgument('end', end, 'omitted for a store with quorum or multi-primary replication')
   const limit = operation.countOnly === true ? 0 : operation.limit || Number.POSITIVE_INFINITY
   const keysOnly = operation.keysOnly === true
   return {

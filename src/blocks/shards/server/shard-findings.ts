@@ -16,7 +16,7 @@ export async function shardFindings(store: Store, quotaBytes: number): Promise<F
         const { state } = spaceOf(bytes, quotaBytes, undefined)
         if (state === 'ok') continue
         const subject = `shard ${id} of ${name}`
-        const message = `${subject} has ${shownBytes(bytes)} of its quota of ${shownBytes(quotaBytes)}: ${state.replace('-', ' ')}`
+        const message = `${subject} uses ${shownBytes(bytes)} of its quota of ${shownBytes(quotaBytes)}: ${state.replace('-', ' ')}`
         const command = `althing quota ${shownBytes(2 * quotaBytes).replace(' ', '')}`
         const found = state === 'full' ? problem : warning
         findings.push(

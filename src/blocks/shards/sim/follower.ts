@@ -43,14 +43,15 @@ export class Follower {
         .filter(([verb]) => verb === 'put')
         .map(([, , value]) => this.#seen.get(value ?? null))
       if (new Set(events).size > 1)
-        return `the puts of ${JSON.stringify(input)} came apart: ${events.join(', ')}`
+        return `the puts of ${JSON.stringify(input)} were not delivered atomically: ${events.join(', ')}`
       if (events.length === 0 || outcome === 'unknown') continue
       const isMade =
         outcome === 'ok' &&
         steps.every(([verb, , value], i) => verb !== 'if' || value === (output as JsonValue[])[i])
-      if (!isMade && events[0] !== undefined) return `${JSON.stringify(input)} had no effect, but an event`
+      if (!isMade && events[0] !== undefined)
+        return `${JSON.stringify(input)} had no effect, but produced a watch event`
       if (isMade && events[0] === undefined && this.counts.watchResyncs === 0)
-        return `${JSON.stringify(input)} had no event`
+        return `${JSON.stringify(input)} produced no watch event`
     }
     return undefined
   }

@@ -52,7 +52,10 @@ export class Ledger {
     const found = objectOf(reply.kvs)
     const sum = accounts.reduce((all, key) => all + balanceOf(found[key] ?? null), 0)
     if (sum !== accounts.length * openingBalance)
-      user.observations.violated('bank-total', `${user.name} read ${sum} in all: ${JSON.stringify(found)}`)
+      user.observations.violated(
+        'bank-total',
+        `${user.name} read balances with the wrong total ${sum}: ${JSON.stringify(found)}`,
+      )
     return true
   }
 

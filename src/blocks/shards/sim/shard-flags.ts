@@ -4,7 +4,7 @@ import type { BlockSimulation } from '../../declaration.ts'
 import { simulateShards } from './simulate-shards.ts'
 
 export const simulation: BlockSimulation = {
-  about: 'simulate a sharded store with its users and an operator, one run for each seed',
+  about: 'simulate a sharded store under client load, admin operations and faults, one run for each seed',
   takes: {
     '--replication <style>': `replication mode: ${replications.join(', ')} (default: chosen by the seed)`,
     '--by <division>': `partitioning scheme: ${divisions.join(', ')} (default: chosen by the seed)`,

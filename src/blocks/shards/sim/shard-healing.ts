@@ -42,7 +42,7 @@ export async function mustSettle(run: ShardRun): Promise<void> {
     ],
     [
       'watch-delivery',
-      'the watch has told of every change',
+      'the watch has delivered every change',
       async (user: ShardUser) => {
         const reply = await attempt(user, () => user.store.range({ key: 'a', end: 'z' }))
         return reply !== undefined && follower.holds(reply.kvs)

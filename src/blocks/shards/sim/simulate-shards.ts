@@ -81,7 +81,7 @@ export class ShardRun {
     )
     await mustCome(
       'makes-progress',
-      'the store is made',
+      'the store is created',
       healingLimitMs,
       () => first.isDone || this.follower.isWatching,
     )
@@ -95,7 +95,7 @@ export class ShardRun {
     await simulation.runUntil(simulation.nowMs + configuration.cluster.seconds * 1_000)
     bed.heal()
     bed.stopUsers()
-    await mustCome('calls-end', 'every user has ended', healingLimitMs, () =>
+    await mustCome('calls-end', 'every simulated client has finished', healingLimitMs, () =>
       [...users, operator].every(({ isDone }) => isDone),
     )
     await mustSettle(this)

@@ -34,7 +34,7 @@ export async function upgradeJob(
     const revision = view.revisionOf(keys.job)
     if (job.id !== id) throw refusal('not-found', `the stream job '${name}' was removed`)
     if (job.isStopped === true || job.stages.every(({ format }) => format !== undefined)) return revision
-    warnOfEarlierRelease(world, 'this store has a stream job that Althing 0.1 began')
+    warnOfEarlierRelease(world, 'this store has a stream job that Althing 0.1 created')
     if (view.members.length === 0) {
       const upgraded = { ...job, stages: job.stages.map((stage) => ({ ...stage, format: 2 })) }
       await store.txn(

@@ -140,7 +140,7 @@ function checkSame({ job, keys }: JobView, stages: readonly StageRecord[], setti
   if (job.isStopped === true)
     throw refusal(
       'conflict',
-      `the stream job '${keys.name}' was stopped by a savepoint; start a new job from that`,
+      `the stream job '${keys.name}' was stopped by a savepoint; start a new job from that savepoint`,
     )
   if (difference === undefined) return
   const advice = 'take a savepoint and start a new job from it, or remove the job'

@@ -78,7 +78,7 @@ function mergingOf(
     warnOnce(
       'ALTHING_WINDOW_SLICES',
       place,
-      `returning the state of ${place} as slices of time, because this process lacks its merge function. Query from a process that runs the job, or pass slices: true`,
+      `returning the state of ${place} as partial aggregates (slices) instead of whole windows, because this process lacks its merge function. Query from a process that runs the job, or pass slices: true`,
     )
   return paneAggregates.get(place)
 }

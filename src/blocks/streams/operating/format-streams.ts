@@ -6,7 +6,7 @@ import { formatBytes } from '../../../core/contracts/byte-size.ts'
 import type { JobDescription, JobSummary, SavepointDescription, StageDescription } from '../stream-types.ts'
 
 export function formatJobs(jobs: readonly JobSummary[]): string {
-  if (jobs.length === 0) return 'there is no stream job\n'
+  if (jobs.length === 0) return 'there are no stream jobs\n'
   return formatTable([
     ['JOB', 'STATUS', 'PROCESSES', ''],
     ...jobs.map(({ name, status, members, failure }) => [
@@ -30,7 +30,7 @@ export function formatJob({ name, status, members, checkpoints, failure, stages 
       : [
           failure.isSkipped === true
             ? 'the job will skip this event when it runs again'
-            : `to go on without this event: althing streams skip ${name}`,
+            : `to continue without this event: althing streams skip ${name}`,
         ]),
   ]
   const table = formatTable([
@@ -54,7 +54,7 @@ export function formatJob({ name, status, members, checkpoints, failure, stages 
 }
 
 export function formatSavepoints(savepoints: readonly SavepointDescription[]): string {
-  if (savepoints.length === 0) return 'there is no savepoint\n'
+  if (savepoints.length === 0) return 'there are no savepoints\n'
   return formatTable([
     ['SAVEPOINT', 'JOB', 'TAKEN', 'SIZE'],
     ...savepoints.map(({ name, job, atMs, bytes }) => [name, job, formatTime(atMs), formatBytes(bytes)]),

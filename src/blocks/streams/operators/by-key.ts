@@ -64,7 +64,8 @@ export function ownOperator<Data, State, Out>(
       state: valueAt(cell, clockMs) as State | undefined,
       emit: (data) => emit(withData(event, data)),
       setTimer(wanted) {
-        if (processor.onTimer === undefined) throw new TypeError('setTimer needs onTimer')
+        if (processor.onTimer === undefined)
+          throw new TypeError('setTimer() was called, but the operator has no onTimer handler; add one')
         const atMs = Math.max(earliestMs, checkedTimeMs('the time of a timer', wanted))
         if (atMs <= latestMs) state.mark(atMs, key)
       },

@@ -13,14 +13,14 @@ export function added(aggregate: AnyAggregate, total: unknown, event: KeyedEvent
   if (event.count !== undefined) return merged(aggregate, total, copyOf(event.data))
   const next = aggregate.add(total === undefined ? aggregate.initial() : total, event.data, event)
   if (next === undefined || next instanceof Promise)
-    throw new TypeError('add must return the total, and not be async')
+    throw new TypeError("an aggregate's add() must return the new total, and must not be async")
   return next
 }
 
 export function merged(aggregate: Merging, earlier: unknown, later: unknown): unknown {
   if (earlier === undefined) return later
   const total = atOnce('merge', aggregate.merge?.(earlier, later))
-  if (total === undefined) throw new TypeError('merge must return the total')
+  if (total === undefined) throw new TypeError("an aggregate's merge() must return the merged total")
   return total
 }
 

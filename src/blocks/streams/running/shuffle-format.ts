@@ -139,7 +139,7 @@ function readEvents(reader: BinaryReader): KeyedEvent[] {
         : { key, data, timeMs, clockMs, origin, count },
     )
   }
-  if (keyAt !== keys.length || dataAt !== sequence.length) throw reader.corrupt('has parts that do not match')
+  if (keyAt !== keys.length || dataAt !== sequence.length) throw reader.corrupt('has inconsistent fields')
   return events
 }
 

@@ -36,7 +36,11 @@ class Undecoded {
 
   constructor(bytes: Uint8Array | undefined, cause: unknown) {
     this.bytes = bytes
-    this.error = new AlthingError('corrupt', `a message cannot be read: ${errorText(cause)}`, { cause })
+    this.error = new AlthingError(
+      'corrupt',
+      `a stream job could not decode a message from its source topic: ${errorText(cause)}`,
+      { cause },
+    )
   }
 }
 

@@ -45,7 +45,7 @@ export function checkedPart(bytes: Uint8Array, from: number, to: number, run: st
     return whole.subarray(from, end)
   throw new AlthingError(
     'corrupt',
-    `the state file ${run} fails its checksum; start a new job from a savepoint`,
+    `the state file ${run} has a checksum mismatch; start a new job from a savepoint`,
   )
 }
 

@@ -46,7 +46,7 @@ export class RunWriter {
     if (valueBytes > valueBytesMax)
       throw refusal(
         'too-large',
-        `the state under ${JSON.stringify(keyOf(key))} has ${valueBytes} bytes, but the limit is ${valueBytesMax}`,
+        `the stream state of the key ${JSON.stringify(keyOf(key))} has ${valueBytes} bytes, but the limit is ${valueBytesMax}`,
       )
     const at = this.#blockBytes
     const block = this.#reserve(entryHeadBytes + 3 * key.length + valueBytes)

@@ -38,7 +38,10 @@ export class StoreShelf implements Shelf {
     const { kvs } = await readWholeRange(this.#store, range, {})
     const bytes = Buffer.concat(kvs.map(({ value }) => value))
     if (bytes.length === length) return bytes
-    throw refusal('not-found', `the state under ${this.#prefix}${run} is not in the store`)
+    throw refusal(
+      'not-found',
+      `the stream job's checkpoint data at ${this.#prefix}${run} is missing from the store`,
+    )
   }
 
   list(): Promise<string[]> {

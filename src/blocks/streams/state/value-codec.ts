@@ -33,7 +33,11 @@ export function unpackValue(bytes: Uint8Array): unknown {
   try {
     return bytes[0] === clonedMark ? deserialize(Buffer.from(bytes.subarray(1))) : unpackr.unpack(bytes)
   } catch (cause) {
-    throw new AlthingError('corrupt', 'an event or a value of a stream job cannot be read', { cause })
+    throw new AlthingError(
+      'corrupt',
+      'a stored event or state value of a stream job is damaged, and cannot be decoded',
+      { cause },
+    )
   }
 }
 
@@ -83,7 +87,11 @@ export function unpackSequence(bytes: Uint8Array): unknown[] {
   try {
     return bytes.length === 0 ? [] : new Unpackr({ ...options, sequential: true }).unpackMultiple(bytes)
   } catch (cause) {
-    throw new AlthingError('corrupt', 'the events of a stream job cannot be read', { cause })
+    throw new AlthingError(
+      'corrupt',
+      'a batch of events between two stages of a stream job is damaged, and cannot be decoded',
+      { cause },
+    )
   }
 }
 

@@ -52,7 +52,7 @@ describe('an outbox', () => {
       isAway = false
       await sleep(world, 40_000)
       expect(got).toEqual([...numbers(9_000), ...numbers(1_000)])
-      expect(lines).toEqual(['warn x could not be sent'])
+      expect(lines).toEqual(['warn could not export x to the telemetry receiver; check that it is reachable'])
     }))
 
   test('gives up what is refused for good, and goes on', () =>

@@ -109,6 +109,10 @@ export class Outbox<T> {
     if (this.#isTroubled) return
     this.#isTroubled = true
     const { world, what } = this.#options
-    world.logger.log('warn', `${what} could not be sent`, { reason: errorText(error) })
+    world.logger.log(
+      'warn',
+      `could not export ${what} to the telemetry receiver; check that it is reachable`,
+      { reason: errorText(error) },
+    )
   }
 }

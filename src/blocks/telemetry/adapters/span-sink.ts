@@ -32,7 +32,11 @@ export class SpanSink {
     const { nodes } = this.#outgoing
     // The traces of others lack this program's part then.
     const failed = (error: unknown): void =>
-      logger.log('debug', 'could not exchange the ids of sampled traces with the cluster', { error })
+      logger.log(
+        'debug',
+        'could not exchange the ids of sampled traces with the cluster; some traces may be incomplete',
+        { error },
+      )
     this.#timer = nodes && every(timers, exchangeMs, () => this.#exchange(nodes).catch(failed))
   }
 

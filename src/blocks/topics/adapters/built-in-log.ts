@@ -124,7 +124,7 @@ export class BuiltInLog implements Log {
   }
 
   get #open(): TopicLink {
-    if (this.#isClosed) throw refusal('closed', 'the log has been closed')
+    if (this.#isClosed) throw refusal('closed', 'the topic client has been closed')
     return this.#link
   }
 
@@ -142,7 +142,11 @@ export class BuiltInLog implements Log {
     answer
       .catch((error: unknown) => {
         const reason = asAlthingError(error).message
-        this.#world.logger.log('debug', 'a fire-and-forget append to a topic failed', { reason })
+        this.#world.logger.log(
+          'debug',
+          'a fire-and-forget append to a topic failed; its messages may be lost',
+          { reason },
+        )
       })
       .finally(() => this.#unheard--)
   }

@@ -60,7 +60,7 @@ export class LocalTopics {
       const timeoutMs = (options.timeoutMs ?? defaultTimeoutMs) + (options.waitMs ?? 0)
       let end = (): void => {}
       return withDeadline<T>(world, options, { timeoutMs, outcome: () => outcome }, (settle) => {
-        end = () => settle.reject(new AlthingError('closed', 'the log has been closed', { outcome }))
+        end = () => settle.reject(new AlthingError('closed', 'the topic client has been closed', { outcome }))
         calls.add(end)
         if (this.#isClosed) settle.reject(closed())
         else start(settle)

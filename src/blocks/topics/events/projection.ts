@@ -217,7 +217,12 @@ export class Projection<Types extends EventTypes = EventTypes> {
         for (const kv of kvs) if (kv.modRevision <= lookedAt) await streams.finish(kv, { signal })
         lookedAt = revision
       } catch (error) {
-        await loopFailed(access.world, signal, 'could not publish stored events', error)
+        await loopFailed(
+          access.world,
+          signal,
+          'could not publish stored events to their topic; retrying',
+          error,
+        )
       }
       await pause(access.world, sweepEveryMs, signal)
     }

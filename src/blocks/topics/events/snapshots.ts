@@ -76,10 +76,14 @@ export class Snapshot<State> {
       await store.txn({ compare: [writtenAt(key, this.#revision)], then: [{ op: 'put', key, value }] }, call)
     } catch (error) {
       const level = isAlthingError(error) && error.retryable ? 'debug' : 'warn'
-      world.logger.log(level, 'could not save a snapshot of an event stream', {
-        key,
-        error: failureText(error),
-      })
+      world.logger.log(
+        level,
+        'could not save a snapshot of an event stream; no events are lost, but loading the stream replays more of them',
+        {
+          key,
+          error: failureText(error),
+        },
+      )
     }
   }
 }

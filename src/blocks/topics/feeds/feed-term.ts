@@ -179,12 +179,12 @@ export class FeedTerm {
     const { access, signal } = this.#parts
     const { kvs } = await access.store.range({ key, keysOnly: true }, { signal })
     const name = Buffer.from(key, 'latin1').toString()
-    const message = `${name} does not fit a message, which needs a key in UTF-8 and at most ${changeBytesMax} bytes`
+    const message = `${name} cannot be published as a message, which needs a key in UTF-8 and at most ${changeBytesMax} bytes`
     if (kvs[0]?.modRevision === revision)
       throw refusal('too-large', `${message}; change or delete it`, { key: name, limit: changeBytesMax })
     access.world.logger.log(
       'warn',
-      'a change feed skipped an unpublishable change that has since been overwritten',
+      'a change feed skipped a change that cannot be published as a message; a later change of the key replaces it',
       {
         revision,
         error: message,

@@ -58,7 +58,7 @@ export function startFeed(access: TopicAccess, name: string, options: FeedOption
     create: false,
   })
   const keys = `${topicPrefix(name)}feeds/${keySegment('prefix', prefix)}/`
-  const what = `the feed of ${prefix} into '${name}'`
+  const what = `the change feed from the keys under ${prefix} to topic '${name}'`
   const role = { store, world, ttlMs: leaseTtlMs('ttl', ttl), key: `${keys}runner`, what }
   const feed = {
     access,

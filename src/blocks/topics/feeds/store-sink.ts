@@ -39,7 +39,7 @@ export function startSink(access: TopicAccess, name: string, options: SinkOption
     Buffer.byteLength(prefix + key) + (data?.length ?? 0)
   return new Runner(
     access,
-    `the sink of '${name}' into ${prefix}`,
+    `copying topic '${name}' to the keys under ${prefix}`,
     options.signal,
     async (signal, progressed) => {
       const consumer = topic.consume(group, { ttl, signal })
@@ -59,7 +59,11 @@ function keep({ store, world }: TopicAccess, tx: TopicTransaction, prefix: strin
   const key = prefix + message.key
   const isTooLong = Buffer.byteLength(key) > limitsOf(store.capabilities).keyBytesMax
   if (message.key === undefined || isTooLong || key.startsWith(ownPrefix))
-    world.logger.log('warn', 'a sink skips a message without a usable key', { topic, partition, offset })
+    world.logger.log(
+      'warn',
+      'skipped a message while copying a topic to the store, because its key is missing or not a valid store key',
+      { topic, partition, offset },
+    )
   else if (data === undefined) tx.delete(key)
   else tx.put(key, data, bytesCodec)
 }

@@ -93,7 +93,10 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     if (command.type === 'append') return this.#append(command)
     if (command.type === 'marker') return this.#mark(command)
     if (command.offset > this.#highWatermark)
-      return refused('future-revision', `offset ${command.offset} is past the end, ${this.#highWatermark}`)
+      return refused(
+        'future-revision',
+        `offset ${command.offset} is past the end of the partition, which is at offset ${this.#highWatermark}`,
+      )
     this.#start = Math.max(this.#start, command.offset)
     this.#aborted.dropBefore(this.#start)
     return { ok: true, offset: this.#start }
@@ -132,7 +135,10 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     if (answer !== undefined) return answer
     const offset = originalOffset ?? this.#highWatermark
     if (offset < this.#highWatermark)
-      return refused('conflict', `offset ${offset} is taken: the partition ends at ${this.#highWatermark}`)
+      return refused(
+        'conflict',
+        `offset ${offset} is already in use: the partition ends at ${this.#highWatermark}`,
+      )
     this.#highWatermark = offset + count
     this.#timeMs = Math.max(this.#timeMs, command.timeMs)
     if (producer !== undefined) {

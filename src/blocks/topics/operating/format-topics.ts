@@ -9,7 +9,7 @@ import type { MessagePage, MessageView } from './message-finder.ts'
 import type { GroupReport, PartitionReport, TopicReport } from './topic-report.ts'
 
 export function formatTopics(topics: readonly TopicReport[], nowMs: number): string {
-  if (topics.length === 0) return 'there is no topic\n'
+  if (topics.length === 0) return 'there are no topics\n'
   return formatTable([
     ['TOPIC', 'PARTITIONS', 'MESSAGES', 'SIZE', 'GROUPS', 'LAG', 'OLDEST UNREAD', ''],
     ...topics.map(({ name, partitions, messages, bytes, groups, lag, unreadSinceMs }) => {
@@ -59,7 +59,8 @@ export function formatSettings({
 
 export function formatMessages({ messages, next }: MessagePage): string {
   const lines = messages.length === 0 ? ['no messages'] : messages.map(messageLine)
-  if (messages.some(({ isCut }) => isCut)) lines.push('some are cut short: see --bytes')
+  if (messages.some(({ isCut }) => isCut))
+    lines.push('some messages are truncated: raise --bytes to see more')
   return textLines(next === undefined ? lines : [...lines, `more: --from ${next}`])
 }
 

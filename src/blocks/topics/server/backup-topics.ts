@@ -63,7 +63,7 @@ async function beginPartition(argument: Plain, backups: OpenBackups): Promise<Pl
   const withoutMessages = optionalFlag(fields, 'withoutMessages') ?? false
   const copy = backups.options.copyOf(group)
   if (!(copy instanceof PartitionHost))
-    throw refusal('not-found', `node ${nodeId} has no partition in group ${group}`)
+    throw refusal('not-found', `node ${nodeId} has no topic partition in replication group ${group}`)
   await backups.admit(copy, fields)
   const frozen = fields['serializable'] === true ? salvagePartition(copy) : copy.freeze()
   const { model } = frozen

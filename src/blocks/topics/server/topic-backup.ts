@@ -152,7 +152,8 @@ function checkPartition(head: BackupPartition, found: VerifiedPartition[]): Sect
       if (kind === 'data') snapshot.push(data)
       else
         for (const { offset, end } of framesIn(data)) {
-          if (offset < reached || end > head.end) throw new Error(`offset ${offset} is out of order`)
+          if (offset < reached || end > head.end)
+            throw new Error(`offset ${offset} is out of order in the backup of a topic partition`)
           reached = end
         }
     },

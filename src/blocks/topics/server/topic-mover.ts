@@ -93,7 +93,7 @@ export class TopicMover implements LogMover {
         // Rights that were enough to move a store must stay so.
         if (!this.#hasWarned)
           process.emitWarning(
-            `topics are not moved, because permission to list them was denied: ${error.message}`,
+            `the migration skips topics, because permission to list them was denied: ${error.message}`,
           )
         this.#hasWarned = true
         return []

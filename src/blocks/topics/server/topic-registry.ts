@@ -90,6 +90,6 @@ export class TopicRegistry {
     const offset = fields['offset'] === 0 ? 0 : requiredWhole(fields, 'offset')
     const copy = this.#options.copies.get(group)
     if (copy instanceof PartitionHost) return await copy.framesFrom(offset)
-    throw refusal('unavailable', `this node has no partition in group ${group}`)
+    throw refusal('unavailable', `this node has no topic partition in replication group ${group}`)
   }
 }

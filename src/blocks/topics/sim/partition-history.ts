@@ -104,7 +104,7 @@ export class PartitionHistory {
     for (let offset = Math.max(this.#start, this.#trimAsked); offset < start; offset++) {
       const ageMs = this.#nowMs() - (this.#at.get(offset)?.sentMs ?? -Infinity)
       if (keptMs === undefined || ageMs < keptMs)
-        throw this.#violation('records-are-kept', `offset ${offset} was deleted before its time`)
+        throw this.#violation('records-are-kept', `offset ${offset} was deleted before its retention ended`)
     }
     this.#start = Math.max(this.#start, start)
     this.#highWatermark = Math.max(this.#highWatermark, start)
@@ -126,13 +126,19 @@ export class PartitionHistory {
     let expected = from
     for (const record of records) {
       if (record.offset < expected || record.offset >= next)
-        throw this.#violation('log-order', `a read from ${from} to ${next} gave offset ${record.offset}`)
+        throw this.#violation(
+          'log-order',
+          `a read from ${from} to ${next} returned the out-of-range offset ${record.offset}`,
+        )
       for (; expected < record.offset; expected++) this.#gaps.add(expected)
       expected++
       this.#shown(record)
     }
     if (next < from || next > highWatermark)
-      throw this.#violation('log-order', `a read from ${from} went to ${next} of ${highWatermark}`)
+      throw this.#violation(
+        'log-order',
+        `a read from ${from} returned the invalid next offset ${next}; the high watermark is ${highWatermark}`,
+      )
     for (; expected < next; expected++) this.#gaps.add(expected)
     this.#highWatermark = Math.max(this.#highWatermark, highWatermark)
   }
@@ -144,18 +150,25 @@ export class PartitionHistory {
     const stored = [...this.#at].sort(([a], [b]) => a - b)
     for (const [offset, append] of stored) {
       const { id, producer, isRefused } = append
-      if (isRefused) return this.#violation('stored-once', `${id} was refused, and is at ${offset}`)
+      if (isRefused)
+        return this.#violation('stored-once', `${id} was rejected, but is stored at offset ${offset}`)
       if (this.#outcomeOf(append) === 'commit') newest.set(keyAt(append, offset), offset)
       if (producer === undefined) continue
       if (producer.order < (orders.get(producer.id) ?? 0))
-        return this.#violation('log-order', `${id} at ${offset} comes after a later append of its producer`)
+        return this.#violation(
+          'log-order',
+          `${id} at offset ${offset} comes after a later append of its producer`,
+        )
       orders.set(producer.id, producer.order)
     }
     for (const [offset, append] of stored) {
       if (!this.#gaps.has(offset)) continue
       if (this.#rules.isCompacted && (newest.get(keyAt(append, offset)) ?? 0) > offset) continue
       if (this.#mayBeAborted(append)) continue
-      return this.#violation('records-are-kept', `${append.id} was at ${offset}, and a read passed over it`)
+      return this.#violation(
+        'records-are-kept',
+        `${append.id} is stored at offset ${offset}, but a read skipped it`,
+      )
     }
     return undefined
   }
@@ -165,14 +178,20 @@ export class PartitionHistory {
     const [append, index] = [this.#appends.get(headers['append'] ?? ''), Number(headers['index'])]
     const sent = append?.records[index]
     if (append === undefined || sent === undefined || !isSame(sent, record))
-      throw this.#violation('one-record-an-offset', `nobody sent the record at ${offset}`)
+      throw this.#violation('one-record-an-offset', `no producer sent the record at offset ${offset}`)
     this.#place(append, offset - index)
     if ((append.timeMs ??= timeMs) !== timeMs)
-      throw this.#violation('one-record-an-offset', `${offset} had the time ${append.timeMs}, now ${timeMs}`)
+      throw this.#violation(
+        'one-record-an-offset',
+        `the timestamp at offset ${offset} changed from ${append.timeMs} to ${timeMs}`,
+      )
     const transaction = this.#transactionOf(append)
     if (transaction === undefined) return
     if (!transaction.asked.has('commit') || transaction.outcome === 'abort')
-      throw this.#violation('read-committed', `${append.id} at ${offset} was read, but is not committed`)
+      throw this.#violation(
+        'read-committed',
+        `${append.id} at offset ${offset} was read, but is not committed`,
+      )
     transaction.outcome = 'commit'
   }
 
@@ -180,11 +199,17 @@ export class PartitionHistory {
   #place(append: Append, first: number): void {
     const { id, records } = append
     if ((append.offset ??= first) !== first)
-      throw this.#violation('stored-once', `${id} is at ${append.offset} and at ${first}`)
+      throw this.#violation(
+        'stored-once',
+        `${id} is stored twice, at offset ${append.offset} and at ${first}`,
+      )
     for (let offset = first; offset < first + records.length; offset++) {
       const other = this.#at.get(offset) ?? append
       if (other !== append)
-        throw this.#violation('one-record-an-offset', `offset ${offset} held ${other.id}, and now ${id}`)
+        throw this.#violation(
+          'one-record-an-offset',
+          `offset ${offset} held ${other.id}, but now holds ${id}`,
+        )
       this.#at.set(offset, append)
     }
     this.#highWatermark = Math.max(this.#highWatermark, first + records.length)

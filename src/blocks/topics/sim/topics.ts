@@ -145,7 +145,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
         counted === orders.length ? undefined : `${counted} of ${orders.length} orders were counted`,
       ) ??
       firstViolation('at-least-once', stored, (id) =>
-        this.#mailed.has(id) ? undefined : `${id} was passed over`,
+        this.#mailed.has(id) ? undefined : `${id} was skipped`,
       )
     )
   }
@@ -288,7 +288,10 @@ class TopicWorkload extends Workload<{ seen: number }> {
     const committed = recordIn<OffsetRecord>(this.#get(keys.of('offsets', partition)) as KeyValue).offset
     for (const { offset } of messages) {
       if (offset < committed || offset <= (this.#tenures.get(lost) ?? -1))
-        user.observations.violated('log-order', `${program} got offset ${offset} of ${partition} out of turn`)
+        user.observations.violated(
+          'log-order',
+          `${program} got offset ${offset} of ${partition} out of order`,
+        )
       this.#tenures.set(lost, offset)
     }
   }
@@ -311,7 +314,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
           tx.publish(invoices, { id, partition, offset })
           tx.put(`billed/${id}`, true)
         }
-        if (user.random.chance(0.05)) throw refusal('failed', 'as chance has it')
+        if (user.random.chance(0.05)) throw refusal('failed', 'simulated random failure of a consumer')
       })
     const isBilled = await succeeded(user, bill, refusedCommits)
     this.counts[isBilled ? 'transactions' : 'transactionsRefused']++

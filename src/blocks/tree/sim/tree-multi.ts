@@ -25,7 +25,7 @@ export function checkTreeMulti(
     if (!isNext)
       return new InvariantViolation(
         'tree-multi',
-        `at revision ${revision} ${pair.join(' and ')} have ${first} and ${second}, and must have ${next}`,
+        `a multi-operation was not atomic: at revision ${revision} ${pair.join(' and ')} have ${first} and ${second}, but both must have ${next}`,
       )
     before += 1
   }

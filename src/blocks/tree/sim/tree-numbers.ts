@@ -22,7 +22,7 @@ export function checkTreeNumbers(parent: string, events: EventLog): InvariantVio
       if (number <= newest)
         return new InvariantViolation(
           'tree-numbers',
-          `below ${parent} number ${number} was given at revision ${revision}, after ${newest}`,
+          `sequential nodes are out of order: under ${parent} number ${number} was assigned at revision ${revision}, after ${newest}`,
         )
       newest = number
     }

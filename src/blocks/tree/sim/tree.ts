@@ -78,7 +78,8 @@ class TreeWorkload extends Workload<Followed> {
   override look(): void {
     const { log, observations } = this.stage
     for (const { key, lease } of log.model.range(childrenRange(queue)).kvs)
-      if (lease === 0) observations.violated('ephemeral-nodes', `${key} stands on the lease of no session`)
+      if (lease === 0)
+        observations.violated('ephemeral-nodes', `${key} is attached to a lease that belongs to no session`)
   }
 
   override hasConverged(): boolean {
@@ -192,7 +193,10 @@ class TreeWorkload extends Workload<Followed> {
       else await tried(user, () => Promise.reject(error))
       return
     }
-    user.observations.violated('tree-multi', `${user.name} had a multi done of which one part cannot be`)
+    user.observations.violated(
+      'tree-multi',
+      `${user.name} committed a multi-operation although one of its parts had to fail`,
+    )
   }
 
   async #follow(user: User, tree: Tree, followed: Followed): Promise<void> {

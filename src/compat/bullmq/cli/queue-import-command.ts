@@ -9,11 +9,12 @@ import { withStore } from '../../../cli/target.ts'
 /** `althing queue import REDIS QUEUE` */
 export function registerQueueImportCommand(queues: Command): void {
   addCommand(queues, 'import', {
-    about: 'move the jobs of a BullMQ queue that have not begun; if it is interrupted, run it again',
+    about:
+      'move the jobs that have not started from a BullMQ queue to Althing; if it is interrupted, run it again',
     takes: {
-      '<redis>': 'URL of the Redis, such as redis://HOST:PORT',
+      '<redis>': 'URL of the Redis server, such as redis://HOST:PORT',
       '<queue>': 'name of the queue in BullMQ',
-      '--to <queue>': 'name of the queue here (default: the same)',
+      '--to <queue>': 'name of the Althing queue (default: the same as in BullMQ)',
       '--prefix <prefix>': ['the key prefix that BullMQ uses', 'bull'],
       '--dry-run': 'change nothing, and show what would be moved',
     },
@@ -39,7 +40,7 @@ function formatReport({ moved, left }: QueueImportReport, isDryRun: boolean): st
   const all = moved.waiting + moved.prioritized + moved.delayed
   const kinds = `${moved.waiting} waiting, ${moved.prioritized} prioritized, ${moved.delayed} delayed`
   const rest = Object.entries({
-    'at work': left.active,
+    active: left.active,
     completed: left.completed,
     failed: left.failed,
     'waiting for a flow or a scheduler': left.tied,
@@ -50,6 +51,6 @@ function formatReport({ moved, left }: QueueImportReport, isDryRun: boolean): st
     ...(rest.length === 0 ? [] : [`still in BullMQ: ${rest.join(', ')}`]),
     ...(left.schedulers === 0
       ? []
-      : [`${left.schedulers} schedulers: set them up anew with upsertJobScheduler()`]),
+      : [`${left.schedulers} schedulers: recreate them with upsertJobScheduler()`]),
   ])
 }

@@ -183,7 +183,7 @@ function commandOf([name, entries]: readonly [string, readonly Entry[]]): JobCom
 }
 
 function tooLarge(why: string): Error {
-  return refusal('too-large', `the change does not fit one atomic step: ${why}`)
+  return refusal('too-large', `the change is too large for one atomic queue operation: ${why}`)
 }
 
 function nameOf({ queue, id }: JobPlace): string {

@@ -20,7 +20,7 @@ const takes = {
   '--listen <address>': ['address to listen on for S3 clients', '127.0.0.1:7482'],
   '--cert <file>': 'HTTPS certificate (PEM); reloaded when it changes',
   '--key <file>': 'private key of the HTTPS certificate (PEM)',
-  '--insecure': 'accept other machines without TLS, for example behind a proxy that adds it',
+  '--insecure': 'accept connections from other machines without TLS, for example behind a proxy that adds it',
   '--abort-uploads-after <duration>':
     'abort unfinished multipart uploads after this time, such as 7d (default: never)',
 } as const

@@ -114,7 +114,7 @@ export class SourceSession {
     if (error === errorNumbers.noAuth) throw denied(`does not let this user read ${full}`, full)
     if (sessionErrors.includes(error)) await this.close()
     this.lost.throwIfAborted()
-    throw refusal('failed', `ZooKeeper answers a read of ${full} with its error ${error}`, { path: full })
+    throw refusal('failed', `ZooKeeper rejected a read of ${full} with error code ${error}`, { path: full })
   }
 }
 

@@ -104,5 +104,7 @@ function formsIn(found: KeyValue | undefined): TypeRecord['forms'] {
   if (found === undefined) return {}
   const { forms } = objectFromBytes<TypeRecord>(found.value) ?? {}
   if (typeof forms === 'object') return forms
-  throw new AlthingError('corrupt', `${found.key} does not hold a message type`, { outcome: 'none' })
+  throw new AlthingError('corrupt', `${found.key} does not contain a valid message type declaration`, {
+    outcome: 'none',
+  })
 }

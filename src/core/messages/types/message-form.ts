@@ -71,11 +71,16 @@ function commonFields(known: JsonSchema, declared: JsonSchema, field: string): J
       const [wasRequired, isRequired] = [requires(known, name), requires(declared, name)]
       if (old !== undefined && given !== undefined) {
         if (wasRequired !== isRequired)
-          throw broken(place, wasRequired ? 'it was required' : 'it was optional')
+          throw broken(
+            place,
+            wasRequired
+              ? 'the field was required, and is now optional'
+              : 'the field was optional, and is now required',
+          )
         return [name, commonPart(old, given, place, 'form') as JsonValue]
       }
-      const change = given === undefined ? 'it is gone' : 'it is new'
-      if (wasRequired || isRequired) throw broken(place, `${change}, and required`)
+      const change = given === undefined ? 'the field was removed' : 'the field was added'
+      if (wasRequired || isRequired) throw broken(place, `${change}, but it is required`)
       const other = given === undefined ? declared : known
       if (other['additionalProperties'] === false)
         throw broken(place, `${change}, and the other schema allows no further fields`)

@@ -112,9 +112,9 @@ describe('what programs declare', () => {
       const { revision } = await store.range({ key: 'x' })
       const refusals = [
         [{ total: z.string() }, 'total: its type was "number", and is now "string"'],
-        [{ total: z.number(), currency: z.string() }, 'currency: it is new, and required'],
-        [{ total: z.number().optional() }, 'total: it was required'],
-        [{}, 'total: it is gone, and required'],
+        [{ total: z.number(), currency: z.string() }, 'currency: the field was added, but it is required'],
+        [{ total: z.number().optional() }, 'total: the field was required, and is now optional'],
+        [{}, 'total: the field was removed, but it is required'],
       ] as const
       for (const [fields, message] of refusals)
         await expect(declareType(store, object(fields))).rejects.toThrow(

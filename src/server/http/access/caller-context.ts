@@ -41,9 +41,13 @@ export function runFor<T>(caller: HttpCaller, work: () => T): T {
 export function currentCaller(): HttpCaller {
   const caller = callers.getStore()
   if (caller === undefined)
-    throw new AlthingError('internal', "the caller's identity was read outside an HTTP request", {
-      outcome: 'none',
-    })
+    throw new AlthingError(
+      'internal',
+      "internal error: the caller's identity was read outside an HTTP request",
+      {
+        outcome: 'none',
+      },
+    )
   return caller
 }
 

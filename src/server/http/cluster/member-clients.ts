@@ -68,7 +68,7 @@ export class MemberClients {
     const existing = this.#clients.get(address)
     if (existing !== undefined) return existing
     // Nobody would close a connection that is made now.
-    if (this.#isClosed) throw refusal('closed', 'this node is closing')
+    if (this.#isClosed) throw refusal('closed', 'this node is shutting down; retry on another node')
     const { world, clusterId, timeoutMs, credentials } = this.#options
     const shown = { credentials: credentials(), as: 'node' } as const
     const opening = NodeClient.open(world, address, { clusterId, timeoutMs, ...shown })

@@ -127,7 +127,12 @@ function nodeRoutes(http: HttpContext): Route[] {
     route('lead', 'transferLeadership', 'Transfers leadership to this member', async (member) => {
       const { leader } = http.node.status()
       const from = http.members.members.find((each) => each.id === leader)
-      if (from === undefined) throw new AlthingError('unavailable', 'no leader is known', { outcome: 'none' })
+      if (from === undefined)
+        throw new AlthingError(
+          'unavailable',
+          'no leader is known: an election is in progress, or the cluster has no quorum',
+          { outcome: 'none' },
+        )
       if (leader !== member.id)
         await http.members.call(from, (client) => client.transferLeadership(member.id))
       return null

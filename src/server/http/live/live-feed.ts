@@ -73,7 +73,11 @@ export class LiveFeed {
       this.#next = createDeferred<void>()
       told.resolve()
     } catch (error) {
-      this.#world.logger.log('error', 'could not collect live data for the console', { error: String(error) })
+      this.#world.logger.log(
+        'error',
+        'could not collect live data for the console; trying again at the next interval',
+        { error: String(error) },
+      )
     }
     const spentMs = this.#world.clock.monotonicMs() - startedMs
     if (this.#isClosed) return

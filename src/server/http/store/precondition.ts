@@ -48,14 +48,14 @@ function revisionIs(key: string, revision: number, isHeader: boolean): Precondit
   return {
     compare: [{ target: 'modRevision', key: byteStringFromText(key), op: '=', value: revision }],
     isHeader,
-    expected: revision === 0 ? 'that it did not exist' : `that its revision was still ${revision}`,
+    expected: revision === 0 ? 'that it did not exist yet' : `that its revision was still ${revision}`,
   }
 }
 
 /** Throws `conflict` when the condition did not hold. */
 export function assertPrecondition(precondition: Precondition, reply: TxnReply, key: string): void {
   if (reply.succeeded) return
-  throw refusal('conflict', `${key} was not changed: the condition was ${precondition.expected}`, {
+  throw refusal('conflict', `${key} was not changed: the write required ${precondition.expected}`, {
     key,
     ...(precondition.isHeader ? { httpStatus: 412 } : {}),
   })

@@ -33,7 +33,7 @@ test('many fields that are not known are counted, and long names are cut', () =>
 test.each([
   [{ then: [{ op: 'get', key: 'a' }, { op: 'set' }] }, 'then[1].op is "set", but must be put, delete or get'],
   [{ then: [{ key: 'a' }] }, 'then[0].op is missing, but must be put, delete or get'],
-  [{ then: [{ op: 'put', key: 5, value: 'a' }] }, 'then[0].key is 5, but must be a text'],
+  [{ then: [{ op: 'put', key: 5, value: 'a' }] }, 'then[0].key is 5, but must be a string'],
   [{ then: {} }, 'then is {}, but must be a list'],
   [{ than: [] }, 'the document has "than", which is not known there'],
   [{ else: [{ op: 'get', key: 'a', keys: true }] }, 'else[0] has "keys", which is not known there'],

@@ -29,7 +29,7 @@ interface Decoded {
   readonly writes: ReadonlyMap<string, CanonicalValue>
 }
 
-const model = 'of unique values'
+const model = 'unique-values'
 
 /**
  * Traces each read of `get`, `put` and `txn` (as in the model `kv`) to its write. Reads that no write explains are findings of `written-values`, and are left out. Throws

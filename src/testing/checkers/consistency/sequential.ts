@@ -1,4 +1,5 @@
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type { Operation } from '../../history/operation.ts'
 import { FindingsCollector, type FindingsResult, type Verdict } from '../verdict.ts'
 import { type SessionOptions, traceAccesses } from './accesses.ts'
@@ -9,6 +10,8 @@ import { SerialSearch } from './serial-search.ts'
 /** Options for {@link checkSequentialConsistency}. */
 export interface SequentialOptions extends SessionOptions {
   /** The maximum number of search steps, after which the verdict is `unknown`. Default: 1,000,000. */
+  readonly maxSteps?: number
+  /** Older name of `maxSteps`. */
   readonly stepsMax?: number
 }
 
@@ -27,7 +30,7 @@ export function checkSequentialConsistency(
   operations: readonly Operation[],
   options: SequentialOptions = {},
 ): SequentialResult {
-  const { stepsMax = 1_000_000 } = options
+  const { stepsMax = 1_000_000 } = resolveAliases(options, { maxSteps: 'stepsMax' })
   wholeNumber('stepsMax', stepsMax, 1)
   const findings = new FindingsCollector()
   const order = new Precedence(traceAccesses(operations, findings, options))

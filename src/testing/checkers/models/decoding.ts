@@ -16,7 +16,7 @@ export function unknownOperation(
   operation: Operation,
   known: readonly string[],
 ): AlthingError {
-  return malformedOperation(model, operation, `the model knows only ${known.join(', ')}`)
+  return malformedOperation(model, operation, `the model supports only the operations ${known.join(', ')}`)
 }
 
 /** The member of a JSON object; `undefined` when `value` is no object or has no such member. */

@@ -124,7 +124,7 @@ function resultFlag(operation: Operation, member: string): boolean | undefined {
   if (operation.outcome !== 'ok') return undefined
   const flag = memberOf(operation.output, member)
   if (typeof flag === 'boolean') return flag
-  throw malformedOperation(name, operation, `the result has no ${member}: true or false`)
+  throw malformedOperation(name, operation, `the result must have the field ${member}: true or false`)
 }
 
 function revisionOf(operation: Operation, member: string): number | undefined {

@@ -49,7 +49,7 @@ export const argumentCases: BlobCases = {
       () => blobs.beginUpload(''),
     ]
     for (const [i, change] of changes.entries())
-      await refusedChange(change(), 'invalid-argument', `change ${i}`)
+      await refusedChange(change(), 'invalid-argument', `invalid write number ${i}`)
     check.deepEqual([await scene.names(), await blobs.listParts(upload)], [[], []])
     await scene.put('a', 'a')
     const reads = [
@@ -57,12 +57,17 @@ export const argumentCases: BlobCases = {
       ...[{ offset: -1 }, { offset: 0.5 }, { length: -1 }].map((range) => () => blobs.get(key, range)),
       ...[0, blobLimits.listedMax + 1].map((limit) => () => blobs.list({ limit })),
     ]
-    for (const [i, read] of reads.entries()) await refused(read(), 'invalid-argument', `read ${i}`)
+    for (const [i, read] of reads.entries())
+      await refused(read(), 'invalid-argument', `invalid read number ${i}`)
   },
   async 'keys and attributes have a limit in bytes'(scene) {
-    await refusedChange(scene.put('é'.repeat(blobLimits.keyBytesMax / 2), ''), 'too-large', 'a long key')
+    await refusedChange(
+      scene.put('é'.repeat(blobLimits.keyBytesMax / 2), ''),
+      'too-large',
+      'a put with an oversized key',
+    )
     const a = 'x'.repeat(blobLimits.attributeBytesMax)
-    await refusedChange(scene.put('a', '', { metadata: { a } }), 'too-large', 'long metadata')
+    await refusedChange(scene.put('a', '', { metadata: { a } }), 'too-large', 'a put with oversized metadata')
     const metadata = { a: a.slice(100) }
     await scene.put('a', '', { metadata })
     check.deepEqual((await scene.blobs.head(scene.key()))?.metadata, metadata)
@@ -72,7 +77,7 @@ export const argumentCases: BlobCases = {
 export const callCases: BlobCases = {
   async 'a body that throws fails the put with that very error, and changes nothing'(scene) {
     await scene.put('a', 'old')
-    const failure = new Error('the source broke')
+    const failure = new Error('simulated failure of the body stream')
     const body = async function* (): AsyncGenerator<Uint8Array> {
       yield patterned(2 * scene.options.capabilities.partBytesMin + 1_100_000)
       throw failure
@@ -83,10 +88,14 @@ export const callCases: BlobCases = {
   async 'a call whose signal has fired does nothing'(scene) {
     await scene.put('a', 'old')
     const options = { signal: AbortSignal.abort() }
-    await refusedChange(scene.put('a', 'new', options), 'aborted', 'a put')
-    await refusedChange(scene.blobs.delete(scene.key(), options), 'aborted', 'a delete')
-    await refused(scene.blobs.get(scene.key(), options), 'aborted', 'a get')
-    await refused(scene.blobs.list(options), 'aborted', 'a list')
+    await refusedChange(scene.put('a', 'new', options), 'aborted', 'a put with an aborted signal')
+    await refusedChange(
+      scene.blobs.delete(scene.key(), options),
+      'aborted',
+      'a delete with an aborted signal',
+    )
+    await refused(scene.blobs.get(scene.key(), options), 'aborted', 'a get with an aborted signal')
+    await refused(scene.blobs.list(options), 'aborted', 'a list with an aborted signal')
     check.equal(await scene.text('a'), 'old')
   },
   async 'a signal ends a put that waits for its body, and the body of a get'(scene) {
@@ -96,16 +105,20 @@ export const callCases: BlobCases = {
     const { body } = await scene.blobs.get(scene.key(), { signal: caller.signal })
     const { put } = await stuckPut(scene, scene.blobs, { signal: caller.signal })
     caller.abort()
-    await refusedChange(put, 'aborted', 'the put')
-    await refused(joined(body), 'aborted', 'the body')
+    await refusedChange(put, 'aborted', 'a put that is aborted while it waits for its body')
+    await refused(joined(body), 'aborted', 'reading the body of an aborted get')
     checkBytes(await scene.bytes('a'), bytes, 'the blob')
   },
   async 'close ends calls under way and later ones, of this client only'(scene) {
     const other = await scene.open()
     const { put } = await stuckPut(scene, other)
-    await Promise.all([refusedChange(put, 'closed', 'the put'), other.close(), other.close()])
-    await refusedChange(other.put(scene.key(), byte), 'closed', 'a later put')
-    await refused(other.head(scene.key()), 'closed', 'a later head')
+    await Promise.all([
+      refusedChange(put, 'closed', 'a put in flight during close()'),
+      other.close(),
+      other.close(),
+    ])
+    await refusedChange(other.put(scene.key(), byte), 'closed', 'a put after close()')
+    await refused(other.head(scene.key()), 'closed', 'a head call after close()')
     check.deepEqual(await scene.names(), [])
   },
 }
@@ -132,7 +145,11 @@ export const faultCases: BlobCases = {
       await scene.blobs.completeUpload(upload, [part])
       check.equal(await scene.text('parts'), 'x')
       if (scene.blobs.raiseFence === undefined) return
-      await refusedChange(scene.put('a', 'no', { fence: { name, token: 1 } }), 'stale-token', 'a stale put')
+      await refusedChange(
+        scene.put('a', 'no', { fence: { name, token: 1 } }),
+        'stale-token',
+        'a put with a stale fencing token',
+      )
     },
   },
 }

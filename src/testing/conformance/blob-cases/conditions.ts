@@ -30,23 +30,31 @@ export const conditionCases: BlobCases = {
     proves,
     async play(scene) {
       const old = await scene.put('a', 'old', { ifAbsent: true })
-      await refusedChange(scene.put('a', 'no', { ifAbsent: true }), 'conflict', 'a second ifAbsent')
+      await refusedChange(
+        scene.put('a', 'no', { ifAbsent: true }),
+        'conflict',
+        'a put with ifAbsent on an existing blob',
+      )
       const { etag } = await scene.put('a', 'new', { ifMatch: old.etag })
       for (const ifMatch of [old.etag, '*', `x", "${etag}`, 'é\n']) {
         await refusedChange(scene.put('a', 'no', { ifMatch }), 'conflict', `a put with ifMatch ${ifMatch}`)
         await refusedChange(
           scene.blobs.delete(scene.key(), { ifMatch }),
           'conflict',
-          `a delete of ${ifMatch}`,
+          `a delete with ifMatch ${ifMatch}`,
         )
       }
       check.equal(await scene.text('a'), 'new')
       await scene.blobs.delete(scene.key(), { ifMatch: etag })
-      await refusedChange(scene.put('a', 'no', { ifMatch: etag }), 'conflict', 'ifMatch of no blob')
+      await refusedChange(
+        scene.put('a', 'no', { ifMatch: etag }),
+        'conflict',
+        'a put with ifMatch on a missing blob',
+      )
       await refusedChange(
         scene.blobs.delete(scene.key(), { ifMatch: etag }),
         'conflict',
-        'a delete of no blob',
+        'a delete with ifMatch on a missing blob',
       )
       await scene.put('a', 'again', { ifAbsent: true })
     },
@@ -65,7 +73,7 @@ export const conditionCases: BlobCases = {
       await refusedChange(
         scene.blobs.put(scene.key(), body, { ifAbsent: true }),
         'conflict',
-        'the slower put',
+        'the slower of two puts with ifAbsent',
       )
       check.equal(await scene.text('a'), 'quick')
     },
@@ -92,8 +100,12 @@ export const fenceCases: BlobCases = {
       const name = scene.key('writer')
       await scene.put('a', 'before', { fence: { name, token: 1 } })
       for (let i = 0; i < 2; i++) await raise(scene, { name, token: 5 })
-      await refusedChange(raise(scene, { name, token: 4 }), 'stale-token', 'lowering a fence')
-      await refusedChange(scene.put('a', 'no', { fence: { name, token: 4 } }), 'stale-token', 'a stale put')
+      await refusedChange(raise(scene, { name, token: 4 }), 'stale-token', 'raiseFence() with a lower token')
+      await refusedChange(
+        scene.put('a', 'no', { fence: { name, token: 4 } }),
+        'stale-token',
+        'a put with a stale fencing token',
+      )
       check.equal(await scene.text('a'), 'before')
       for (const fence of [{ name, token: 5 }, { name, token: 6 }, { name: `${name}2`, token: 1 }, undefined])
         await scene.put('a', 'after', { fence })
@@ -106,7 +118,7 @@ export const fenceCases: BlobCases = {
       const other = await scene.open()
       const body = interrupted('paused', async () => await other.raiseFence?.({ name, token: 2 }))
       const put = scene.blobs.put(scene.key(), body, { fence: { name, token: 1 } })
-      await refusedChange(put, 'stale-token', 'the put of a paused writer')
+      await refusedChange(put, 'stale-token', 'a put that began before the fence was raised')
       check.deepEqual(await scene.names(), [])
     },
   },

@@ -82,7 +82,11 @@ export const contentCases: BlobCases = {
         end += length
       }
       check.equal(end, 300_000)
-      await refused(Promise.resolve(scene.blobs.locate?.(scene.key('b'))), 'not-found', 'locate of no blob')
+      await refused(
+        Promise.resolve(scene.blobs.locate?.(scene.key('b'))),
+        'not-found',
+        'locate() on a missing blob',
+      )
     },
   },
 }

@@ -8,10 +8,18 @@ import { timeless } from './contents.ts'
 const md5 = (bytes: Uint8Array): Buffer => createHash('md5').update(bytes).digest()
 
 async function checkEnded({ blobs }: BlobScene, upload: UploadName, part: PartName): Promise<void> {
-  await refusedChange(blobs.putPart(upload, 1, Buffer.from('late')), 'not-found', 'a part of no upload')
-  await refused(blobs.listParts(upload), 'not-found', 'the parts of no upload')
-  await refusedChange(blobs.completeUpload(upload, [part]), 'not-found', 'completing no upload')
-  await refusedChange(blobs.abortUpload(upload), 'not-found', 'aborting no upload')
+  await refusedChange(
+    blobs.putPart(upload, 1, Buffer.from('late')),
+    'not-found',
+    'putPart() on a missing upload',
+  )
+  await refused(blobs.listParts(upload), 'not-found', 'listParts() on a missing upload')
+  await refusedChange(
+    blobs.completeUpload(upload, [part]),
+    'not-found',
+    'completeUpload() on a missing upload',
+  )
+  await refusedChange(blobs.abortUpload(upload), 'not-found', 'abortUpload() on a missing upload')
 }
 
 export const uploadCases: BlobCases = {

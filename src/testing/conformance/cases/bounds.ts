@@ -32,10 +32,18 @@ export const boundCases: Cases = {
     await scene.txn({ op: 'delete', key: longest })
     await unchanged(scene, async () => {
       const longer = keyOf(scene, keyBytesMax + 1)
-      await refusedChange(scene.txn(put(longer, value)), 'too-large', 'a put of a longer key')
-      await refusedChange(scene.txn({ op: 'delete', key: longer }), 'too-large', 'its deletion')
-      await refused(scene.store.range({ key: longer }), 'too-large', 'a read of it')
-      await refused(scene.store.range({ key: 'a', end: longer }), 'too-large', 'a range to it')
+      await refusedChange(scene.txn(put(longer, value)), 'too-large', 'a put of an oversized key')
+      await refusedChange(
+        scene.txn({ op: 'delete', key: longer }),
+        'too-large',
+        'a delete of an oversized key',
+      )
+      await refused(scene.store.range({ key: longer }), 'too-large', 'a read of an oversized key')
+      await refused(
+        scene.store.range({ key: 'a', end: longer }),
+        'too-large',
+        'a range read that ends at an oversized key',
+      )
       await refusedChange(scene.txn(put('', value)), 'invalid-argument', 'a put of the empty key')
     })
   },
@@ -47,9 +55,9 @@ export const boundCases: Cases = {
     await scene.delete('a')
     await unchanged(scene, async () => {
       const larger = new Uint8Array(valueBytesMax + 1)
-      await refusedChange(scene.txn(put(scene.key('a'), larger)), 'too-large', 'a put of a larger value')
+      await refusedChange(scene.txn(put(scene.key('a'), larger)), 'too-large', 'a put of an oversized value')
       const compare: Compare[] = [{ target: 'value', key: scene.key('a'), op: '=', value: larger }]
-      await refusedChange(scene.store.txn({ compare }), 'too-large', 'a comparison with a larger value')
+      await refusedChange(scene.store.txn({ compare }), 'too-large', 'a comparison with an oversized value')
     })
   },
   async 'transactions: as many operations and comparisons as the bound, and no more'(scene) {
@@ -62,9 +70,21 @@ export const boundCases: Cases = {
     const reply = await scene.store.txn({ compare: compares.slice(1), ...most })
     check.deepEqual([reply.succeeded, reply.replies.length], [true, txnOperationsMax])
     await unchanged(scene, async () => {
-      await refusedChange(scene.store.txn({ then: puts }), 'too-large', 'one operation more')
-      await refusedChange(scene.store.txn({ else: puts }), 'too-large', 'one more in the other branch')
-      await refusedChange(scene.store.txn({ compare: compares }), 'too-large', 'one comparison more')
+      await refusedChange(
+        scene.store.txn({ then: puts }),
+        'too-large',
+        'a transaction with too many operations',
+      )
+      await refusedChange(
+        scene.store.txn({ else: puts }),
+        'too-large',
+        'a transaction with too many operations in its else branch',
+      )
+      await refusedChange(
+        scene.store.txn({ compare: compares }),
+        'too-large',
+        'a transaction with too many comparisons',
+      )
     })
   },
   async 'transactions: no more bytes than the bound in all'(scene) {
@@ -87,7 +107,11 @@ export const boundCases: Cases = {
         await refused(scene.store.range({ key }), 'invalid-argument', `a read of the key ${key}`)
       }
       for (const bad of [wrong('text'), wrong(undefined), wrong([1, 2]), wrong(5)]) {
-        await refusedChange(scene.txn(put(scene.key('a'), bad)), 'invalid-argument', `the value ${bad}`)
+        await refusedChange(
+          scene.txn(put(scene.key('a'), bad)),
+          'invalid-argument',
+          `a put of the invalid value ${bad}`,
+        )
       }
     }),
   'reads: limits, revisions and orders that are none are refused': (scene) =>
@@ -130,7 +154,7 @@ export const boundCases: Cases = {
       await refusedChange(
         scene.store.txn({ then: wrong('all') }),
         'invalid-argument',
-        'a branch that is none',
+        'a transaction whose branch is not a list',
       )
     }),
   async 'leases: a time within the bounds is granted, another refused'(scene) {
@@ -145,7 +169,11 @@ export const boundCases: Cases = {
   },
   async 'leases: ids that are none are refused'(scene) {
     for (const lease of [0, -1, 1.5, 2 ** 53, wrong('1')]) {
-      await refusedChange(scene.store.revokeLease(lease), 'invalid-argument', `the end of lease ${lease}`)
+      await refusedChange(
+        scene.store.revokeLease(lease),
+        'invalid-argument',
+        `revoking the invalid lease id ${lease}`,
+      )
       await refused(scene.store.keepLeaseAlive(lease), 'invalid-argument', `a renewal of lease ${lease}`)
     }
   },
@@ -157,15 +185,23 @@ export const boundCases: Cases = {
       const results = await scene.store.keepLeasesAlive?.(new Array<number>(renewalsMax).fill(lease))
       check.equal(results?.length, renewalsMax)
       const more = scene.store.keepLeasesAlive?.(new Array<number>(renewalsMax + 1).fill(lease))
-      await refused(more ?? Promise.resolve(), 'too-large', 'one renewal more')
+      await refused(more ?? Promise.resolve(), 'too-large', 'renewing too many leases in one call')
     },
   },
   async 'compaction: only to a revision that there is'(scene) {
     const revision = await scene.put('a', '1')
     for (const bad of [0, -1, 1.5, Number.NaN]) {
-      await refusedChange(scene.store.compact(bad), 'invalid-argument', `a compaction to ${bad}`)
+      await refusedChange(
+        scene.store.compact(bad),
+        'invalid-argument',
+        `a compaction to the invalid revision ${bad}`,
+      )
     }
-    await refusedChange(scene.store.compact(revision + 1), 'future-revision', 'one to the next revision')
+    await refusedChange(
+      scene.store.compact(revision + 1),
+      'future-revision',
+      'a compaction to a future revision',
+    )
     check.equal((await scene.list({ revision })).length, 1)
   },
   async 'watches: what cannot be watched ends the iteration with the reason, and does not throw before'(

@@ -59,7 +59,7 @@ export const broadcastCases: Cases = {
     const sent = Array.from({ length: 20 }, (_, i) => `message ${i >> 1}`)
     await Promise.all(sent.map((text) => send(scene, store, text)))
     for (const { texts } of listeners) {
-      await scene.eventually('all have come', async () => texts().length >= sent.length)
+      await scene.eventually('all broadcast messages arrive', async () => texts().length >= sent.length)
       check.deepEqual(texts(), sent)
     }
     check.deepEqual(await scene.keys(), [], 'nothing is stored')
@@ -72,13 +72,13 @@ export const broadcastCases: Cases = {
       const bytes = Uint8Array.from({ length: 256 }, (_, i) => i)
       const contents = [new Uint8Array(), bytes, largest, largest.subarray(1), largest.subarray(1)]
       for (const content of contents) await send(scene, store, content)
-      await scene.eventually('all have come', async () => heard.length >= contents.length)
+      await scene.eventually('all broadcast messages arrive', async () => heard.length >= contents.length)
       for (const [i, content] of contents.entries())
         check.ok(Buffer.from(content).equals(heard[i] as Uint8Array), `message ${i} is as it was sent`)
       await refusedChange(
         send(scene, store, Buffer.concat([largest, bytes])),
         'too-large',
-        'a larger message',
+        'broadcasting an oversized message',
       )
     },
   ),
@@ -86,11 +86,11 @@ export const broadcastCases: Cases = {
     const { store } = scene
     const first = await listening(scene, store)
     await send(scene, store, '1')
-    await scene.eventually('it has come', async () => first.texts().length === 1)
+    await scene.eventually('the broadcast message arrives', async () => first.texts().length === 1)
     first.stop()
     const second = await listening(scene, store)
     await send(scene, store, '2')
-    await scene.eventually('it has come', async () => second.texts().length > 0)
+    await scene.eventually('the broadcast message arrives', async () => second.texts().length > 0)
     check.deepEqual([first.texts(), second.texts()], [['1'], ['2']])
   }),
   'a message may be changed by its sender once it is sent': needing(async (scene) => {
@@ -100,7 +100,7 @@ export const broadcastCases: Cases = {
     const sending = broadcastOf(store).send(message)
     message.fill('x', scene.prefix.length)
     await sending
-    await scene.eventually('it has come', async () => texts().length > 0)
+    await scene.eventually('the broadcast message arrives', async () => texts().length > 0)
     check.deepEqual(texts(), ['before'])
   }),
   'messages are heard again after all connections were cut': needing(
@@ -108,7 +108,7 @@ export const broadcastCases: Cases = {
       const { store } = scene
       const { texts } = await listening(scene, store)
       scene.cut()
-      await scene.eventually('one is heard again', async () => {
+      await scene.eventually('a broadcast message arrives after reconnecting', async () => {
         await failureOf(send(scene, store, 'again'))
         await scene.sleep(50)
         return texts().length > 0

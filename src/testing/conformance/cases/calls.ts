@@ -49,7 +49,10 @@ export class CountedPuts {
     check.ok(this.#allowed.includes(error.code), `a put fails with ${this.#allowed.join(' or ')}: ${error}`)
     if (error.outcome === 'none') this.#none++
     else if (error.outcome === 'unknown') this.#unknown++
-    else check.fail(`a put that failed says what became of it (${error.code}: ${error.message})`)
+    else
+      check.fail(
+        `expected a failed put to report its outcome as 'none' or 'unknown' (${error.code}: ${error.message})`,
+      )
   }
 
   /** Each acknowledged put was done once, each of outcome none not at all, each other at most once. */
@@ -68,10 +71,10 @@ export const callCases: Cases = {
     const signal = AbortSignal.abort()
     for (const [name, isMutation, call] of everyCall(scene, scene.store, lease)) {
       const refusal = isMutation ? refusedChange : refused
-      await refusal(call({ signal }), 'aborted', `${name} with a signal that has fired`)
+      await refusal(call({ signal }), 'aborted', `${name} with an aborted signal`)
     }
     check.equal(await scene.revision(), revision)
-    check.deepEqual((await scene.store.keepLeaseAlive(lease)).lease, lease, 'the lease is there')
+    check.deepEqual((await scene.store.keepLeaseAlive(lease)).lease, lease, 'the lease still exists')
   },
   async 'a signal ends a call under way, whose outcome is told truly'(scene) {
     const puts = new CountedPuts(scene, ['aborted'])
@@ -83,7 +86,7 @@ export const callCases: Cases = {
       controller.abort()
       await put
     }
-    check.ok(puts.failed > 0, 'some were ended by their signal')
+    check.ok(puts.failed > 0, 'some calls were aborted by their signal')
     await scene.sleep(50)
     await puts.check()
   },
@@ -94,7 +97,10 @@ export const callCases: Cases = {
     await puts.check()
     const error = await failureOf(scene.store.range(scene.range, { timeoutMs: 0 }))
     const code = error?.code ?? 'timeout'
-    check.ok(code === 'timeout' || code === 'unavailable', `a read out of time: ${code}`)
+    check.ok(
+      code === 'timeout' || code === 'unavailable',
+      `a read that times out fails with an expected code, not ${code}`,
+    )
   },
   async 'a signal that fires after the answer does nothing'(scene) {
     const controller = new AbortController()
@@ -124,10 +130,13 @@ export const callCases: Cases = {
     const reads = Array.from({ length: 20 }, () => failureOf(store.range(scene.range)))
     await store.close()
     for (const error of await Promise.all([...calls, ...reads])) {
-      check.ok(error === undefined || error.code === 'closed', `done, or closed, not ${error?.code}`)
+      check.ok(
+        error === undefined || error.code === 'closed',
+        `a call in flight succeeds or fails with closed, not ${error?.code}`,
+      )
     }
     for (const error of await Promise.all(calls)) {
-      check.ok(error === undefined || error.outcome !== undefined, 'a put says what became of it')
+      check.ok(error === undefined || error.outcome !== undefined, 'a failed put reports its outcome')
     }
     await watch.ended()
     check.equal((watch.error as { code?: unknown } | undefined)?.code, 'closed')
@@ -142,7 +151,7 @@ export const callCases: Cases = {
       await other.close()
       await scene.put('b', '1')
       await watch.count(2)
-      check.equal(await scene.valueOf('a'), '1', 'its leases and keys stay')
+      check.equal(await scene.valueOf('a'), '1', "a closed client's leases and keys remain")
       await scene.store.revokeLease(lease)
     },
   },

@@ -54,7 +54,11 @@ async function watchThrough(scene: Scene, fault: () => Promise<void>): Promise<v
       versions.map((_, i) => i + 1),
       'each version of the key came once, and none is missing',
     )
-    check.equal(each.batches.filter(({ kind }) => kind === 'created').length, 1, 'created came once')
+    check.equal(
+      each.batches.filter(({ kind }) => kind === 'created').length,
+      1,
+      'the watch delivers exactly one created batch',
+    )
   }
 }
 
@@ -72,7 +76,11 @@ export const faultCases: Cases = {
       const [before, past] = [await scene.list(), await scene.list({ revision: older })]
       await scene.restart()
       check.deepEqual(await scene.list(), before)
-      check.deepEqual(await scene.list({ revision: older }), past, 'older revisions too')
+      check.deepEqual(
+        await scene.list({ revision: older }),
+        past,
+        'older revisions are still readable after a restart',
+      )
       check.equal(await scene.revision(), revision)
       check.deepEqual(await scene.store.keepLeaseAlive(grant.lease), grant)
       check.equal((await scene.store.revokeLease(grant.lease)).revision, revision + 1)
@@ -87,7 +95,7 @@ export const faultCases: Cases = {
       const revision = await scene.put('a', '1')
       await scene.restart()
       check.ok((await scene.put('a', '2')) > revision, 'the revision grows')
-      check.notEqual((await scene.grant()).lease, lease, 'the lease is another')
+      check.notEqual((await scene.grant()).lease, lease, 'a new lease gets a new id after a restart')
     },
   },
   'what was compacted stays so after a restart, and what was not can be watched from': {
@@ -99,7 +107,7 @@ export const faultCases: Cases = {
       const third = await scene.put('a', '3')
       await scene.store.compact(second)
       await scene.restart()
-      await refused(scene.list({ revision: first }), 'compacted', 'a read of what was compacted')
+      await refused(scene.list({ revision: first }), 'compacted', 'a read of a compacted revision')
       const watch = scene.watch({ fromRevision: third })
       await watch.count(1)
       check.deepEqual(watch.lines, [`put a=3 @${third}`])
@@ -174,5 +182,5 @@ async function leaseThroughFailover(scene: Scene): Promise<void> {
   await watch.until('the key is deleted', () => watch.lines.some((line) => line.startsWith('delete a')))
   const livedMs = scene.nowMs() - startMs
   check.ok(livedMs >= ttlMs, `a lease of ${ttlMs} ms ended after ${Math.round(livedMs)} ms`)
-  await refused(scene.store.keepLeaseAlive(lease), 'lease-not-found', 'its renewal')
+  await refused(scene.store.keepLeaseAlive(lease), 'lease-not-found', 'renewing an expired lease')
 }

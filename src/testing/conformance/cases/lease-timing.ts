@@ -119,8 +119,11 @@ export const leaseTimingCases = proving('server-time', {
     await stopwatch.stop()
     checkEnd(scene, { atMs, startMs, ackMs, ttlMs }, stopwatch.lagMs)
     check.equal(await scene.valueOf('a'), undefined)
-    await refused(scene.store.keepLeaseAlive(lease), 'lease-not-found', 'its renewal')
-    check.ok(!(await scene.store.leases()).some((status) => status.lease === lease), 'it is listed no more')
+    await refused(scene.store.keepLeaseAlive(lease), 'lease-not-found', 'renewing an expired lease')
+    check.ok(
+      !(await scene.store.leases()).some((status) => status.lease === lease),
+      'an ended lease is no longer listed',
+    )
   },
   async 'the keys of a lease that runs out go at one revision'(scene) {
     const watch = await scene.watching()
@@ -164,7 +167,7 @@ export const leaseTimingCases = proving('server-time', {
       const atMs = await stopwatch.deletionOf(`renewed${askedMs}`)
       await stopwatch.stop()
       checkEnd(scene, { atMs, startMs, ackMs, ttlMs }, stopwatch.lagMs)
-      check.ok(forgottenAtMs < atMs, 'the one that was not renewed ended before')
+      check.ok(forgottenAtMs < atMs, 'the lease that was not renewed expires first')
     }),
   },
   async 'what is put again without the lease outlives it'(scene) {

@@ -66,9 +66,13 @@ export const leaseCases: Cases = {
       [other, '', 'a'],
     )
     await scene.put('a', '4')
-    check.deepEqual([await leaseOf(), await keysOn(scene, other)], [0, ''], 'none is the default')
+    check.deepEqual(
+      [await leaseOf(), await keysOn(scene, other)],
+      [0, ''],
+      'a put attaches no lease by default',
+    )
     await scene.put('new', '1', 'keep')
-    check.equal((await scene.get('new'))?.lease, 0, 'a new key has none to keep')
+    check.equal((await scene.get('new'))?.lease, 0, 'a new key has no lease to keep')
   },
   async 'the end of a lease deletes its keys at one revision, and no others'(scene) {
     const { lease } = await scene.grant()
@@ -85,7 +89,7 @@ export const leaseCases: Cases = {
     check.equal(revision, before + 1)
     check.deepEqual(await scene.keys(), ['c', 'free', 'left'])
     check.equal(await scene.revision(), revision)
-    check.equal(await statusOf(scene, lease), undefined, 'it is listed no more')
+    check.equal(await statusOf(scene, lease), undefined, 'an ended lease is no longer listed')
   },
   async 'a key that was deleted and made again is the old lease\u2019s no more'(scene) {
     const { lease } = await scene.grant()
@@ -101,9 +105,21 @@ export const leaseCases: Cases = {
     await scene.store.revokeLease(lease)
     const revision = await scene.put('a', '1')
     for (const id of [lease, neverGranted]) {
-      await refused(scene.store.keepLeaseAlive(id), 'lease-not-found', `a renewal of lease ${id}`)
-      await refusedChange(scene.store.revokeLease(id), 'lease-not-found', `the end of lease ${id}`)
-      await refusedChange(scene.put('a', '2', id), 'lease-not-found', `a put with lease ${id}`)
+      await refused(
+        scene.store.keepLeaseAlive(id),
+        'lease-not-found',
+        `a renewal of the nonexistent lease ${id}`,
+      )
+      await refusedChange(
+        scene.store.revokeLease(id),
+        'lease-not-found',
+        `revoking the nonexistent lease ${id}`,
+      )
+      await refusedChange(
+        scene.put('a', '2', id),
+        'lease-not-found',
+        `a put with the nonexistent lease ${id}`,
+      )
     }
     check.equal(await scene.revision(), revision)
     check.equal(await scene.valueOf('a'), '1')

@@ -122,7 +122,7 @@ export const readCases: Cases = {
         for (const reader of readers) {
           const reply = await reader.range({ key: scene.key('n') })
           check.equal(reply.kvs[0]?.modRevision, revision, `write ${n} is seen`)
-          check.ok(reply.revision >= revision, 'the reply is of that revision at least')
+          check.ok(reply.revision >= revision, "the reply's revision is at least that of the write")
         }
       }
     },
@@ -144,8 +144,8 @@ async function readInPages(scene: Scene): Promise<void> {
     const reply = await scene.store.range({ key, ...(end === undefined ? {} : { end }) })
     const total = reply.kvs.reduce((sum, kv) => sum + kv.value.byteLength, 0)
     check.ok(total <= rangeReplyBytesMax, `page ${page} has ${total} bytes of values`)
-    check.ok(reply.kvs.length > 0, `page ${page} brings something`)
-    check.equal(reply.count, keys - seen.length, 'the count is that of what is left')
+    check.ok(reply.kvs.length > 0, `page ${page} is not empty`)
+    check.equal(reply.count, keys - seen.length, 'the count covers the remaining keys')
     seen.push(...reply.kvs.map((kv) => scene.plain(kv).key))
     check.equal(reply.more, seen.length < keys, `whether there is more after page ${page}`)
     if (!reply.more) break
@@ -207,12 +207,16 @@ export const olderReadCases: Cases = {
     const { compactRevision } = await scene.store.compact(second)
     check.equal(compactRevision, second)
     for (const revision of [first, second - 1]) {
-      const error = await refused(scene.list({ revision }), 'compacted', `a read at ${revision}`)
+      const error = await refused(
+        scene.list({ revision }),
+        'compacted',
+        `a read at the compacted revision ${revision}`,
+      )
       check.equal(error.details?.compactRevision, second, 'the error tells the oldest revision left')
     }
     check.equal(names(await scene.list({ revision: second })), 'a old')
     check.equal(names(await scene.list({ revision: third })), 'a')
-    check.equal((await scene.list())[0]?.version, 3, 'what is current is untouched')
+    check.equal((await scene.list())[0]?.version, 3, 'compaction leaves the current values unchanged')
   },
   async 'a compaction to an older revision, or the same again, changes nothing and tells which one holds'(
     scene,

@@ -10,7 +10,11 @@ export const revisionCases: Cases = {
     const changed = await scene.put('a', '2')
     check.deepEqual(await scene.get('a'), { ...base, value: '2', modRevision: changed, version: 2 })
     await scene.put('b', '1')
-    check.equal((await scene.get('a'))?.modRevision, changed, 'another key does not matter to it')
+    check.equal(
+      (await scene.get('a'))?.modRevision,
+      changed,
+      "writing another key does not change this key's metadata",
+    )
   },
   async 'a key that was deleted and is made again begins anew'(scene) {
     await scene.put('a', '1')
@@ -44,9 +48,9 @@ export const revisionCases: Cases = {
     check.equal(await scene.revision(), start, 'a renewed lease')
     check.equal((await scene.txn()).revision, start, 'an empty transaction')
     check.equal((await scene.txn({ op: 'range', ...scene.range })).revision, start, 'a read')
-    check.equal(await scene.delete('missing'), start, 'the deletion of nothing')
+    check.equal(await scene.delete('missing'), start, 'deleting a missing key')
     const { key } = scene.range
-    check.equal((await scene.txn({ op: 'delete', key, end: key })).revision, start, 'of an empty range')
+    check.equal((await scene.txn({ op: 'delete', key, end: key })).revision, start, 'deleting an empty range')
     await scene.store.compact(start)
     check.equal(await scene.revision(), start, 'a compaction')
     check.equal((await scene.store.revokeLease(lease)).revision, start, 'the end of a lease without keys')

@@ -129,7 +129,11 @@ export const transactionCases: Cases = {
     for (const [operation, code] of bad) {
       const change = scene.txn(scene.putting('a', '3'), scene.deleting('b'), operation)
       await refusedChange(change, code, `a transaction with a part that fails with ${code}`)
-      check.equal(JSON.stringify(await scene.list()), before, `nothing of it was done (${code})`)
+      check.equal(
+        JSON.stringify(await scene.list()),
+        before,
+        `a failed transaction changes nothing (${code})`,
+      )
     }
     check.equal(await scene.revision(), compacted)
   },
@@ -164,14 +168,22 @@ export const transactionCases: Cases = {
       [range, { op: 'delete', key: scene.key('a'), end: null }],
     ]
     for (const [i, operations] of twice.entries()) {
-      await refusedChange(scene.txn(...operations), 'invalid-argument', `pair ${i}`)
+      await refusedChange(
+        scene.txn(...operations),
+        'invalid-argument',
+        `a transaction that writes a key twice (case ${i})`,
+      )
       const other = scene.store.txn({ then: [scene.putting('a', '2')], else: operations })
-      await refusedChange(other, 'invalid-argument', `pair ${i} in the branch not taken`)
+      await refusedChange(
+        other,
+        'invalid-argument',
+        `a transaction that writes a key twice in the branch not taken (case ${i})`,
+      )
     }
     check.equal(await scene.revision(), revision, 'nothing was changed')
     const apart: Operation[] = [range, scene.putting('c', '1'), { op: 'range', ...scene.range }]
     await scene.store.txn({ then: apart, else: [scene.putting('a', '1'), scene.putting('c', '1')] })
-    check.equal(await scene.revision(), revision + 1, 'ranges that only touch are two')
+    check.equal(await scene.revision(), revision + 1, 'adjacent ranges do not count as overlapping')
   },
   async 'of many who compare and write at once, one wins each round'(scene) {
     const contenders = 8
@@ -199,7 +211,7 @@ export const transactionCases: Cases = {
     const second = await scene.put('a', '2')
     await scene.store.compact(second)
     const at = (revision: number): Promise<TxnReply> => scene.txn({ op: 'range', ...scene.range, revision })
-    await refused(at(first), 'compacted', 'a transaction that reads what was compacted')
+    await refused(at(first), 'compacted', 'a transaction that reads a compacted revision')
     await refused(at(second + 1), 'future-revision', 'a transaction that reads the next revision')
     check.deepEqual(allShown(scene, await at(second)), ['[a=2] of 1'])
   },

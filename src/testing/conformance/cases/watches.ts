@@ -59,7 +59,11 @@ export const watchCases: Cases = {
     ])
     checkOrder(watch)
     const last = watch.events.at(-1)
-    check.deepEqual(last?.type === 'put' && scene.plain(last.kv), await scene.get('a'), 'whole key-values')
+    check.deepEqual(
+      last?.type === 'put' && scene.plain(last.kv),
+      await scene.get('a'),
+      'events carry complete key-value pairs',
+    )
     check.equal(watch.batches.filter(({ kind }) => kind === 'created').length, 1)
   },
   async 'all events of a revision come in one batch, ordered by key'(scene) {
@@ -121,7 +125,7 @@ export const watchCases: Cases = {
     check.deepEqual(previous, [undefined, first, second, undefined])
     check.ok(
       plainly.events.every((event) => event.previous === undefined),
-      'not where it was not asked for',
+      'events carry the previous value only on request',
     )
   },
   async 'the end of a lease is reported like a deletion'(scene) {
@@ -185,7 +189,11 @@ export const watchCases: Cases = {
       batches.push(batch)
     }
     await slow.return?.()
-    check.deepEqual(replay(scene, batches), await scene.list(), 'who follows it has what the store has')
+    check.deepEqual(
+      replay(scene, batches),
+      await scene.list(),
+      "a watcher that applies every batch ends with the store's contents",
+    )
     const events = batches.reduce(
       (sum, batch) => sum + (batch.kind === 'events' ? batch.events.length : 0),
       0,
@@ -294,7 +302,10 @@ async function resyncAfterCompaction(scene: Scene): Promise<void> {
   check.equal(created?.kind, 'created')
   check.ok(resync?.kind === 'resync', `a resync, not ${resync?.kind}`)
   check.deepEqual([resync.fromRevision, resync.revision], [fromRevision, at])
-  check.ok(resync.reason === undefined || resync.reason === 'compacted', `not because of ${resync.reason}`)
+  check.ok(
+    resync.reason === undefined || resync.reason === 'compacted',
+    `the resync has the expected reason, not ${resync.reason}`,
+  )
   check.deepEqual(
     resync.kvs.map((kv) => scene.plain(kv)),
     await scene.list(),
@@ -332,7 +343,7 @@ export const watchEndCases: Cases = {
     const watch = await scene.watching({ signal: controller.signal })
     controller.abort()
     await watch.ended()
-    check.equal(watch.state, 'ended', `it ends in good order, not with ${watch.error}`)
+    check.equal(watch.state, 'ended', `the watch ends normally, not with ${watch.error}`)
     const late = scene.watch({ signal: controller.signal })
     await late.ended()
     check.equal(late.state, 'ended')

@@ -384,7 +384,7 @@ class Playing {
       (await store.leases()).every((status) => status.lease !== lease)
     const timeoutMs = lapsePatienceMs + store.capabilities.leaseExpiryResolutionMs
     if (!(await pollUntil(this.#world, hasEnded, { everyMs: 20, timeoutMs })))
-      throw new Differs('a lease that runs out', `lease ${lease} goes on`)
+      throw new Differs('the lease expires', `lease ${lease} is still alive`)
   }
 
   #expire(lease: number): void {

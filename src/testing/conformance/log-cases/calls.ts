@@ -114,7 +114,7 @@ export const callCases: LogCases = {
     await Promise.all([log.close(), log.close()])
     await log.close()
     for (const [name, refusal, call] of everyCall(log, at)) await refusal(call({}), 'closed', name)
-    check.equal(await scene.values(at), 'a', 'another log goes on')
+    check.equal(await scene.values(at), 'a', 'closing one log client does not affect another')
   },
   async 'close ends the calls under way'(scene) {
     const log = await scene.open()
@@ -154,7 +154,11 @@ export const argumentCases: LogCases = {
     ] as object[]
     for (const each of wrong)
       await refusedChange(scene.append(to, 'a', each), 'invalid-argument', JSON.stringify(each))
-    await refusedChange(scene.append({ ...to, partition: -1 }, 'a'), 'invalid-argument', 'partition -1')
+    await refusedChange(
+      scene.append({ ...to, partition: -1 }, 'a'),
+      'invalid-argument',
+      'an append to partition -1',
+    )
     check.deepEqual(await scene.span(to), [0, 0])
   },
   async 'offsets, times and bounds of a read are whole numbers'(scene) {
@@ -163,9 +167,13 @@ export const argumentCases: LogCases = {
     for (const wrong of [-1, 0.5, Number.NaN]) {
       for (const field of ['offset', 'bytesMax', 'waitMs'])
         await refused(log.read(at, { offset: 0, [field]: wrong }), 'invalid-argument', `${field} ${wrong}`)
-      await refused(log.offsetAt(at, wrong), 'invalid-argument', `time ${wrong}`)
-      await refused(log.state({ ...at, partition: wrong }), 'invalid-argument', `partition ${wrong}`)
-      await refusedChange(log.trim(at, wrong), 'invalid-argument', `trim ${wrong}`)
+      await refused(log.offsetAt(at, wrong), 'invalid-argument', `offsetAt() with the invalid time ${wrong}`)
+      await refused(
+        log.state({ ...at, partition: wrong }),
+        'invalid-argument',
+        `state() with the invalid partition ${wrong}`,
+      )
+      await refusedChange(log.trim(at, wrong), 'invalid-argument', `trim() with the invalid offset ${wrong}`)
     }
     await refused(
       log.read(at, { offset: 0, bytesMax: logLimits.readBytesMax + 1 }),

@@ -76,7 +76,11 @@ export const faultCases: LogCases = {
       check.deepEqual([await scene.topics(), await scene.records(to)], before)
       if (fencing) {
         check.equal(await scene.append(to, 'abc', stamped('p', 1, 1)), 0)
-        await refusedChange(scene.append(to, 'x', stamped('p', 0, 2)), 'stale-token', 'a lower epoch')
+        await refusedChange(
+          scene.append(to, 'x', stamped('p', 0, 2)),
+          'stale-token',
+          'an append with an older producer epoch',
+        )
       }
       check.equal(await scene.append(to, 'd'), 3)
       check.equal(await scene.values(second), '')

@@ -31,7 +31,11 @@ export const offsetCases: LogCases = {
       }
     }
     await scene.log.trim(to, 4)
-    check.equal(await scene.log.offsetAt(to, 0), 4, 'never before the start')
+    check.equal(
+      await scene.log.offsetAt(to, 0),
+      4,
+      'offsetAt() never returns an offset before the start of the partition',
+    )
   },
   async 'trim makes any offset the start, also inside a batch'(scene) {
     const to = await scene.topic()
@@ -69,7 +73,7 @@ export const offsetCases: LogCases = {
       check.equal(await scene.append(to, 'c', { original: { offset: 12, timeMs: 2_000 } }), 12)
       check.equal(await scene.append(to, 'd', { original: { offset: far, timeMs: 3_000 } }), far)
       const again = scene.append(to, 'x', { original: { offset: far, timeMs: 3_000 } })
-      await refusedChange(again, 'conflict', 'an offset that the partition is past')
+      await refusedChange(again, 'conflict', 'restoring a record at an offset that is already in use')
       const read = (await scene.records(to)).map(({ offset, timeMs }) => `${offset}@${timeMs}`)
       check.deepEqual(read, ['10@1000', '11@1000', '12@2000', `${far}@3000`])
       check.equal(await scene.append(to, 'e'), far + 1)
@@ -87,7 +91,7 @@ export const retentionCases: LogCases = {
       const to = await scene.topic({ retentionMs: 100 })
       await scene.append(kept, 'k')
       await scene.append(to, 'abc')
-      await scene.eventually('the records go', async () => (await scene.span(to))[0] === 3)
+      await scene.eventually('expired records are deleted', async () => (await scene.span(to))[0] === 3)
       await compactedAt(scene, to, 0, 3)
       check.equal(await scene.append(to, 'd', {}, await scene.open()), 3)
       check.equal(await scene.values(kept), 'k')
@@ -99,13 +103,13 @@ export const retentionCases: LogCases = {
     async play(scene) {
       const to = await scene.topic({ retentionBytes: 300_000 })
       const records = [{ value: scene.world.random.bytes(100_000) }]
-      await scene.eventually('the first records go', async () => {
+      await scene.eventually('the oldest records are deleted', async () => {
         await scene.log.append(to, { records })
         await scene.sleep(20)
         return (await scene.span(to))[0] > 0
       })
       const [start, end] = await scene.span(to)
-      check.ok(start < end, 'the newest stay')
+      check.ok(start < end, 'the newest records are kept')
     },
   },
   'a compacted topic refuses a record without a key': {
@@ -114,7 +118,11 @@ export const retentionCases: LogCases = {
       const to = await scene.topic({ compact: true })
       check.deepEqual(await scene.topics(), [{ name: to.topic, partitions: 1, compact: true }])
       const records = [{ key: bytesOf('k') }, { value: bytesOf('v') }]
-      await refusedChange(scene.log.append(to, { records }), 'invalid-argument', 'a record without a key')
+      await refusedChange(
+        scene.log.append(to, { records }),
+        'invalid-argument',
+        'writing a record without a key to a compacted topic',
+      )
       check.deepEqual(await scene.span(to), [0, 0])
     },
   },
@@ -127,7 +135,7 @@ export const retentionCases: LogCases = {
       const records = [record('a', '1'), record('b', '1'), record('c', '1'), record('a', '2')]
       await scene.log.append(to, { records: [...records, { key: bytesOf('c') }] })
       const filler = [{ key: bytesOf('z'), value: scene.world.random.bytes(100_000) }]
-      await scene.eventually('the older records go', async () => {
+      await scene.eventually('compaction deletes superseded records', async () => {
         await scene.log.append(to, { records: filler })
         await scene.sleep(20)
         const { records: first } = await scene.log.read(to, {

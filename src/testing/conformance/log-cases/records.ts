@@ -72,7 +72,11 @@ export const recordCases: LogCases = {
   async 'an append with one bad record stores none'(scene) {
     const to = await scene.topic()
     const records = [...recordsOf('ab'), { value: 'text' } as unknown as NewRecord]
-    await refusedChange(scene.log.append(to, { records }), 'invalid-argument', 'a text as value')
+    await refusedChange(
+      scene.log.append(to, { records }),
+      'invalid-argument',
+      'an append whose value is a string instead of bytes',
+    )
     check.deepEqual(await scene.span(to), [0, 0])
   },
   async 'the engine shares no bytes with the caller'(scene) {

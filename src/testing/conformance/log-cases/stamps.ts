@@ -43,12 +43,24 @@ export const stampCases: LogCases = {
       const to = await scene.topic()
       const other = await scene.open()
       await scene.append(to, 'a', stamped('p', 1, 5))
-      await refusedChange(scene.append(to, 'x', stamped('p', 1, 4)), 'stale-token', 'a lower sequence')
-      await refusedChange(scene.append(to, 'x', stamped('p', 0, 9), other), 'stale-token', 'a lower epoch')
+      await refusedChange(
+        scene.append(to, 'x', stamped('p', 1, 4)),
+        'stale-token',
+        'an append with an older sequence number',
+      )
+      await refusedChange(
+        scene.append(to, 'x', stamped('p', 0, 9), other),
+        'stale-token',
+        'an append with an older producer epoch',
+      )
       check.equal(await scene.append(to, 'a', stamped('p', 1, 5), other), 0, 'a repeat by another log')
       await scene.append(to, 'b', stamped('p', 2, 0), other)
       await scene.append(to, 'c', stamped('q', 0, 0))
-      await refusedChange(scene.append(to, 'x', stamped('p', 1, 6)), 'stale-token', 'the former epoch')
+      await refusedChange(
+        scene.append(to, 'x', stamped('p', 1, 6)),
+        'stale-token',
+        'an append with an older producer epoch',
+      )
       check.equal(await scene.values(to), 'abc')
     },
   },

@@ -37,7 +37,11 @@ export const topicCases: LogCases = {
   async 'another number of partitions is a conflict'(scene) {
     const { topic } = await scene.topic({ partitions: 2 })
     for (const partitions of [1, 3])
-      await refusedChange(scene.topic({ partitions, retentionMs: 5_000 }), 'conflict', `${partitions} for 2`)
+      await refusedChange(
+        scene.topic({ partitions, retentionMs: 5_000 }),
+        'conflict',
+        `recreating a topic of 2 partitions with ${partitions}`,
+      )
     check.deepEqual(await scene.topics(), [{ name: topic, partitions: 2 }])
   },
   async 'several logs may create the same topic at once'(scene) {
@@ -57,7 +61,11 @@ export const topicCases: LogCases = {
     for (const [n, of] of topics.entries()) check.equal(await scene.values(of), String(n), of.topic)
     check.equal((await scene.topics()).length, names.length)
     if (scene.capabilities.similarNames === false)
-      await refusedChange(scene.topic({ name: 'a_0' }), 'conflict', 'a name that the engine takes for a.0')
+      await refusedChange(
+        scene.topic({ name: 'a_0' }),
+        'conflict',
+        'creating topic a_0, which this engine cannot tell from a.0,',
+      )
   },
   async 'a topic or partition that does not exist is not found, and is not made'(scene) {
     const { log } = scene
@@ -84,12 +92,16 @@ export const topicCases: LogCases = {
     await scene.log.trim(to, 1)
     await scene.log.remove(to.topic)
     check.deepEqual(await scene.topics(), [{ name: kept.topic, partitions: 1 }])
-    await refused(scene.log.state(to), 'not-found', 'the state of a removed topic')
+    await refused(scene.log.state(to), 'not-found', 'state() on a removed topic')
     await scene.topic()
     check.deepEqual(await scene.span(to), [0, 0])
     check.equal(await scene.append(to, 'd'), 0)
     check.deepEqual([await scene.values(to), await scene.values(kept)], ['d', 'k'])
-    await refused(scene.log.state({ ...to, partition: 1 }), 'not-found', 'a partition of the former topic')
+    await refused(
+      scene.log.state({ ...to, partition: 1 }),
+      'not-found',
+      'state() on a partition that only the removed topic had',
+    )
   },
   async 'a log that has used a topic follows when another makes it anew'(scene) {
     const to = await scene.topic()

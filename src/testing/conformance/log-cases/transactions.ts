@@ -61,7 +61,7 @@ export const markerCases: LogCases = {
     await p.end(3, 'abort')
     check.deepEqual([await scene.values(to), await scene.values(to, 1)], ['ab', 'ab'])
     const { records, next } = await scene.log.read(to, { offset: last })
-    check.ok(records.length === 0 && next > last, 'a reader gets past them')
+    check.ok(records.length === 0 && next > last, 'a reader skips the records of an aborted transaction')
   }),
   'open transactions are listed oldest first, and the oldest holds readers': marking(async (scene, to, p) => {
     const a = new MarkingProducer(scene, to, 'a')
@@ -78,7 +78,7 @@ export const markerCases: LogCases = {
     await p.append('a', 1)
     await p.end(1, 'commit')
     await p.end(1, 'abort')
-    await refusedChange(p.append('x', 1), 'stale-token', 'an append after the marker')
+    await refusedChange(p.append('x', 1), 'stale-token', 'an append to a transaction that has ended')
     await p.append('x', 2)
     await p.end(1, 'commit')
     check.equal(await scene.values(to), 'a', 'the marker of an earlier transaction ends no later one')
@@ -88,14 +88,18 @@ export const markerCases: LogCases = {
   }),
   'a marker that comes before its records refuses them': marking(async (scene, to, p) => {
     await p.end(1, 'abort')
-    await refusedChange(p.append('x', 1), 'stale-token', 'an append after the marker')
+    await refusedChange(p.append('x', 1), 'stale-token', 'an append to a transaction that has ended')
     await p.append('a')
     check.equal(await scene.values(to), 'a')
   }),
   'a producer with an open transaction appends nothing else': marking(async (scene, to, p) => {
     await p.append('a', 1)
-    await refusedChange(p.append('x'), 'conflict', 'an append outside the transaction')
-    await refusedChange(p.append('x', 2), 'conflict', 'an append of the next transaction')
+    await refusedChange(p.append('x'), 'conflict', 'a plain append by a producer with an open transaction')
+    await refusedChange(
+      p.append('x', 2),
+      'conflict',
+      'an append to a new transaction while the previous one is open',
+    )
     await p.end(1, 'commit')
     check.equal(await scene.values(to), 'a')
   }),
@@ -107,17 +111,25 @@ export const markerCases: LogCases = {
     await ended
   }),
   'a transaction needs a producer and a quorum, and a marker its bounds': marking(async (scene, to, p) => {
-    await refusedChange(scene.append(to, 'x', { transaction: 1 }), 'invalid-argument', 'no producer')
+    await refusedChange(
+      scene.append(to, 'x', { transaction: 1 }),
+      'invalid-argument',
+      'a transactional append without a producer',
+    )
     const hasty = scene.append(to, 'x', { ...stamped('p', 0, 0), transaction: 1, acks: 'leader' })
-    await refusedChange(hasty, 'invalid-argument', "acks 'leader'")
-    await refusedChange(p.append('x', 0), 'invalid-argument', 'transaction 0')
-    await refusedChange(p.end(0, 'commit'), 'invalid-argument', 'a marker of transaction 0')
-    await refusedChange(p.end(1, 'maybe' as 'commit'), 'invalid-argument', 'an unknown outcome')
+    await refusedChange(hasty, 'invalid-argument', "a transactional append with acks 'leader'")
+    await refusedChange(p.append('x', 0), 'invalid-argument', 'an append with transaction number 0')
+    await refusedChange(p.end(0, 'commit'), 'invalid-argument', 'ending transaction number 0')
+    await refusedChange(
+      p.end(1, 'maybe' as 'commit'),
+      'invalid-argument',
+      'ending a transaction with an invalid outcome',
+    )
     const elsewhere = new MarkingProducer(scene, { ...to, partition: 1 })
     await refusedChange(
       elsewhere.end(1, 'abort'),
       'not-found',
-      'a marker for a partition that does not exist',
+      'ending a transaction on a partition that does not exist',
     )
   }),
 }
@@ -159,10 +171,14 @@ export const nativeCases: LogCases = {
       await refusedChange(
         former.commit([{ ...to, records: recordsOf('x') }], 2),
         'stale-token',
-        'the former writer',
+        'a commit by a writer that was replaced',
       )
       await writer.commit([{ ...to, records: recordsOf('b') }], 3)
-      await refusedChange(former.commit([], 4), 'stale-token', 'the former writer, again')
+      await refusedChange(
+        former.commit([], 4),
+        'stale-token',
+        'a second commit by a writer that was replaced',
+      )
       await scene.eventually('the records are read', async () => (await scene.values(to)) === 'ab')
       check.equal((await writerOf(scene, to)).committed, 3)
     },
@@ -197,11 +213,18 @@ export const nativeCases: LogCases = {
       const keyed = await scene.topic({ name: 'keyed', compact: true })
       const writer = await writerOf(scene, to)
       const appends = [to, keyed].map((each) => ({ ...each, records: recordsOf('x') }))
-      await refusedChange(writer.commit(appends, 9), 'invalid-argument', 'a record without a key')
+      await refusedChange(
+        writer.commit(appends, 9),
+        'invalid-argument',
+        'writing a record without a key to a compacted topic',
+      )
       await scene.append(to, 'a')
       await scene.eventually('only the later record is read', async () => (await scene.values(to)) === 'a')
       await writer.commit([{ ...to, records: recordsOf('b') }], 2)
-      await scene.eventually('the writer goes on', async () => (await scene.values(to)) === 'ab')
+      await scene.eventually(
+        'the writer can commit again after a failure',
+        async () => (await scene.values(to)) === 'ab',
+      )
       check.equal((await writerOf(scene, to)).committed, 2)
     },
   },

@@ -79,7 +79,7 @@ class LeaseWorkload extends Workload<KeptLease> {
       else if (!inStore.has(lease.id))
         this.stage.observations.violated(
           'held-is-in-store',
-          `${user} is told that it has lease ${lease.id}, which the store has no more`,
+          `${user} believes that it holds lease ${lease.id}, which no longer exists in the store`,
         )
     }
   }

@@ -392,7 +392,10 @@ export class ClusterBlobs implements contract.Blobs {
   }
 }
 
-const touched = refusal('conflict', 'a part changed while the upload was being completed')
+const touched = refusal(
+  'conflict',
+  'a part of the multipart upload was replaced while the upload was being completed; complete it again',
+)
 
 function timed({ signal, timeoutMs = blobLimits.timeoutMsDefault }: CallOptions): {
   signal: AbortSignal | undefined

@@ -111,7 +111,10 @@ export function decodeDescription(text: Uint8Array, path: string): Description {
   const fields = objectFromBytes<Description & { readonly format: number }>(text) ?? {}
   const { key, id, etag, size, modifiedMs } = fields
   const unreadable = (cause?: unknown): AlthingError =>
-    new AlthingError('corrupt', `${path} is not a blob of format ${format}`, { cause, outcome: 'none' })
+    new AlthingError('corrupt', `${path} is not an Althing blob file of format version ${format}`, {
+      cause,
+      outcome: 'none',
+    })
   if (
     fields.format !== format ||
     typeof key !== 'string' ||

@@ -103,7 +103,10 @@ export class BlobFiles {
     const path = `${folder}/${fileNameOf(key)}`
     const found = await this.describe(path)
     if (found === undefined || found.key === key) return found
-    throw refusal('corrupt', `${this.#full(path)} should hold ${key}, but holds ${found.key}`)
+    throw refusal(
+      'corrupt',
+      `${this.#full(path)} is damaged: it should hold the blob ${key}, but holds ${found.key}`,
+    )
   }
 
   /** Bytes of the described version. Throws `not-found` when the path has another by now. */

@@ -63,7 +63,11 @@ export class FolderFences {
   async #removeOld(): Promise<void> {
     const files = this.#files
     const warn = (error: unknown): [] => {
-      files.world.logger.log('warn', 'could not delete an expired blob fence', { error: errorText(error) })
+      files.world.logger.log(
+        'warn',
+        'could not delete an expired fencing token file from the blob folder; blobs are not affected',
+        { error: errorText(error) },
+      )
       return []
     }
     for (const name of await files.list('fences').catch(warn)) {

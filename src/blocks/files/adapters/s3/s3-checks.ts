@@ -24,7 +24,10 @@ async function writeCheck(blobs: Blobs, key: string): Promise<ServerCheck> {
     } finally {
       await blobs.delete(key)
     }
-    return { severity: 'ok', message: 'safe here: files, with this bucket as `blobs` beside a store' }
+    return {
+      severity: 'ok',
+      message: 'this bucket is safe for files: pass it to open() as the `blobs` option',
+    }
   } catch (error) {
     if (!isAlthingError(error, 'permission-denied')) throw error
     return {

@@ -138,7 +138,12 @@ class InterimJobs implements SqlJobStore {
     const { signal } = this.#over
     for (; !signal.aborted && !closing.aborted; await pause(world, lookMs, signal))
       await this.#lookIfChanged().catch((error: unknown) =>
-        loopFailed(world, signal, 'could not check for the job tables', error),
+        loopFailed(
+          world,
+          signal,
+          'could not check whether the job tables exist in PostgreSQL; retrying',
+          error,
+        ),
       )
   }
 
@@ -146,7 +151,7 @@ class InterimJobs implements SqlJobStore {
     if (this.#revision === 0 && revision > 0)
       this.#access.world.logger.log(
         'warn',
-        `jobs are stored as keys, which is slower than their tables: ${advice}`,
+        `queues use the slower key-value store until their PostgreSQL tables exist: ${advice}`,
       )
     this.#revision = revision
   }

@@ -96,7 +96,7 @@ async function move(access: PostgresAccess, tables: JobStore, revision: number):
     if (copied < kept && (await access.store.txn({ compare })).succeeded)
       throw refusal(
         'corrupt',
-        `only ${copied} of the ${kept} jobs of the queue ${queue} have reached the tables`,
+        `only ${copied} of the ${kept} jobs of the queue ${queue} were copied to the PostgreSQL job tables`,
       )
     await access.store.txn({ compare, then: deleteModelKeys(queue) })
   }
@@ -115,7 +115,9 @@ export function jobsInKeys({ store, world }: PostgresAccess, revision?: () => nu
     const reply = await store.txn({ compare: [...compare, ...guard], then }, options)
     // A write that fails is followed by a read.
     if (!reply.succeeded && compare.length === 0)
-      throw refusal('unavailable', 'the jobs are moving into their tables', { key: homeKey })
+      throw refusal('unavailable', 'jobs are being migrated to their PostgreSQL tables; retry shortly', {
+        key: homeKey,
+      })
     const replies = reply.replies.map((each) =>
       each.op === 'range' ? { ...each, kvs: each.kvs.filter(isStored) } : each,
     )

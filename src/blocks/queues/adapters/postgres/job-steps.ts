@@ -48,7 +48,7 @@ export class SentStep {
         this.queues.push(command.queue)
       }
       if (this.#isAtomic && jobs > atomicJobsMax)
-        throw tooLarge('an atomic step', jobs, 'jobs', atomicJobsMax)
+        throw tooLarge('one atomic queue operation', jobs, 'jobs', atomicJobsMax)
       if (step.txn !== undefined) {
         this.txn = checkedTxn(step.txn)
         this.queues.push(...step.txn.compare.flatMap(({ key }) => queueOfKey(key) ?? []))

@@ -89,7 +89,7 @@ export class QueueNotices {
         this.#isNotified = false
         this.#listener.distrust()
       } catch (error) {
-        await loopFailed(this.#world, signal, 'could not poll the queues', error)
+        await loopFailed(this.#world, signal, 'could not poll PostgreSQL for new jobs; retrying', error)
         await pause(this.#world, pollMs.notified, signal)
       }
     }

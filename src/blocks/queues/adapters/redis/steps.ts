@@ -90,7 +90,7 @@ function assertFits({ commands, isAtomic, txn }: JobStep, json: string): void {
     throw refusal('invalid-argument', `${field} must not be null, NaN or infinite`, { field })
   const count = commands.reduce((sum, command) => sum + jobsOf(command).length, 0)
   if (count > atomicJobsMax && (isAtomic === true || txn !== undefined))
-    throw tooLarge(`an atomic step has ${count} jobs`, atomicJobsMax)
+    throw tooLarge(`one atomic queue operation has ${count} jobs`, atomicJobsMax)
   const limit = storeLimits.valueBytesMax
   if (3 * json.length <= limit) return
   for (const { body = '', note = '' } of commands.flatMap(jobsOf)) {

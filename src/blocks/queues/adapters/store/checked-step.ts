@@ -33,16 +33,22 @@ export function checkedStep({ commands, isAtomic, txn, unlessKeysIn, orKeysIn }:
     if (orKeysIn !== undefined) validateKeyRange(orKeysIn, 'orKeysIn')
     const isWhole = isAtomic === true || txn !== undefined
     if (isWhole && commands.some(({ type }) => type === 'claim'))
-      throw invalidArgument('type', 'claim', 'a command that is allowed in an atomic step')
+      throw invalidArgument('type', 'claim', 'a command that is allowed in an atomic queue operation')
     const jobs = commands.reduce((sum, command) => sum + checkCommand(command), 0)
     if (jobs <= atomicJobsMax || !isWhole) return { commands, isAtomic, txn, unlessKeysIn, orKeysIn }
-    throw refusal('too-large', `an atomic step has ${jobs} jobs, but at most ${atomicJobsMax} are allowed`, {
-      limit: atomicJobsMax,
-    })
+    throw refusal(
+      'too-large',
+      `one atomic queue operation has ${jobs} jobs, but at most ${atomicJobsMax} are allowed`,
+      {
+        limit: atomicJobsMax,
+      },
+    )
   } catch (error) {
     return {
       commands: [],
-      error: isAlthingError(error) ? error : refusal('invalid-argument', 'a step of the queue is malformed'),
+      error: isAlthingError(error)
+        ? error
+        : refusal('invalid-argument', 'a queue operation sent to the store is malformed'),
     }
   }
 }

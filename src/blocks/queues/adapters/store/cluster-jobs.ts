@@ -74,10 +74,14 @@ class LeaderEvaluator implements Evaluator {
       if (!isAlthingError(error)) throw error
       if (error.code !== 'incompatible-peer') throw body[2] ? withOutcome(error, 'unknown') : error
       if (!body[2]) return undefined
-      throw new AlthingError('unavailable', 'the answer to this call was lost', {
-        outcome: 'unknown',
-        cause: error,
-      })
+      throw new AlthingError(
+        'unavailable',
+        'the reply to this queue call was lost; the call may have taken effect',
+        {
+          outcome: 'unknown',
+          cause: error,
+        },
+      )
     } finally {
       this.#idleCallers.push(caller)
     }
@@ -90,7 +94,7 @@ function finishesWork({ commands, txn }: JobStep): boolean {
 }
 
 function decode(body: unknown): JobStepReply[] {
-  if (!Array.isArray(body)) throw malformed('replies of a queue')
+  if (!Array.isArray(body)) throw malformed('reply to a queue call')
   return (body as JobStepReply[]).map(withError)
 }
 

@@ -88,7 +88,9 @@ export async function followNotices(
       if (isAlthingError(error, 'closed')) return
       const { logger, clock, timers } = world
       if (logger !== undefined)
-        await loopFailed({ logger, clock, timers }, signal, 'could not watch a queue', error, { queue })
+        await loopFailed({ logger, clock, timers }, signal, 'could not watch a queue; retrying', error, {
+          queue,
+        })
     }
     await pause(world, rewatchMs, signal)
   }

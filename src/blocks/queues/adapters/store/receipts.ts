@@ -46,7 +46,11 @@ export function progressIn(
   if (!(sequence >= stamp.sequence)) return undefined
   const json = text.slice(text.indexOf(' ') + 1)
   if (sequence > stamp.sequence || json === '') {
-    const error = new AlthingError('unavailable', 'the answer to this call was lost', { outcome: 'unknown' })
+    const error = new AlthingError(
+      'unavailable',
+      'the reply to this queue call was lost; the call may have taken effect',
+      { outcome: 'unknown' },
+    )
     return { steps: steps.map(() => ({ refused: 'error', error })), commands: [], jobs: [] }
   }
   const kept = JSON.parse(json) as Progress

@@ -271,7 +271,7 @@ export class ConvergentStore implements Store {
 
   #missing(what: string, styles = 'raft, primary-backup or chain'): AlthingError {
     const { name, replication } = this.#router.settings
-    const problem = `the store ${name} is replicated by ${replication}, and has no ${what}: use a store with replication ${styles}`
+    const problem = `the store ${name} uses ${replication} replication, which does not support ${what}: use a store with replication ${styles}`
     return refusal('missing-guarantee', problem, { replication })
   }
 }

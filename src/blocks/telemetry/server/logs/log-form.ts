@@ -11,7 +11,7 @@ export const logLine = z
     level,
     message: z.string(),
     service: z.string(),
-    instance: z.string().describe('the process that recorded it'),
+    instance: z.string().describe('the process that wrote the log line'),
     fields: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])),
     traceId: z.string().optional().describe('trace id of the request that wrote the line'),
     spanId: z.string().optional(),

@@ -12,7 +12,7 @@ export const spanForm = z
     name: z.string(),
     kind: z.enum(['internal', 'server', 'client', 'producer', 'consumer']),
     service: z.string(),
-    instance: z.string().describe('the process that recorded it'),
+    instance: z.string().describe('the process that recorded the span'),
     startMs: z.number().describe('start time, in milliseconds since the Unix epoch'),
     durationMs: z.number(),
     error: z.string().optional().describe('error message, if the span failed'),
@@ -44,14 +44,24 @@ const limitDefault = 50
 
 export const traceQuestion = {
   service: z.string().max(256).optional().describe('only traces that involve this service'),
-  operation: z.string().max(256).optional().describe('text to find in the name or subject of a span'),
-  attribute: z.string().max(1_024).optional().describe('NAME=VALUE of an attribute, or NAME with any value'),
+  operation: z
+    .string()
+    .max(256)
+    .optional()
+    .describe(
+      'show only traces with a span whose name or subject (such as a queue or key) contains this text',
+    ),
+  attribute: z
+    .string()
+    .max(1_024)
+    .optional()
+    .describe('show only traces with this span attribute: NAME=VALUE, or NAME for any value'),
   outcome: z
     .enum(['succeeded', 'failed', 'remarkable'])
     .optional()
-    .describe('failed: traces with a failed span; remarkable: failed or unusually slow traces'),
-  durationMsMin: z.number().min(0).optional().describe('minimum duration of the trace'),
-  durationMsMax: z.number().min(0).optional().describe('maximum duration of the trace'),
+    .describe("'failed' shows traces with a failed span; 'remarkable' also shows unusually slow traces"),
+  durationMsMin: z.number().min(0).optional().describe('minimum duration of the trace, in milliseconds'),
+  durationMsMax: z.number().min(0).optional().describe('maximum duration of the trace, in milliseconds'),
   sinceMs: z.number().min(0).optional().describe('earliest start time, in milliseconds since the Unix epoch'),
   untilMs: z.number().min(0).optional().describe('latest start time, in milliseconds since the Unix epoch'),
   limit: z

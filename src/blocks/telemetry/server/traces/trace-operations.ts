@@ -13,7 +13,7 @@ import { spanForm, traceQuestion, traceSummary } from './span-form.ts'
 import type { TraceQuestion } from './trace-store.ts'
 import type { TraceSummary } from './trace-summary.ts'
 
-export const about = 'see the path of requests, and why they were slow'
+export const about = 'inspect request traces, and find out why requests were slow'
 export const tag = 'traces'
 
 const wait = z.object({
@@ -28,7 +28,7 @@ const explanation = z
   .object({
     traceId: z.string(),
     totalMs: z.number(),
-    waits: z.array(wait).describe('the waits of the request, longest first'),
+    waits: z.array(wait).describe('what the request waited for, longest wait first'),
     sentence: z.string().describe('a sentence that names the bottleneck'),
   })
   .meta({ id: 'Explanation' }) satisfies Describes<Explanation>
@@ -52,7 +52,7 @@ const routeReport = z
     failed: whole,
     p50Ms: z.number(),
     p99Ms: z.number(),
-    waits: z.array(wait).describe('the waits of the slowest 10 % of requests, longest first'),
+    waits: z.array(wait).describe('what the slowest 10 % of requests waited for, longest wait first'),
     slowest: z.array(z.object({ traceId: z.string(), totalMs: z.number(), sentence: z.string() })),
   })
   .meta({ id: 'RouteReport' }) satisfies Describes<RouteReport>

@@ -92,7 +92,7 @@ export function decodeBatches(bytes: Buffer): Batch[] {
 
 function bodyOf(batch: Buffer): Buffer {
   if (batch.length < at.records || batch.readUInt32BE(at.checksum) !== crc32c(batch.subarray(at.attributes)))
-    throw new Error('it fails its checksum')
+    throw new Error('the record batch has a checksum mismatch')
   const body = batch.subarray(at.records)
   const codec = body.length === 0 ? 0 : batch.readInt16BE(at.attributes) & bits.codec
   const algorithm = compressionsAlgorithmsByBitmask[codec]

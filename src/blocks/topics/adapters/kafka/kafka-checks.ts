@@ -52,7 +52,8 @@ export const plugin: CheckServer = async (url, world) => {
     const checks: ServerCheck[] = [
       {
         severity: 'ok',
-        message: 'safe here: topics, stream (at least once), with this cluster as `log` beside a store',
+        message:
+          'this Kafka cluster is safe for topics and at-least-once stream jobs: pass it to open() as the `log` option',
       },
     ]
     for (const { has, risk, advice } of risks) {

@@ -139,7 +139,7 @@ export class KafkaCluster {
   }
 
   async #connect(address: BrokerAddress): Promise<KafkaLink> {
-    if (this.#isClosed) throw refusal('closed', 'the log has been closed')
+    if (this.#isClosed) throw refusal('closed', 'the topic client has been closed')
     if (this.#links.size >= linksMax)
       throw refusal('overloaded', `${linksMax} connections to Kafka are in use`)
     const link = new KafkaLink(this.world, this.options)

@@ -88,7 +88,7 @@ export class KafkaLink {
       const wanted = request.map(({ version }) => version).join(' or ')
       throw refusal(
         'incompatible-peer',
-        `this Kafka broker lacks ${protocolAPIsById[key]} in version ${wanted}`,
+        `this Kafka broker does not support the API ${protocolAPIsById[key]} in version ${wanted}`,
       )
     }
     const answer = await api.async(this.#connection, ...fields)

@@ -88,7 +88,7 @@ export class KafkaWriter implements NativeWriter {
   }
 
   async close(): Promise<void> {
-    this.#end = refusal('closed', 'the writer has been closed')
+    this.#end = refusal('closed', 'the Kafka transaction writer has been closed')
     await this.#aborting
   }
 

@@ -98,7 +98,10 @@ class RedisTopics implements LogServer {
     ]
     const refusals: Refusals = (word, first, second) =>
       word === 'conflict'
-        ? refusal('conflict', `${nameOf(to)} is at offset ${first}, past ${original?.offset}`)
+        ? refusal(
+            'conflict',
+            `${nameOf(to)} is at offset ${first}, so a message cannot be restored at the earlier offset ${original?.offset}`,
+          )
         : refusal(
             'stale-token',
             `the append is stale: this producer already wrote to ${nameOf(to)} with epoch ${first} and sequence ${second}`,

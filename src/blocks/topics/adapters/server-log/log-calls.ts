@@ -70,7 +70,7 @@ export class LogCalls {
     const call = new LogCall(this.#translate)
     const outcome = (): Outcome | undefined => (kind === 'read' ? undefined : call.outcome)
     const closed = (): AlthingError =>
-      new AlthingError('closed', 'the log has been closed', { outcome: outcome() })
+      new AlthingError('closed', 'the topic client has been closed', { outcome: outcome() })
     if (this.#isClosed) throw closed()
     let last: AlthingError | undefined
     const attempts = async (): Promise<T> => {

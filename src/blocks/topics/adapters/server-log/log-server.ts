@@ -55,7 +55,7 @@ export function noPartition({ topic, partition }: Partition): AlthingError {
 }
 
 export function otherPartitions({ name, partitions }: TopicSettings, found: number): AlthingError {
-  return refusal('conflict', `the topic '${name}' has ${found} partitions, not ${partitions}`)
+  return refusal('conflict', `the topic '${name}' already exists with ${found} partitions, not ${partitions}`)
 }
 
 export function beforeStart(of: Partition, offset: number, start: number): AlthingError {

@@ -103,9 +103,13 @@ export class RetentionUpkeep {
   #report(cause: unknown): void {
     const { code, message } = asAlthingError(cause)
     if (code === 'closed' || code === 'not-found') return
-    this.#calls.world.logger.log('warn', 'could not delete expired topic messages', {
-      code,
-      reason: message,
-    })
+    this.#calls.world.logger.log(
+      'warn',
+      'could not delete expired topic messages; trying again at the next interval',
+      {
+        code,
+        reason: message,
+      },
+    )
   }
 }

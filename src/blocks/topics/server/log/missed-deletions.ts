@@ -35,7 +35,10 @@ export class MissedDeletions {
   /** After the fetch: a deletion that the leader drops from now on is here. */
   async makeGood(settings: TopicSettings | undefined, fetch: FetchFrames): Promise<void> {
     if (settings === undefined && this.#end > 0)
-      throw refusal('unavailable', 'this node does not know yet whether the topic is compacted')
+      throw refusal(
+        'unavailable',
+        'this node does not know yet whether the topic is compacted; retry shortly',
+      )
     while (settings?.compact === true && this.#from < this.#end) {
       const segment = this.#segments.sealed.find(({ end }) => end > this.#from)
       if (segment === undefined) break

@@ -137,11 +137,18 @@ export class PartitionReaders {
         start,
       })
     if (offset > highWatermark)
-      return refusal('future-revision', `offset ${offset} is past the end, ${highWatermark}`, {
-        highWatermark,
-      })
+      return refusal(
+        'future-revision',
+        `offset ${offset} is past the end of the partition, which is at offset ${highWatermark}`,
+        {
+          highWatermark,
+        },
+      )
     if (offset >= segments.base) return undefined
     // It has lost the lead meanwhile, and fetched a newer state; or it has lost files, and stops when its upkeep notices.
-    return group.failure ?? refusal('unavailable', `this node has no segment with offset ${offset}`)
+    return (
+      group.failure ??
+      refusal('unavailable', `this node has no log segment of this partition that contains offset ${offset}`)
+    )
   }
 }

@@ -37,9 +37,13 @@ export class PartitionUpkeep {
         if (this.#isClosed) return
         if (!isAlthingError(error, 'no-space')) group.fail(error)
         else
-          world.logger.log('warn', 'compaction of a topic partition was postponed', {
-            reason: errorText(error),
-          })
+          world.logger.log(
+            'warn',
+            'compaction of a topic partition was postponed, because the disk is full; free disk space',
+            {
+              reason: errorText(error),
+            },
+          )
       }),
     )
   }

@@ -93,7 +93,7 @@ export class Segment {
       trailer.length < trailerBytes ||
       trailer.readUInt32LE(28) !== crc32(trailer.subarray(0, 28), this.#seed)
     )
-      throw corruptFile(this.path, at, 'its trailer fails its checksum')
+      throw corruptFile(this.path, at, 'its trailer has a checksum mismatch')
     this.end = trailer.readDoubleLE(0)
     this.timeMs = trailer.readDoubleLE(8)
     this.bytes = trailer.readDoubleLE(16)
@@ -127,7 +127,7 @@ export class Segment {
       frames.push(frameAt(bytes, at))
     }
     if (frames.length === 0)
-      throw corruptFile(this.path, position, 'a batch is missing, or fails its checksum')
+      throw corruptFile(this.path, position, 'a batch is missing, or has a checksum mismatch')
     return frames
   }
 
@@ -139,7 +139,7 @@ export class Segment {
     const footer = asBuffer(await file.read(this.bytes, Math.max(0, (await file.size()) - this.bytes)))
     const indexBytes = footer.length - trailerBytes
     if (indexBytes < 0 || footer.readUInt32LE(indexBytes + 24) !== crc32(footer.subarray(0, indexBytes)))
-      throw corruptFile(this.path, this.bytes, 'its index fails its checksum')
+      throw corruptFile(this.path, this.bytes, 'its index has a checksum mismatch')
     return Float64Array.from({ length: indexBytes / 8 }, (_, i) => footer.readDoubleLE(8 * i))
   }
 }

@@ -26,7 +26,8 @@ export class FloodGuard {
     const earned = this.#earnedSoFar()
     this.#points = Math.min(pointsMax, this.#points + earned - this.#earned) - points
     this.#earned = earned
-    if (this.#points < 0) throw new Http2Error('enhanceYourCalm', 'too many frames carry no request')
+    if (this.#points < 0)
+      throw new Http2Error('enhanceYourCalm', 'the client sent too many HTTP/2 frames that carry no request')
   }
 
   #earnedSoFar(): number {

@@ -66,7 +66,10 @@ export class FrameReader {
     const first = bytes.readUInt32BE(at)
     const length = first >>> 8
     if (length > payloadBytesMax)
-      throw new Http2Error('frameSize', `a frame has ${length} bytes, but the limit is ${payloadBytesMax}`)
+      throw new Http2Error(
+        'frameSize',
+        `an HTTP/2 frame has ${length} bytes, but the limit is ${payloadBytesMax}`,
+      )
     const end = at + frameHeadBytes + length
     if (end > bytes.length) return undefined
     this.#at = end
@@ -102,7 +105,7 @@ export class FrameReader {
       return undefined
     }
     if (type !== frameTypes.continuation || streamId !== block.first.streamId)
-      throw new Http2Error('protocol', 'another frame interrupts a block of headers')
+      throw new Http2Error('protocol', 'an HTTP/2 header block was interrupted by another frame')
     block.bytes += payload.length
     if (block.parts.push(payload) > headerBlockFramesMax || block.bytes > headerBlockBytesMax) {
       const text = `a block of headers has over ${headerBlockBytesMax} bytes or ${headerBlockFramesMax} frames`
@@ -118,10 +121,14 @@ function checked(frame: Frame): Frame {
   const { type, flags, streamId, payload } = frame
   const form = forms[type]
   if (form?.hasStream === (streamId === 0))
-    throw new Http2Error('protocol', `a frame of type ${type} may not be on stream ${streamId}`)
+    throw new Http2Error('protocol', `an HTTP/2 frame of type ${type} may not be on stream ${streamId}`)
   if (form?.fits?.(payload.length, flags) === false)
-    throw new Http2Error('frameSize', `a frame of type ${type} may not have ${payload.length} bytes`)
-  if (type === frameTypes.pushPromise) throw new Http2Error('protocol', 'a client may not push')
+    throw new Http2Error('frameSize', `an HTTP/2 frame of type ${type} may not have ${payload.length} bytes`)
+  if (type === frameTypes.pushPromise)
+    throw new Http2Error(
+      'protocol',
+      'the client sent an HTTP/2 PUSH_PROMISE frame, which only servers may send',
+    )
   if (type === frameTypes.priority) checkPriority(streamId, payload)
   return frame
 }
@@ -129,12 +136,13 @@ function checked(frame: Frame): Frame {
 function fragmentOf(frame: Frame): Buffer {
   const payload = unpadded(frame)
   if ((frame.flags & frameFlags.priority) === 0) return payload
-  if (payload.length < priorityBytes) throw new Http2Error('frameSize', 'HEADERS lacks its priority')
+  if (payload.length < priorityBytes)
+    throw new Http2Error('frameSize', 'an HTTP/2 HEADERS frame has the PRIORITY flag, but no priority fields')
   checkPriority(frame.streamId, payload)
   return payload.subarray(priorityBytes)
 }
 
 function checkPriority(streamId: number, priority: Buffer): void {
   if ((priority.readUInt32BE(0) & windowBytesMax) === streamId)
-    throw new Http2Error('protocol', `stream ${streamId} depends on itself`)
+    throw new Http2Error('protocol', `HTTP/2 stream ${streamId} depends on itself`)
 }

@@ -87,6 +87,6 @@ export function settingsPayload(settings: Partial<Record<keyof typeof settingIds
 export function unpadded({ flags, payload }: Frame): Buffer {
   if ((flags & frameFlags.padded) === 0) return payload
   const end = payload.length - (payload[0] ?? 0)
-  if (end < 1) throw new Http2Error('protocol', 'the padding is longer than its frame')
+  if (end < 1) throw new Http2Error('protocol', 'the padding of an HTTP/2 frame is longer than the frame')
   return payload.subarray(1, end)
 }

@@ -106,7 +106,7 @@ export class HeaderDecoder {
       value += (byte & 0x7f) << shift
       if (byte < 0x80) return value
     }
-    throw new Http2Error('compression', 'a number in a block of headers is too long')
+    throw new Http2Error('compression', 'an integer in an HTTP/2 header block is too long')
   }
 
   #byte(): number {
@@ -149,5 +149,5 @@ function bytesOf({ name, value }: Field): number {
 }
 
 function cutShort(): Http2Error {
-  return new Http2Error('compression', 'a header block is truncated')
+  return new Http2Error('compression', 'an HTTP/2 header block is truncated')
 }

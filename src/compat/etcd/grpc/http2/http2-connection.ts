@@ -117,9 +117,13 @@ export class Http2Connection implements StreamHost {
     } catch (error) {
       if (error instanceof Http2Error) this.#goAway(error.code, error.message)
       else {
-        this.#options.world.logger.log('error', 'an HTTP/2 connection to the etcd API failed', {
-          error: errorText(error),
-        })
+        this.#options.world.logger.log(
+          'error',
+          'an HTTP/2 connection to the etcd API failed, and is being closed',
+          {
+            error: errorText(error),
+          },
+        )
         this.#goAway('internal', '')
       }
       this.#end()
@@ -142,7 +146,7 @@ export class Http2Connection implements StreamHost {
 
   #greeted({ type, flags }: Frame): void {
     if (type !== frameTypes.settings || (flags & frameFlags.ack) !== 0)
-      throw new Http2Error('protocol', 'the first frame must be SETTINGS')
+      throw new Http2Error('protocol', 'the first HTTP/2 frame must be SETTINGS')
     this.#state = 'open'
     this.#after(pingEveryMs, () => this.#ping())
   }
@@ -155,7 +159,8 @@ export class Http2Connection implements StreamHost {
   }
 
   #takeHeaders({ flags, streamId, payload }: Frame): void {
-    if (streamId % 2 === 0) throw new Http2Error('protocol', `a client may not open stream ${streamId}`)
+    if (streamId % 2 === 0)
+      throw new Http2Error('protocol', `a client may not open HTTP/2 stream ${streamId}`)
     const fields = this.#decoder.decode(payload)
     const isLast = (flags & frameFlags.endStream) !== 0
     if (streamId <= this.#lastSeenId)
@@ -190,7 +195,10 @@ export class Http2Connection implements StreamHost {
     if (stream === undefined) {
       if (this.#resets.has(streamId)) return
       const code = streamId === this.#lastSeenId ? 'streamClosed' : 'protocol'
-      throw new Http2Error(code, `stream ${streamId} cannot be opened after stream ${this.#lastSeenId}`)
+      throw new Http2Error(
+        code,
+        `HTTP/2 stream ${streamId} cannot be opened after stream ${this.#lastSeenId}`,
+      )
     }
     stream.takeTrailers(isValid)
   }
@@ -224,7 +232,7 @@ export class Http2Connection implements StreamHost {
       const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)]
       const isFrameSize = value >= payloadBytesMax && value < 2 ** 24
       if ((id === settingIds.enablePush && value > 1) || (id === settingIds.maxFrameSize && !isFrameSize))
-        throw new Http2Error('protocol', `setting ${id} may not be ${value}`)
+        throw new Http2Error('protocol', `HTTP/2 setting ${id} has the invalid value ${value}`)
       if (id === settingIds.headerTableSize) this.writer.owesTableSize = true
       if (id === settingIds.initialWindowSize) this.writer.streamWindowBytes = checkWindow(value)
     }
@@ -238,7 +246,7 @@ export class Http2Connection implements StreamHost {
   /** `undefined`: it is closed. */
   #streamOf(streamId: number): Http2Stream | undefined {
     if (streamId > this.#lastSeenId || streamId % 2 === 0)
-      throw new Http2Error('protocol', `stream ${streamId} was never opened`)
+      throw new Http2Error('protocol', `HTTP/2 stream ${streamId} was never opened`)
     return this.#streams.get(streamId)
   }
 
