@@ -72,7 +72,7 @@ export const actorMutations: readonly Mutation[] = [
   {
     ...stage,
     name: 'actor-runs-two-methods-at-once',
-    find: "cell.phase = 'busy'\n    let result",
+    find: "if (!isReader) cell.phase = 'busy'\n    let result",
     replace: 'let result',
     source: 'a method that awaits overwrites what another stored meanwhile',
     expected: ['no-stale-write', 'acknowledged-writes', 'reads-are-stored'],
@@ -104,7 +104,7 @@ export const actorMutations: readonly Mutation[] = [
   {
     name: 'actor-wakes-from-before-its-takeover',
     file: 'blocks/actors/hosting/tenure.ts',
-    find: 'this.#reads.saw(partition.token)',
+    find: 'this.#reads.saw(Math.max(view.revision ?? 0, ...partitions.map(({ token }) => token)))',
     replace: '',
     source: 'a replica may lack the writes of the last owner',
     test: 'blocks/actors/hosting/owner-reads.test.ts',

@@ -26,6 +26,11 @@ describe('bad input', () => {
     [{ prefix: '/althing/locks/' }, 'prefix'],
     [{ partitions: 0 }, 'partitions'],
     [{ watched: ['nothing'] }, 'watched'],
+    [{ timeout: '2d' }, 'timeout'],
+    [{ readOnly: ['nothing'] }, 'readOnly'],
+    [{ retry: { attempts: 0 } }, 'retry.attempts'],
+    [{ targets: ['mail'] }, 'targets'],
+    [{ version: 2 }, 'migrate'],
     [{ idle: '1s' }, 'idle'],
   ])('open refuses %j', async (options, field) => {
     await simulate(async (app) => {

@@ -2,7 +2,7 @@ import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 
 export const actorInventory: BlockData = {
-  toFree: 'set the parts of unused actors to undefined',
+  toFree: 'destroy unused actors and drop their dead letters',
   keys: [
     { prefix: '/althing/actors/', lifetime: 'durable' },
     { prefix: '/althing/actors/*/live/', lifetime: 'process' },
@@ -11,5 +11,11 @@ export const actorInventory: BlockData = {
     { prefix: '/althing/actors/*/receipts/', lifetime: 'expiring' },
     { prefix: '/althing/actors/*/results/', lifetime: 'expiring' },
     { prefix: '/althing/actors/*/mail/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/actors/*/live/schema', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/actors/*/told/', lifetime: 'expiring' },
+    { prefix: '/althing/actors/*/timers/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/actors/*/due/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/actors/*/outbox/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/actors/*/dead/', lifetime: 'durable', decode: recordIn },
   ],
 }

@@ -1,14 +1,29 @@
 // What the store holds of one kind, under /althing/actors/NAME/. The actors' own parts lie under the kind's prefix.
 //
 //     kind                     the settings that all processes share
-//     parts                    their names, as the newest host has them
+//     parts                    the state's fields. Only hosts of 0.1 and 0.2 overwrite it
+//     live/schema              present once the fields or the version have changed
 //     live/hosts/HOST          a host's address                           on the host's lease
 //     live/owners/PARTITION    its host; the create revision is the token on the host's lease
+//     live/pins/PARTITION      a newer host that must run it              on the older host's lease
+//     live/finishing/PARTITION/TOKEN/HOST/ID   an actor that stays behind on the former owner's lease
 //     figures/HOST             how many actors are awake                  on the host's lease
 //     gates/HOST/LANE          the number of the last write               on the host's lease
 //     receipts/HOST/WRITE      keys and results of the calls in a write   on a lease that nobody renews
 //     results/HASH             the result of a call whose key must last   on a lease that nobody renews
 //     mail/PARTITION/ORDER     a tell, until its method's changes are stored
+//
+// All other keys also begin with their partition. A tab ends an id or a name, which cannot contain one.
+//
+//     data/PARTITION/ID ...         collections, the state's version, and the payloads of dead letters
+//     ids/PARTITION/ID              marks an actor that has used collections, for listing
+//     timers/PARTITION/ID           an actor's timers
+//     due/PARTITION/TIME.ORDER      the earliest of them
+//     outbox/PARTITION/ORDER        an effect, until it is delivered
+//     dead/PARTITION/ID ORDER       a dead letter
+//     told/PARTITION/HASH           the idempotency key of a tell         on a lease that nobody renews
+//     receipts/late/PARTITION/TOKEN/ID  the receipt of an actor that stayed behind
+import { byteStringFromText } from '../../core/base/bytes.ts'
 import { textHash } from '../../core/base/text-hash.ts'
 import { keySegment } from '../../core/block/names.ts'
 
@@ -19,8 +34,14 @@ export interface KindRecord {
   readonly prefix: string
 }
 
-/** Only operators read it. */
 export interface PartsRecord {
+  readonly parts: readonly string[]
+}
+
+export interface SchemaRecord {
+  /** The highest that any host has had. */
+  readonly version: number
+  /** Every field that any host has had. */
   readonly parts: readonly string[]
 }
 
@@ -37,6 +58,11 @@ export interface HostRecord {
   readonly isSealed: boolean
   /** Absent for hosts of older releases, which close silent connections. */
   readonly acceptsMonitors?: boolean | undefined
+  /** Absent for hosts of 0.1 and 0.2, which also ignore pins, finishing actors and `isLeaving`. */
+  readonly methods?: readonly string[] | undefined
+  readonly version?: number | undefined
+  /** It takes no partitions, and only finishes its running methods. */
+  readonly isLeaving?: boolean | undefined
 }
 
 export interface OwnerRecord {
@@ -51,12 +77,36 @@ export interface MailRecord {
   readonly id: string
   readonly method: string
   readonly input?: unknown
+  /** The sender. A failing tell delays only later ones with the same sender and receiver. */
+  readonly from?: string
+  /** It replays a timer, so it is retried if its method throws. */
+  readonly isTimer?: boolean
   readonly traceparent?: string
   /** The tells in a row that have carried this trace, this one included. */
   readonly hops?: number
 }
 
+export interface EffectRecord {
+  /** The sender. */
+  readonly id: string
+  readonly type: 'send' | 'job' | 'workflow' | 'publish'
+  readonly target: string
+  /** For `send`, a {@link MailRecord}. */
+  readonly input?: unknown
+  readonly settings?: object
+  readonly traceparent?: string | undefined
+}
+
+/** Keys that wait to be delivered, in order. */
+export type Tray = 'mail' | 'due' | 'outbox'
+
+export type Family = Tray | 'data' | 'ids' | 'timers' | 'dead' | 'told' | 'receipts/late'
+
 export class ActorKeys {
+  readonly root: string
+  readonly schema: string
+  readonly pins: string
+  readonly finishing: string
   readonly kind: string
   readonly parts: string
   readonly live: string
@@ -70,6 +120,10 @@ export class ActorKeys {
 
   constructor(name: string) {
     const root = `${actorsPrefix}${keySegment('name', name)}/`
+    this.root = root
+    this.schema = `${root}live/schema`
+    this.pins = `${root}live/pins/`
+    this.finishing = `${root}live/finishing/`
     this.kind = `${root}kind`
     this.parts = `${root}parts`
     this.live = `${root}live/`
@@ -86,9 +140,19 @@ export class ActorKeys {
     return `${this.owners}${partition}`
   }
 
-  mailOf(partition: number): string {
-    return `${this.mail}${partition}/`
+  /** A partition's prefix in a family of keys, followed by `text`. */
+  of(family: Family, partition: number, text = ''): string {
+    return `${this.root}${family}/${partition}/${byteStringFromText(text)}`
   }
+
+  data(partition: number, id: string, text = ''): string {
+    return this.of('data', partition, `${id}\t${text}`)
+  }
+}
+
+/** Text that sorts like the whole number. */
+export function sortable(number: number): string {
+  return number.toString(36).padStart(11, '0')
 }
 
 export function partitionOf(id: string, partitions: number): number {

@@ -6,6 +6,8 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkedName, keySegment } from '../../core/block/names.ts'
 import { ActorKeys } from './actor-keys.ts'
 import type { ActorMethod, ActorMethods, ActorsOptions } from './actor-types.ts'
+import type { ActorTarget } from './effect-types.ts'
+import { RetryPolicy } from './retry-policy.ts'
 
 export type AnyState = Readonly<Record<string, unknown>>
 export type AnyOptions = ActorsOptions<AnyState, unknown, ActorMethods<AnyState, unknown>>
@@ -13,6 +15,14 @@ export type AnyOptions = ActorsOptions<AnyState, unknown, ActorMethods<AnyState,
 const partsMax = 32
 const partitionsMax = 1_024
 const depthMax = 200
+const optionNames = [
+  ...['state', 'methods', 'wake', 'sleep', 'prefix', 'partitions', 'watched', 'keepKeysFor'],
+  ...['timeout', 'readOnly', 'retry', 'targets', 'version', 'migrate', 'copyValues'],
+]
+const targetVerbs = { job: 'add', workflow: 'start', publish: 'publish' } as const
+
+/** The definition behind each handle that `open` has returned. */
+export const kindsOfHandles = new WeakMap<object, ActorKind>()
 
 /** The checked definition of the actors of one name. */
 export class ActorKind {
@@ -31,44 +41,40 @@ export class ActorKind {
   readonly methods: ReadonlyMap<string, ActorMethod<AnyState, unknown>>
   readonly wake: AnyOptions['wake']
   readonly sleep: AnyOptions['sleep']
+  /** The definition sets `timeout`. */
+  readonly hasTimeout: boolean
+  readonly timeoutMs: number
+  /** How long a caller waits by default, and at most. */
+  readonly callMs: number
+  readonly maxCallMs: number
+  readonly readOnly: ReadonlySet<string>
+  readonly retry: RetryPolicy
+  readonly version: number
+  readonly migrate: AnyOptions['migrate']
+  readonly copiesValues: boolean
+  readonly #targets: readonly ActorTarget[]
 
   constructor(name: string, options: AnyOptions) {
     this.name = name
     this.keys = new ActorKeys(name)
-    assertKnownOptions(options, [
-      'state',
-      'methods',
-      'wake',
-      'sleep',
-      'prefix',
-      'partitions',
-      'watched',
-      'keepKeysFor',
-    ])
-    const {
-      state,
-      methods,
-      wake,
-      sleep,
-      partitions,
-      prefix = `/actors/${keySegment('name', name)}/`,
-    } = options
+    assertKnownOptions(options, optionNames)
+    const { state, methods, wake, sleep, partitions, migrate, copyValues = false } = options
+    const { prefix = `/actors/${keySegment('name', name)}/` } = options
     if (checkedPrefix(prefix).startsWith('/althing/'))
       throw invalidArgument('prefix', prefix, "outside of '/althing/'")
     this.prefix = prefix
     this.partitions =
       partitions === undefined ? undefined : wholeNumber('partitions', partitions, 1, partitionsMax)
     this.parts = new Map(partNames(state).map((part) => [part, byteStringFromText(`${prefix}${part}/`)]))
-    const { watched = [] } = options
-    if (!Array.isArray(watched) || !watched.every((part) => this.parts.has(part)))
-      throw invalidArgument(
-        'watched',
-        watched,
-        `a list of state fields: ${[...this.parts.keys()].join(', ')}`,
-      )
-    this.watched = [...watched]
-    this.keepsAllKeys = options.keepKeysFor !== undefined
-    this.keepKeysMs = durationArgument('keepKeysFor', options.keepKeysFor ?? '1d', 1)
+    this.watched = namesAmong('watched', options.watched, this.parts, 'state fields')
+    this.hasTimeout = options.timeout !== undefined
+    this.timeoutMs = durationArgument('timeout', options.timeout ?? '1m', 1)
+    if (this.timeoutMs > 86_400_000) throw invalidArgument('timeout', options.timeout, 'at most 1d')
+    this.callMs = 15_000 + (this.hasTimeout ? this.timeoutMs : 0)
+    this.maxCallMs = Math.max(60_000, this.hasTimeout ? 10 * this.timeoutMs : 0)
+    this.keepsAllKeys = options.keepKeysFor !== undefined || this.hasTimeout
+    const keepKeysMs = durationArgument('keepKeysFor', options.keepKeysFor ?? '1d', 1)
+    this.keepKeysMs = Math.max(keepKeysMs, this.hasTimeout ? this.maxCallMs : 0)
     this.defaults = frozenJson('state', { ...state })
     if (!isRecord(methods)) throw invalidArgument('methods', methods, 'an object of functions')
     this.methods = new Map(Object.entries(methods))
@@ -78,6 +84,22 @@ export class ActorKind {
     if (sleep !== undefined) assertFunction('sleep', sleep)
     this.wake = wake
     this.sleep = sleep
+    this.readOnly = new Set(namesAmong('readOnly', options.readOnly, this.methods, 'methods'))
+    this.retry = new RetryPolicy(options.retry)
+    this.version = wholeNumber('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER)
+    if (migrate !== undefined || this.version > 1) assertFunction('migrate', migrate)
+    this.migrate = migrate
+    if (typeof copyValues !== 'boolean') throw invalidArgument('copyValues', copyValues, 'true or false')
+    this.copiesValues = copyValues
+    this.#targets = checkedTargets(options.targets)
+  }
+
+  /** Throws `invalid-argument` unless `targets` has it. */
+  target(type: keyof typeof targetVerbs, name: string): ActorTarget {
+    const target = this.#targets.find((each) => each.name === name && targetVerbs[type] in each)
+    if (target !== undefined) return target
+    const field = { job: 'queue', workflow: 'workflow', publish: 'topic' }[type]
+    throw invalidArgument(field, name, `listed in the 'targets' option of the actor type '${this.name}'`)
   }
 
   assertMethod(method: string): void {
@@ -125,6 +147,24 @@ function isRecord(value: unknown): value is Record<string, unknown> {
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
+function namesAmong(
+  field: string,
+  given: readonly string[] | undefined,
+  known: ReadonlyMap<string, unknown>,
+  what: string,
+): string[] {
+  if (given === undefined) return []
+  if (Array.isArray(given) && given.every((name) => known.has(name))) return [...given]
+  throw invalidArgument(field, given, `a list of ${what}: ${[...known.keys()].join(', ')}`)
+}
+
+function checkedTargets(targets: readonly ActorTarget[] = []): ActorTarget[] {
+  const isTarget = (each: ActorTarget): boolean =>
+    typeof each?.name === 'string' && Object.values(targetVerbs).some((verb) => verb in each)
+  if (Array.isArray(targets) && targets.every(isTarget)) return [...targets]
+  throw invalidArgument('targets', targets, 'a list of queue, workflow and topic handles')
+}
+
 function checkedPrefix(prefix: string): string {
   if (typeof prefix === 'string' && prefix.length > 0 && prefix.length <= 2_400) return prefix
   throw invalidArgument('prefix', prefix, "a key prefix, such as '/shop/'")
@@ -135,10 +175,10 @@ function partNames(state: unknown): string[] {
     throw invalidArgument('state', state, 'an object with the initial value of each field')
   const parts = Object.keys(state)
   if (parts.length > partsMax)
-    throw invalidArgument('the number of parts', parts.length, `at most ${partsMax}`)
+    throw invalidArgument('the number of parts', parts.length, `at most ${partsMax} state fields`)
   for (const part of parts)
     if (checkedName('a part', part).includes('/') || part === '__proto__')
-      throw invalidArgument('a part', part, "a name without '/', and not __proto__")
+      throw invalidArgument('a part', part, "a state field name without '/', other than __proto__")
   return parts
 }
 

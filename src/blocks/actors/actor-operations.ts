@@ -1,12 +1,16 @@
 import { z } from 'zod'
 import { formatTable } from '../../core/base/format-table.ts'
+import { formatTime } from '../../core/base/format-time.ts'
 import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { text, whole } from '../../core/block/operation-fields.ts'
+import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { listActors, readLayout } from './actor-listing.ts'
 import { readKnownKind, readOverview } from './actor-overview.ts'
 import type { ActorHostOverview, ActorKindOverview } from './actor-types.ts'
-import { readActor, tellsReadMax } from './stored-actor.ts'
+import { listDeadLetters, resolveDeadLetter } from './dead-letters.ts'
+import type { ActorDeadLetter } from './effect-types.ts'
+import { readActor, requestDestroy, tellsReadMax } from './stored-actor.ts'
 
-export const about = 'show which process hosts which actors, and what they have stored'
+export const about = 'inspect and destroy actors, and replay their dead letters'
 
 const host = z
   .object({
@@ -26,6 +30,10 @@ const kind = z
     unowned: whole.describe('partitions without a host; calls to their actors wait'),
     awake: whole,
     tells: whole.describe('one-way messages that are not yet delivered'),
+    effects: whole.describe(
+      'jobs, workflow starts and messages that actors have committed but not yet delivered',
+    ),
+    deadLetters: whole.describe('tells, timers and effects that have used up their attempts'),
     hosts: z.array(host).describe('the hosts, oldest first'),
   })
   .meta({ id: 'ActorKind' }) satisfies Describes<ActorKindOverview>
@@ -47,11 +55,53 @@ export const storedActor = z
           .describe('the stored state; null means that a field has its initial value'),
       }),
     ),
+    collections: z
+      .array(z.object({ name: z.string(), type: z.enum(['list', 'map']), size: whole }))
+      .describe('the first 100 lists and maps'),
+    timers: z.array(
+      z.object({
+        name: z.string(),
+        method: z.string(),
+        atMs: whole,
+        everyMs: whole.optional(),
+        attempts: whole.optional(),
+      }),
+    ),
   })
   .meta({ id: 'StoredActor' })
 
+const deadLetter = z
+  .object({
+    id: z.string(),
+    actor: z.string(),
+    type: z.enum(['tell', 'timer', 'send', 'job', 'workflow', 'publish']),
+    target: z.string().describe('the method, actor type, queue, workflow or topic'),
+    input: z.string().describe('the start of the input, as JSON'),
+    error: z.string(),
+    attempts: whole,
+    atMs: whole,
+  })
+  .meta({ id: 'ActorDeadLetter' }) satisfies Describes<ActorDeadLetter>
+
 const name = text(256).describe('the name of the actor type')
+const id = text(256).describe('the id of the actor')
+const page = {
+  prefix: z.string().max(256).optional().describe('only actors whose id starts with this text'),
+  after: text(400).optional().describe('the last id of the previous page'),
+  limit: wholeFrom(1, 1_000).default(100).describe('the maximum number of results'),
+}
 const { read } = operationsOn(({ store }) => store)
+const { change } = operationsOn((desk) => desk)
+
+const onDeadLetter = (action: 'replay' | 'drop', summary: string, done: string) =>
+  change({
+    summary,
+    input: { name, id: text(400).describe('the id of the dead letter') },
+    answer: z.object({ id: z.string() }),
+    run: ({ store }, { name, id }, call) =>
+      resolveDeadLetter(store, name, id, action, call).then(() => ({ id })),
+    show: ({ id }) => `${done} ${id}\n`,
+  })
 
 export const operations = {
   list: read({
@@ -62,7 +112,7 @@ export const operations = {
       kinds.length === 0
         ? 'there are no actors\n'
         : formatTable([
-            ['NAME', 'HOSTS', 'PARTITIONS', 'WITHOUT HOST', 'AWAKE', 'TELLS'],
+            ['NAME', 'HOSTS', 'PARTITIONS', 'WITHOUT HOST', 'AWAKE', 'TELLS', 'EFFECTS', 'DEAD LETTERS'],
             ...kinds.map((each) => [
               each.name,
               each.hosts.length,
@@ -70,6 +120,8 @@ export const operations = {
               each.unowned,
               each.awake,
               each.tells,
+              each.effects,
+              each.deadLetters,
             ]),
           ]),
   }),
@@ -88,15 +140,65 @@ export const operations = {
   }),
   show: read({
     summary: 'show where an actor lives and what it has stored, without waking it',
-    input: { name, id: text(256).describe('the id of the actor') },
+    input: { name, id },
     answer: storedActor,
     run: (store, { name, id }, call) => readActor(store, name, id, call),
-    show: ({ partition, host, tells, parts }) =>
+    show: ({ partition, host, tells, parts, collections, timers }) =>
       `${formatTable([
         ['partition', String(partition)],
         ['host', host === null ? 'none, so calls wait' : `${host.program} at ${host.address}`],
         ['token', String(host?.token ?? '-')],
         ['tells waiting', String(tells)],
+        ...collections.map(({ type, name, size }) => [`${type} ${name}`, `size ${size}`]),
+        ...timers.map(({ name, method, atMs }) => [
+          `timer ${name}`,
+          `calls ${method} at ${formatTime(atMs)}`,
+        ]),
       ])}\n${formatTable([['PART', 'VALUE'], ...parts.map(({ name, json }) => [name, json ?? '(not stored)'])])}`,
   }),
+  ids: read({
+    summary: 'list the ids of actors that have stored data, without waking them',
+    input: { name, ...page },
+    answer: z.array(z.string()),
+    run: (store, { name, ...page }, { signal, timeoutMs }) =>
+      readLayout(store, name, { signal, timeoutMs }).then(() =>
+        listActors(store, name, { ...page, signal, timeoutMs }),
+      ),
+    show: (ids) => (ids.length === 0 ? 'no actors match\n' : `${ids.join('\n')}\n`),
+  }),
+  destroy: change({
+    summary: "cancel an actor's running method, and delete its state, collections, timers and dead letters",
+    input: { name, id },
+    answer: z.object({
+      isDone: z.boolean().describe('false if the request is stored but still waits for a host'),
+    }),
+    run: async (desk, { name, id }, call) => ({ isDone: await requestDestroy(desk, name, id, call) }),
+    show: ({ isDone }, { id }) =>
+      isDone ? `destroyed ${id}\n` : `${id} will be destroyed as soon as a host handles the request\n`,
+  }),
+  dead: read({
+    summary: 'list the dead letters: tells, timers and effects that have used up their attempts',
+    input: { name, ...page },
+    answer: z.array(deadLetter),
+    run: (store, { name, ...page }, { signal, timeoutMs }) =>
+      readLayout(store, name, { signal, timeoutMs }).then(() =>
+        listDeadLetters(store, name, { ...page, signal, timeoutMs }),
+      ),
+    show: (letters) =>
+      letters.length === 0
+        ? 'there are no dead letters\n'
+        : formatTable([
+            ['ID', 'TYPE', 'TARGET', 'ATTEMPTS', 'FAILED AT', 'ERROR'],
+            ...letters.map((each) => [
+              each.id,
+              each.type,
+              each.target,
+              each.attempts,
+              formatTime(each.atMs),
+              each.error,
+            ]),
+          ]),
+  }),
+  replay: onDeadLetter('replay', 'queue a dead letter again, with a fresh set of attempts', 'queued'),
+  drop: onDeadLetter('drop', 'delete a dead letter', 'dropped'),
 }

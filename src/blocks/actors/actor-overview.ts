@@ -1,10 +1,10 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
-import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
-import { ActorKeys, actorsPrefix, type FiguresRecord, type KindRecord } from './actor-keys.ts'
+import { ActorKeys, actorsPrefix, type Family, type FiguresRecord, type KindRecord } from './actor-keys.ts'
+import { unknownKind } from './actor-listing.ts'
 import type { ActorKindOverview } from './actor-types.ts'
 import { viewOf } from './directory.ts'
 
@@ -29,7 +29,7 @@ export async function readKnownKind(
   call: CallOptions,
 ): Promise<ActorKindOverview> {
   const kind = await readKind(store, name, call)
-  if (kind === undefined) throw refusal('not-found', `there are no actors '${name}'`, { name })
+  if (kind === undefined) throw unknownKind(name)
   return kind
 }
 
@@ -39,11 +39,15 @@ async function readKind(
   call: CallOptions,
 ): Promise<ActorKindOverview | undefined> {
   const keys = new ActorKeys(name)
-  const [kind, live, figures, mail] = await Promise.all([
+  const count = async (family: Family): Promise<number> =>
+    (await store.range({ ...prefixRange(`${keys.root}${family}/`), countOnly: true }, call)).count
+  const [kind, live, figures, tells, effects, deadLetters] = await Promise.all([
     store.range({ key: keys.kind }, call),
     readWholeRange(store, prefixRange(keys.live), call),
     readWholeRange(store, prefixRange(keys.figures), call),
-    store.range({ ...prefixRange(keys.mail), countOnly: true }, call),
+    count('mail'),
+    count('outbox'),
+    count('dead'),
   ])
   const { partitions, prefix } = (kind.kvs[0] && objectFromBytes<KindRecord>(kind.kvs[0].value)) ?? {}
   if (partitions === undefined || prefix === undefined) return undefined
@@ -64,7 +68,9 @@ async function readKind(
     partitions,
     unowned: view.owners.filter((owner) => owner === undefined).length,
     awake: hosts.reduce((sum, host) => sum + host.awake, 0),
-    tells: mail.count,
+    tells,
+    effects,
+    deadLetters,
     hosts,
   }
 }

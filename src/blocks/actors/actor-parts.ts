@@ -3,6 +3,7 @@ import type { Store } from '../../core/contracts/store.ts'
 import type { Operation } from '../../core/contracts/tracing.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import type { TopicService } from '../topics/topic-service.ts'
 import type { ActorKind } from './actor-kind.ts'
 
 /** What callers and hosts of one kind are made of. */
@@ -12,6 +13,7 @@ export interface ActorParts {
   readonly keeper: LeaseKeeper
   readonly program: string
   readonly kind: ActorKind
+  readonly topics?: (() => TopicService) | undefined
   /** For the user's functions, unless a local caller brings its own. */
   readonly context: AsyncContext
 }
@@ -33,6 +35,8 @@ export interface Request {
   readonly deadlineMs: number
   /** For a tell: its key in the store, which is deleted with the method's changes. */
   readonly mailKey?: string
+  /** Whether `mailKey` stays for another attempt after the method has thrown this. */
+  isRetried?(error: unknown): boolean
   /** For a tell: how many tells in a row have carried its trace. */
   readonly hops?: number | undefined
   /** Its span, if the caller is traced. */
@@ -65,8 +69,8 @@ export const actorLimits = {
   /** A host hangs up on a caller that was silent for so long, so no request is older than this. */
   silenceMsMax: 10_000,
   receiptMs: 75_000,
-  /** A method or `wake` that takes longer is given up. */
-  methodMsMax: 60_000,
+  /** How long an actor waits for a cancelled method that ignores its signal. */
+  unwindMs: 5_000,
   /** Unanswered calls of one caller, and of one host. */
   callsMax: 100_000,
   /** Calls that wait for one actor. */
@@ -75,3 +79,20 @@ export const actorLimits = {
   /** Of an input or a result that goes to another process. */
   messageCharsMax: 1024 * 1024,
 } as const
+
+/** Methods that every actor has. Users' names cannot contain control characters. */
+export const builtIn = {
+  cancel: '\bcancel',
+  destroy: '\bdestroy',
+  fireTimer: '\btimer',
+  timerFailed: '\btimerFailed',
+  skipTime: '\bskipTime',
+} as const
+
+/** A method's name for messages. */
+export function shownMethod(method: string): string {
+  return method.replace('\b', '')
+}
+
+/** Begins the generated key of a call that may outlast its receipt. Hosts of 0.2 take it for a saga's key, and keep it. */
+export const longCallMark = `\b${'0'.repeat(32)}.`

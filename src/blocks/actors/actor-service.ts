@@ -1,3 +1,6 @@
+import type { Duration } from '../../core/base/duration.ts'
+import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { handlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { lateModule } from '../../core/base/late-module.ts'
@@ -7,18 +10,23 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import { currentOperation, isTraced, traceMethods, traceOperation } from '../../core/contracts/tracing.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
-import { ActorKind, type AnyOptions } from './actor-kind.ts'
-import type { ActorParts } from './actor-parts.ts'
+import type { TopicService } from '../topics/topic-service.ts'
+import { ActorKind, type AnyOptions, kindsOfHandles } from './actor-kind.ts'
+import { type ActorParts, builtIn } from './actor-parts.ts'
 import type {
   ActorCallOptions,
   ActorHost,
   ActorHostOptions,
   ActorKindOverview,
   ActorMethods,
+  ActorPageOptions,
   Actors,
+  ActorTellOptions,
   ActorsOptions,
 } from './actor-types.ts'
 import type { Caller } from './calling/caller.ts'
+import type { ActorDeadLetter } from './effect-types.ts'
+import type { Host } from './hosting/host.ts'
 
 /** The guarantees that this block requires of the engine. */
 export const actorRequirements: Requirements = {
@@ -26,9 +34,12 @@ export const actorRequirements: Requirements = {
   needs: ['linearizable', 'fencing', 'lease-survives-failover', 'watch-resume'],
 }
 
+/** Options for creating the service without `open()`. */
 export interface ActorServiceOptions extends ServiceOptions {
   /** The name under which operators see this process. */
   readonly program?: string
+  /** Returns the topics of the same store. Without it, a crash can make `self.publish` deliver a message twice. */
+  readonly topics?: () => TopicService
 }
 
 /**
@@ -37,10 +48,12 @@ export interface ActorServiceOptions extends ServiceOptions {
  */
 export class ActorService extends Service {
   readonly #program: string
+  readonly #topics: ActorServiceOptions['topics']
 
   constructor(options: ActorServiceOptions) {
     super('actors', actorRequirements, options)
     this.#program = options.program ?? 'unnamed'
+    this.#topics = options.topics
     traceMethods('actors', OpenActors)
   }
 
@@ -76,9 +89,10 @@ export class ActorService extends Service {
     const kind = new ActorKind(name, options as unknown as AnyOptions)
     const { store, world, keeper } = this
     const actors = new OpenActors(
-      { store, world, keeper, program: this.#program, kind, context: detached },
+      { store, world, keeper, program: this.#program, topics: this.#topics, kind, context: detached },
       () => this.held.delete(actors),
     )
+    kindsOfHandles.set(actors, kind)
     this.held.set(actors, () => actors.close())
     return actors as Actors<Methods>
   }
@@ -100,7 +114,7 @@ class OpenActors {
   readonly #onClosed: () => void
   #caller: Caller | undefined
   #loading: Promise<Caller> | undefined
-  #host: Promise<ActorHost> | undefined
+  #host: Promise<Host> | undefined
   #closed: Promise<void> | undefined
 
   constructor(parts: ActorParts, onClosed: () => void) {
@@ -123,9 +137,47 @@ class OpenActors {
     )
   }
 
+  async tell(id: string, method: string, input?: unknown, options?: ActorTellOptions): Promise<void> {
+    await (await this.#load()).tell(id, method, input, options)
+  }
+
+  async cancel(id: string, options?: CallOptions): Promise<boolean> {
+    return (await this.#callBuiltIn(id, builtIn.cancel, undefined, options)) === true
+  }
+
+  async destroy(id: string, options?: CallOptions): Promise<void> {
+    await this.#callBuiltIn(id, builtIn.destroy, undefined, options)
+  }
+
+  async skipTime(id: string, duration: Duration): Promise<void> {
+    let leftMs: unknown = Math.ceil(durationArgument('duration', duration))
+    while (leftMs !== undefined) leftMs = await this.#callBuiltIn(id, builtIn.skipTime, leftMs)
+  }
+
+  async list(options: ActorPageOptions = {}): Promise<string[]> {
+    this.#assertOpen()
+    const { listActors } = await lateModule(() => import('./actor-listing.ts'))
+    return await listActors(this.#parts.store, this.name, options)
+  }
+
+  async deadLetters(options: ActorPageOptions = {}): Promise<ActorDeadLetter[]> {
+    return await (await this.#deadLetters()).listDeadLetters(this.#parts.store, this.name, options)
+  }
+
+  async replayDeadLetter(id: string, options?: CallOptions): Promise<void> {
+    await (await this.#deadLetters()).resolveDeadLetter(this.#parts.store, this.name, id, 'replay', options)
+  }
+
+  async dropDeadLetter(id: string, options?: CallOptions): Promise<void> {
+    await (await this.#deadLetters()).resolveDeadLetter(this.#parts.store, this.name, id, 'drop', options)
+  }
+
   async host(options: ActorHostOptions = {}): Promise<ActorHost> {
     if (this.#host !== undefined)
-      throw refusal('conflict', `this process hosts the actors '${this.name}' already; close that host first`)
+      throw refusal(
+        'conflict',
+        `this process already hosts the actor type '${this.name}'; close that host first`,
+      )
     const forget = (): void => {
       if (this.#host === starting) this.#host = undefined
     }
@@ -140,8 +192,8 @@ class OpenActors {
   }
 
   /** For `althing.drain()`: hands the actors over. Calls go on. */
-  async drain(): Promise<void> {
-    await (await this.#host?.catch(() => undefined))?.close()
+  async [drainWithin](budget: ShutdownBudget): Promise<void> {
+    await (await this.#host?.catch(() => undefined))?.drain(budget)
   }
 
   close(): Promise<void> {
@@ -158,17 +210,33 @@ class OpenActors {
     return this.#load().then((caller) => caller.call(id, method, input, options))
   }
 
+  async #callBuiltIn(id: string, method: string, input: unknown, options?: CallOptions): Promise<unknown> {
+    return await (this.#caller ?? (await this.#load())).call(id, method, input, options, true)
+  }
+
+  #deadLetters() {
+    this.#assertOpen()
+    return lateModule(() => import('./dead-letters.ts'))
+  }
+
+  #assertOpen(): void {
+    if (this.#closed !== undefined) throw this.#closedError()
+  }
+
+  #closedError(): Error {
+    return refusal('closed', `the actor type '${this.name}' has been closed in this process`)
+  }
+
   async #close(): Promise<void> {
     const caller = await this.#loading?.catch(() => undefined)
     caller?.refuseHosts()
-    await (await this.#host?.catch(() => undefined))?.close()
+    await (await this.#host?.catch(() => undefined))?.closeSoon()
     caller?.close()
     this.#onClosed()
   }
 
   #load(): Promise<Caller> {
-    if (this.#closed !== undefined)
-      return Promise.reject(refusal('closed', `the actors '${this.name}' were closed`))
+    if (this.#closed !== undefined) return Promise.reject(this.#closedError())
     this.#loading ??= lateModule(() => import('./calling/caller.ts')).then(
       ({ Caller }) => {
         this.#caller = new Caller(this.#parts)

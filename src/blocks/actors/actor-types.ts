@@ -1,4 +1,16 @@
 import type { Duration } from '../../core/base/duration.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import type { ActorList, ActorMap, ActorTimers } from './collection-types.ts'
+import type {
+  ActorDeadLetter,
+  ActorJobSettings,
+  ActorMessageSettings,
+  ActorQueue,
+  ActorRetryPolicy,
+  ActorTarget,
+  ActorTopic,
+  ActorWorkflow,
+} from './effect-types.ts'
 
 /** The first argument of an actor's method. It is valid only until the method ends. */
 export interface Actor<State extends object, Memory = undefined> {
@@ -17,10 +29,14 @@ export interface Actor<State extends object, Memory = undefined> {
    */
   readonly memory: Memory
   /**
-   * Fires if the actor moves while the method runs. The method's changes are then discarded, and the call
-   * runs again on another host.
+   * Fires if the method is cancelled, exceeds its `timeout`, or its host loses the actor. The method's changes
+   * are then discarded. Pass it to slow calls such as `fetch`.
    */
+  readonly signal: AbortSignal
+  /** Another name for {@link Actor.signal}. */
   readonly lost: AbortSignal
+  /** The actor's durable timers. */
+  readonly timers: ActorTimers
   /**
    * Replaces one field of the state; `undefined` deletes it. A call's changes are stored atomically, and
    * discarded if the method throws.
@@ -31,6 +47,39 @@ export interface Actor<State extends object, Memory = undefined> {
    * once, even if a host crashes.
    */
   tell(id: string, method: string, input?: unknown): void
+  /** Like {@link Actor.tell}, but type-checked, and for actors of any type in the same store. */
+  send<
+    Methods extends Readonly<Record<string, (self: never, input: never) => unknown>>,
+    Name extends keyof Methods & string,
+  >(actors: Actors<Methods>, id: string, method: Name, input?: Parameters<Methods[Name]>[1]): void
+  /** Returns the actor's durable list of this name, which starts empty. */
+  list<Item = unknown>(name: string): ActorList<Item>
+  /** Returns the actor's durable sorted map of this name, which starts empty. */
+  map<Value = unknown>(name: string): ActorMap<Value>
+  /**
+   * Adds a job if and when this call's changes commit.
+   * @throws `invalid-argument` unless the queue is in the actor type's `targets`.
+   */
+  addJob<Data>(queue: ActorQueue<Data>, data: NoInfer<Data>, settings?: ActorJobSettings): void
+  /**
+   * Starts a workflow if and when this call's changes commit. `id` defaults to a unique id.
+   * @throws `invalid-argument` unless the workflow is in the actor type's `targets`.
+   */
+  startWorkflow<Input>(
+    workflow: ActorWorkflow<Input>,
+    input: NoInfer<Input>,
+    settings?: Pick<ActorJobSettings, 'id'>,
+  ): void
+  /**
+   * Publishes a JSON message if and when this call's changes commit.
+   * @throws `invalid-argument` unless the topic is in the actor type's `targets`.
+   */
+  publish<Data>(topic: ActorTopic<Data>, data: NoInfer<Data>, settings?: ActorMessageSettings): void
+  /**
+   * Deletes the actor's state, collections, timers and dead letters when this call commits. Its tells and
+   * effects are still delivered.
+   */
+  destroy(): void
 }
 
 /** A method of an actor. Its input and result must be JSON. An actor runs one method at a time. */
@@ -49,6 +98,38 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
   readonly state: State
   /** The methods, by name. Each receives the actor and the caller's input. */
   readonly methods: Methods
+  /**
+   * How long a method may run before `self.signal` fires and the call fails with `timeout`. Setting it also
+   * lets calls wait that long. Default `'1m'`, at most `'1d'`.
+   */
+  readonly timeout?: Duration
+  /**
+   * The names of methods that change nothing. They answer even while another method is running, and do not
+   * see its uncommitted changes.
+   */
+  readonly readOnly?: readonly string[]
+  /** How tells, timers and effects are retried before they become dead letters. */
+  readonly retry?: ActorRetryPolicy
+  /**
+   * The queues, workflows and topics that methods pass to `addJob`, `startWorkflow` and `publish`. After a
+   * crash, the next host uses these handles to finish the deliveries.
+   */
+  readonly targets?: readonly ActorTarget[]
+  /** The version of the state's schema. Increase it to have `migrate` convert stored state. Default 1. */
+  readonly version?: number
+  /**
+   * Converts the state of an older `version` when its actor is loaded. `stored` includes fields that have
+   * since been removed from `state`. Fields that the result omits keep their values.
+   */
+  readonly migrate?: (
+    stored: Readonly<Record<string, unknown>>,
+    from: number,
+  ) => NoInfer<Partial<State> | Promise<Partial<State>>>
+  /**
+   * Passes the inputs, results and errors of calls within this process through JSON, as remote calls do. Turn
+   * it on in tests to find code that works only with a single host. Default false.
+   */
+  readonly copyValues?: boolean
   /** Runs when an actor is loaded, before its first method. The result becomes `self.memory`. */
   readonly wake?: (self: Pick<Actor<State>, 'id' | 'state' | 'token'>) => Memory | Promise<Memory>
   /** Runs when an actor is unloaded from this process, for any reason. */
@@ -60,7 +141,7 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
   readonly prefix?: string
   /**
    * How long a call's idempotency `key` is remembered. Setting it costs a read and a stored record for each
-   * call with a key. Default: at least one minute, or one day for keys of saga steps.
+   * call with a key. Default: at least one minute, or one day for keys of saga steps and if `timeout` is set.
    */
   readonly keepKeysFor?: Duration
   /**
@@ -110,10 +191,29 @@ export interface ActorCallOptions {
    * changes nothing. Default: a new key for each call.
    */
   readonly key?: string
-  /** How long the call is retried while its actor moves, in milliseconds. Default 15,000, at most 60,000. */
+  /**
+   * How long to wait for the result, in milliseconds. Default 15,000, plus the actor type's `timeout` if it
+   * sets one. At most 60,000 or ten times that `timeout`, whichever is more.
+   */
   readonly timeoutMs?: number
-  /** Cancels the wait. The call then rejects with `aborted`. */
+  /** Cancels the wait, so that the call rejects with `aborted`. To stop a running method, use `cancel`. */
   readonly signal?: AbortSignal
+}
+
+/** Options for a one-way call. */
+export interface ActorTellOptions extends CallOptions {
+  /** An idempotency key. Repeats to the same actor and method are ignored for `keepKeysFor`, or one day. */
+  readonly key?: string
+}
+
+/** Selects a page of actors or dead letters. */
+export interface ActorPageOptions extends CallOptions {
+  /** Only actors whose id starts with this text. */
+  readonly prefix?: string
+  /** The last id of the previous page. */
+  readonly after?: string
+  /** The maximum number of results, from 1 to 1,000. Default 100. */
+  readonly limit?: number
 }
 
 /** Runs a share of one type's actors in this process. */
@@ -124,7 +224,10 @@ export interface ActorHost extends AsyncDisposable {
   readonly awake: number
   /** The number of partitions that this host owns. */
   readonly partitions: number
-  /** Finishes the calls in flight, and hands all actors over to the other hosts. Idempotent. */
+  /**
+   * Hands the actors over to the other hosts, and lets running methods finish. It waits up to the actor
+   * type's `timeout` if that is set, and otherwise five times `ttl` (25 s). Idempotent.
+   */
   close(): Promise<void>
 }
 
@@ -153,12 +256,55 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
     input?: Parameters<Methods[Name]>[1],
     options?: ActorCallOptions,
   ): Promise<Awaited<ReturnType<Methods[Name]>>>
+  /**
+   * Stores a one-way call, and resolves without waiting for the actor. The method runs even if this process
+   * exits.
+   *
+   * @example
+   * ```ts
+   * const chats = althing.actors.open('chats', {
+   *   state: {},
+   *   methods: { say: (self, text: string) => self.list('messages').push(text) },
+   * })
+   * await chats.tell('ada', 'say', 'Hello', { key: 'request-17' })
+   * ```
+   */
+  tell<Name extends keyof Methods & string>(
+    id: string,
+    method: Name,
+    input?: Parameters<Methods[Name]>[1],
+    options?: ActorTellOptions,
+  ): Promise<void>
+  /**
+   * Cancels the actor's running method: `self.signal` fires, its changes are discarded, and its call rejects
+   * with `aborted`. It is not retried. Resolves with false if no method was running.
+   */
+  cancel(id: string, options?: CallOptions): Promise<boolean>
+  /**
+   * Cancels the actor's running method, and deletes its state, collections, timers and dead letters. A later
+   * call or tell starts from the initial state.
+   */
+  destroy(id: string, options?: CallOptions): Promise<void>
+  /** Returns a sorted page of the ids of actors that have stored data. It wakes no actor. */
+  list(options?: ActorPageOptions): Promise<string[]>
+  /** Returns a page of the tells, timers and effects that have used up their attempts, sorted by actor. */
+  deadLetters(options?: ActorPageOptions): Promise<ActorDeadLetter[]>
+  /** Queues a dead letter again, with a fresh set of attempts. Rejects with `not-found` if it is gone. */
+  replayDeadLetter(id: string, options?: CallOptions): Promise<void>
+  /** Deletes a dead letter. Rejects with `not-found` if it is gone. */
+  dropDeadLetter(id: string, options?: CallOptions): Promise<void>
+  /**
+   * For tests: advances one actor's timers as if this much time had passed, and runs those that come due, in
+   * order. Rejects if one of their methods throws. The clock does not change.
+   */
+  skipTime(id: string, duration: Duration): Promise<void>
   /** Starts hosting a share of the actors in this process. Calls wait until some process hosts them. */
   host(options?: ActorHostOptions): Promise<ActorHost>
   /** Stops calling and hosting these actors in this process. Their state stays in the store. */
   close(): Promise<void>
 }
 
+/** A process that hosts actors. */
 export interface ActorHostOverview {
   /** The host's id. It changes whenever the process gets a new lease. */
   readonly id: string
@@ -172,6 +318,7 @@ export interface ActorHostOverview {
   readonly awake: number
 }
 
+/** An actor type, with its hosts and pending work. */
 export interface ActorKindOverview {
   /** The name of the actor type. */
   readonly name: string
@@ -185,6 +332,10 @@ export interface ActorKindOverview {
   readonly awake: number
   /** The number of `tell` messages that are stored and not yet delivered. */
   readonly tells: number
+  /** The number of jobs, workflow starts, topic messages and tells to other types that await delivery. */
+  readonly effects: number
+  /** The number of tells, timers and effects that have used up their attempts. */
+  readonly deadLetters: number
   /** The hosts, oldest first. */
   readonly hosts: readonly ActorHostOverview[]
 }

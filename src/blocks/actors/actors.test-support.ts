@@ -3,13 +3,17 @@ import { textFromBytes } from '../../core/base/bytes.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { type App, type Bed, eventually } from '../../core/block/test-bed.test-support.ts'
 import { ActorService } from './actor-service.ts'
-import type { Actor, ActorHost, ActorHostOptions } from './actor-types.ts'
+import type { Actor, ActorHost, ActorHostOptions, ActorsOptions } from './actor-types.ts'
 
 const state = { count: 0, notes: [] as readonly string[] }
 
 export type Counter = Actor<typeof state>
 
-interface Hooks {
+interface Hooks
+  extends Pick<
+    ActorsOptions<typeof state, undefined, never>,
+    'timeout' | 'readOnly' | 'retry' | 'targets' | 'copyValues'
+  > {
   /** Runs inside the method `run`. */
   readonly run?: (self: Counter, input: string) => unknown
   readonly wake?: (self: { readonly id: string }) => undefined | Promise<undefined>
@@ -41,6 +45,16 @@ export function openCounters(app: App, { run, ...options }: Hooks = {}) {
 }
 
 export type Counters = ReturnType<typeof openCounters>
+
+/** Hosts counters. `inside` runs any function as a method of one of them. */
+export async function hostScripted(app: App, hooks: Hooks = {}) {
+  const scripts: ((self: Counter) => unknown)[] = []
+  const counters = openCounters(app, { ...hooks, run: (self, index) => scripts[Number(index)]?.(self) })
+  const script = (run: (self: Counter) => unknown): string => String(scripts.push(run) - 1)
+  const inside = <Result>(id: string, run: (self: Counter) => Result) =>
+    counters.call(id, 'run', script(run)) as Promise<Awaited<Result>>
+  return { counters, script, inside, host: await counters.host() }
+}
 
 /** A process of its own that hosts the counters. */
 export function spawnHost(

@@ -1,11 +1,11 @@
-import { prefixRange } from '../../core/base/bytes.ts'
+import { prefixRange, textFromByteString } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import type { KeyValue, LeaseId } from '../../core/contracts/store.ts'
+import type { CallOptions, KeyValue, LeaseId } from '../../core/contracts/store.ts'
 import { insist } from '../../core/block/insist.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
 import { followRange } from '../../core/block/range-follower.ts'
-import type { ActorKeys, HostRecord, KindRecord, OwnerRecord } from './actor-keys.ts'
+import type { ActorKeys, HostRecord, KindRecord, OwnerRecord, SchemaRecord } from './actor-keys.ts'
 import type { ActorParts } from './actor-parts.ts'
 
 export interface LiveHost extends HostRecord {
@@ -24,6 +24,16 @@ export interface View {
   readonly hosts: readonly LiveHost[]
   /** One entry for each partition. */
   readonly owners: readonly (Owner | undefined)[]
+  readonly revision?: number
+  readonly schema?: SchemaRecord | undefined
+  /** The host that a partition must move to, because its owner's code is too old. */
+  readonly pins?: ReadonlyMap<number, string>
+  /** Actors whose method is still running at a former owner of their partition, by id. */
+  readonly finishing?: ReadonlyMap<string, Owner>
+}
+
+export function hasLegacyHost({ hosts }: Pick<View, 'hosts'>): boolean {
+  return hosts.some(({ methods }) => methods === undefined)
 }
 
 const defaultPartitions = 64
@@ -35,30 +45,24 @@ export async function followViews(
   onView: (view: View) => void,
 ): Promise<void> {
   const { store, world, kind } = parts
-  const partitions = await insist(world, signal, () => settlePartitions(parts, signal))
+  const partitions = await insist(world, signal, () => settlePartitions(parts, { signal }))
   await followRange({
     store,
     world,
     range: prefixRange(kind.keys.live),
     signal,
-    onState: ({ kvs }) => onView(viewOf(kind.keys, partitions, [...kvs.values()])),
+    onState: ({ kvs, revision }) => onView({ ...viewOf(kind.keys, partitions, [...kvs.values()]), revision }),
   })
 }
 
 export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyValue[]): View {
   const hosts = new Map<string | undefined, LiveHost>()
   for (const { key, value, lease } of byCreation(kvs.filter(({ key }) => key.startsWith(keys.hosts)))) {
-    const {
-      address,
-      tlsAddress,
-      secret,
-      program = '',
-      isSealed = true,
-      acceptsMonitors,
-    } = objectFromBytes<HostRecord>(value) ?? {}
+    const record = objectFromBytes<HostRecord>(value) ?? {}
+    const { address, secret, program = '', isSealed = true } = record
     const id = key.slice(keys.hosts.length)
     if (typeof address === 'string' && typeof secret === 'string')
-      hosts.set(id, { id, lease, address, tlsAddress, secret, program, isSealed, acceptsMonitors })
+      hosts.set(id, { ...record, id, lease, address, secret, program, isSealed })
   }
   const byKey = new Map(kvs.map((kv) => [kv.key, kv]))
   const owners = Array.from({ length: partitions }, (_, partition) => {
@@ -66,26 +70,39 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
     const host = kv && hosts.get(objectFromBytes<OwnerRecord>(kv.value)?.host)
     return kv && host && { host, token: kv.createRevision }
   })
-  return { hosts: [...hosts.values()], owners }
+  const pins = new Map<number, string>()
+  const finishing = new Map<string, Owner>()
+  for (const { key, value } of kvs) {
+    if (key.startsWith(keys.pins))
+      pins.set(Number(key.slice(keys.pins.length)), objectFromBytes<OwnerRecord>(value)?.host ?? '')
+    if (!key.startsWith(keys.finishing)) continue
+    const [, token, hostId, ...id] = key.slice(keys.finishing.length).split('/')
+    const host = hosts.get(hostId)
+    if (host !== undefined) finishing.set(textFromByteString(id.join('/')), { host, token: Number(token) })
+  }
+  const stored = byKey.get(keys.schema)
+  const schema = stored && { version: 1, parts: [], ...objectFromBytes<SchemaRecord>(stored.value) }
+  return { hosts: [...hosts.values()], owners, schema, pins, finishing }
 }
 
-async function settlePartitions({ store, kind }: ActorParts, signal: AbortSignal): Promise<number> {
+/** Registers the actor type at its first use, and returns its number of partitions. */
+export async function settlePartitions({ store, kind }: ActorParts, call: CallOptions): Promise<number> {
   const key = kind.keys.kind
   const wanted: KindRecord = { partitions: kind.partitions ?? defaultPartitions, prefix: kind.prefix }
   for (;;) {
     // Reading first lets a program without the right to write call actors.
-    const [kv] = (await store.range({ key }, { signal })).kvs
+    const [kv] = (await store.range({ key }, call)).kvs
     if (kv !== undefined) {
       const { partitions, prefix } = objectFromBytes<KindRecord>(kv.value) ?? {}
       const isSame = prefix === kind.prefix && partitions === (kind.partitions ?? partitions)
       if (isSame && partitions !== undefined) return partitions
       throw refusal(
         'conflict',
-        `the actors '${kind.name}' exist with ${partitions} partitions and the prefix '${prefix}'; ` +
-          'neither can change, so give the same or choose another name',
+        `the actor type '${kind.name}' already exists with ${partitions} partitions and the prefix '${prefix}'; ` +
+          'neither can change, so pass the same values or choose another name',
       )
     }
     const compare = [{ target: 'version', key, op: '=', value: 0 }] as const
-    await store.txn({ compare, then: [{ op: 'put', key, value: jsonBytes(wanted) }] }, { signal })
+    await store.txn({ compare, then: [{ op: 'put', key, value: jsonBytes(wanted) }] }, call)
   }
 }

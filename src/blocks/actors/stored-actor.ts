@@ -1,12 +1,16 @@
-import { byteStringFromText, prefixRange, textFromBytes } from '../../core/base/bytes.ts'
+import { putJson } from '../../core/block/key-operations.ts'
+import { pollUntil } from '../../core/contracts/waiting.ts'
+import { byteStringFromText, prefixRange, textFromByteString, textFromBytes } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
-import type { Described } from '../../core/block/operation.ts'
+import type { Described, Desk } from '../../core/block/operation.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
-import { checkedName } from '../../core/block/names.ts'
+import { checkedName, randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
-import { ActorKeys, type MailRecord, type PartsRecord, partitionOf } from './actor-keys.ts'
+import { type MailRecord, partitionOf, sortable } from './actor-keys.ts'
 import type { storedActor } from './actor-operations.ts'
-import { readKnownKind } from './actor-overview.ts'
+import { readLayout } from './actor-listing.ts'
+import { builtIn } from './actor-parts.ts'
+import type { ActorTimer } from './collection-types.ts'
 import { viewOf } from './directory.ts'
 
 /** One actor as the store has it. */
@@ -22,22 +26,24 @@ export async function readActor(
   call: CallOptions,
 ): Promise<StoredActor> {
   checkedName('id', id)
-  const keys = new ActorKeys(name)
-  const { partitions, prefix } = await readKnownKind(store, name, call)
+  const { keys, partitions, prefix, parts: names } = await readLayout(store, name, call)
   const partition = partitionOf(id, partitions)
   const [
     live,
     mail,
     {
-      kvs: [names],
+      kvs: [timers],
     },
+    collections,
   ] = await Promise.all([
     readWholeRange(store, prefixRange(keys.live), call),
-    store.range({ ...prefixRange(keys.mailOf(partition)), limit: tellsReadMax }, call),
-    store.range({ key: keys.parts }, call),
+    store.range({ ...prefixRange(keys.of('mail', partition)), limit: tellsReadMax }, call),
+    store.range({ key: keys.of('timers', partition, id) }, call),
+    readCollections(store, keys.data(partition, id), call),
   ])
-  const owner = viewOf(keys, partitions, live.kvs).owners[partition]
-  const parts = ((names && objectFromBytes<PartsRecord>(names.value)?.parts) ?? []).map((part) => ({
+  const view = viewOf(keys, partitions, live.kvs)
+  const owner = view.finishing?.get(id) ?? view.owners[partition]
+  const parts = names.map((part) => ({
     name: part,
     key: `${prefix}${part}/${id}`,
   }))
@@ -60,5 +66,51 @@ export async function readActor(
         : { id: owner.host.id, program: owner.host.program, address: owner.host.address, token: owner.token },
     tells: mail.kvs.filter(({ value }) => objectFromBytes<MailRecord>(value)?.id === id).length,
     parts: parts.map((part, index) => ({ ...part, json: stored[index] ?? null })),
+    collections,
+    timers: ((timers && objectFromBytes<{ timers: ActorTimer[] }>(timers.value)?.timers) ?? []).map(
+      ({ name, method, atMs, everyMs, attempts }) => ({ name, method, atMs, everyMs, attempts }),
+    ),
   }
+}
+
+/** The first hundred, found by jumping from name to name. */
+async function readCollections(
+  store: Store,
+  root: string,
+  call: CallOptions,
+): Promise<StoredActor['collections']> {
+  const found: StoredActor['collections'][number][] = []
+  for (const type of ['list', 'map'] as const) {
+    const { key: start, end } = prefixRange(`${root}${type}\t`)
+    for (let key = start; found.length < 100; ) {
+      const [first] = (await store.range({ key, end, limit: 1, keysOnly: true }, call)).kvs
+      if (first === undefined) break
+      const [name = ''] = first.key.slice(start.length).split('\t')
+      const span = prefixRange(`${start}${name}\t`)
+      const { count } = await store.range({ key: `${span.key}\0`, end: span.end, countOnly: true }, call)
+      found.push({ name: textFromByteString(name), type, size: count })
+      key = span.end
+    }
+  }
+  return found
+}
+
+/** Goes through the store, so it needs the permission to write, but no route to the host. False if no host has acted yet. */
+export async function requestDestroy(
+  { store, world }: Desk,
+  name: string,
+  id: string,
+  call: CallOptions,
+): Promise<boolean> {
+  checkedName('id', id)
+  const { keys, partitions } = await readLayout(store, name, call)
+  const from = randomId(world)
+  const key = keys.of(
+    'mail',
+    partitionOf(id, partitions),
+    `${sortable(Math.floor(world.clock.wallMs()))}.${from}`,
+  )
+  await store.txn({ then: [putJson(key, { id, method: builtIn.destroy, from } satisfies MailRecord)] }, call)
+  const isDone = async (): Promise<boolean> => (await store.range({ key }, call)).count === 0
+  return await pollUntil(world, isDone, { everyMs: 50, timeoutMs: 3_000, signal: call.signal })
 }

@@ -127,6 +127,12 @@ export function messageJson(field: 'input' | 'the result' | 'error', value: unkn
   )
 }
 
+/** The value as another process would receive it. */
+export function copyOf(field: 'input' | 'the result', value: unknown): unknown {
+  const json = messageJson(field, value)
+  return json === '' ? undefined : parseExactJson(json)
+}
+
 interface WireError {
   readonly althing?: ErrorJson
   readonly name?: string

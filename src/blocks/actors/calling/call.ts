@@ -1,12 +1,16 @@
 import { captureContext } from '../../../core/base/async-context.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { isAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
 import { currentOperation } from '../../../core/contracts/tracing.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
 import type { Request } from '../actor-parts.ts'
+import { copyOf, errorJson, errorOfWire } from '../wire.ts'
 
 export interface CallOwner {
   readonly name: string
   readonly clock: Clock
+  /** Some host has this method, so a rolling deploy will bring it to every actor. */
+  isDeploying(method: string): boolean
   park(call: Call): void
   forget(call: Call): void
 }
@@ -100,6 +104,9 @@ export class Call implements Request {
   }
 
   refuse(error: unknown): void {
+    // Hosts of 0.2 mark this refusal only by its text.
+    const lacksMethod = isAlthingError(error, 'not-found') && error.message.includes('host has no method')
+    if (lacksMethod && this.#owner.isDeploying(this.method)) return this.again(false)
     this.fail(isAlthingError(error) ? withOutcome(error, this.isRepeat ? 'unknown' : 'none') : error)
   }
 
@@ -119,5 +126,20 @@ export class Call implements Request {
       this.#owner.forget(this)
     }
     return true
+  }
+}
+
+/** For `copyValues`: its result or error passes through JSON, wherever the actor runs. */
+export class CopiedCall extends Call {
+  override succeed(result: unknown): void {
+    try {
+      super.succeed(copyOf('the result', result))
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  override fail(error: unknown): void {
+    super.fail(isAlthingError(error) ? error : errorOfWire(parseExactJson(errorJson(error))))
   }
 }

@@ -9,12 +9,21 @@ import type { Clock, Timer } from '../../../core/contracts/world.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
 import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 import { partitionOf } from '../actor-keys.ts'
-import { actorLimits, type ActorParts, type Receiver } from '../actor-parts.ts'
+import {
+  actorLimits,
+  type ActorParts,
+  builtIn,
+  longCallMark,
+  type Receiver,
+  shownMethod,
+} from '../actor-parts.ts'
 import type { ActorCallOptions } from '../actor-types.ts'
 import { followViews, type LiveHost, type View } from '../directory.ts'
 import { addressOptions } from '../handshake.ts'
-import { Call, type CallOwner } from './call.ts'
+import { copyOf } from '../wire.ts'
+import { Call, type CallOwner, CopiedCall } from './call.ts'
 import { HostLink } from './host-link.ts'
+import { Teller } from './teller.ts'
 
 /** The host in this process, as its caller sees it. */
 export interface LocalHost {
@@ -24,7 +33,6 @@ export interface LocalHost {
   viewFailed(error: unknown): void
 }
 
-const defaultTimeoutMs = 15_000
 const optionNames = ['key', 'timeoutMs', 'signal']
 const retryMs = { min: 10, max: 200 }
 /** Calls that are due within this time of each other time out together. */
@@ -41,6 +49,7 @@ export class Caller implements CallOwner {
   readonly #ending = sharedAbortController()
   readonly #calls = new SlotTable<Call>()
   readonly #links = new Map<string, HostLink>()
+  #teller: Teller | undefined
   #parked: Call[] = []
   #retry: Timer | undefined
   #retryMs = retryMs.min
@@ -61,17 +70,38 @@ export class Caller implements CallOwner {
     return this.#ending.signal
   }
 
-  call(id: string, method: string, input: unknown, options: ActorCallOptions | undefined): Promise<unknown> {
+  call(
+    id: string,
+    method: string,
+    input: unknown,
+    options: ActorCallOptions | undefined,
+    isBuiltIn = false,
+  ): Promise<unknown> {
+    const { kind } = this.#parts
+    const timeoutMs = options?.timeoutMs ?? kind.callMs
+    const number = ++this.#count
+    const isLong = timeoutMs > actorLimits.timeoutMsMax
+    const key = options?.key ?? (isLong ? `${longCallMark}${this.name}.${number}` : undefined)
+    let call: Call
     try {
-      this.#check(id, method, options)
+      this.#check(id, options)
+      if (!isBuiltIn) kind.assertMethod(method)
+      call = kind.copiesValues
+        ? new CopiedCall(this, number, id, method, copyOf('input', input), key)
+        : new Call(this, number, id, method, input, key)
     } catch (error) {
       return Promise.reject(error)
     }
-    const call = new Call(this, ++this.#count, id, method, input, options?.key)
-    call.timeoutMs = options?.timeoutMs ?? defaultTimeoutMs
+    call.timeoutMs = timeoutMs
     this.#send(call, call.timeoutMs)
     if (!call.isOver) this.#watch(call, options?.signal)
     return call.promise()
+  }
+
+  async tell(id: string, method: string, input: unknown, options: ActorCallOptions = {}): Promise<void> {
+    this.#check(id, options)
+    this.#teller ??= new Teller(this.#parts)
+    await this.#teller.tell(id, method, input, options)
   }
 
   follow(): void {
@@ -83,11 +113,15 @@ export class Caller implements CallOwner {
         this.view = undefined
         const { world, kind } = this.#parts
         if (this.#parked.length === 0 && this.local === undefined)
-          reportFailure(world, 'could not watch the hosts of actors', error, { actors: kind.name })
+          reportFailure(world, 'could not watch the list of actor hosts', error, { actors: kind.name })
         for (const call of this.#parked.splice(0)) call.refuse(error)
         this.local?.viewFailed(error)
       },
     )
+  }
+
+  isDeploying(method: string): boolean {
+    return this.view?.hosts.some(({ methods }) => methods?.includes(method)) === true
   }
 
   park(call: Call): void {
@@ -113,34 +147,38 @@ export class Caller implements CallOwner {
     this.#isClosed = true
     this.#closing.abort()
     for (const call of this.#calls.values())
-      this.#giveUp(call, 'closed', 'was not answered before the actors were closed')
+      this.#giveUp(call, 'closed', 'was not answered before the actor type was closed')
     for (const link of this.#links.values()) link.close()
     this.#retry?.cancel()
   }
 
-  #check(id: string, method: string, options: ActorCallOptions | undefined): void {
+  #check(id: string, options: ActorCallOptions | undefined): void {
     if (this.#isClosed) throw this.#closedError()
     checkedName('id', id)
-    this.#parts.kind.assertMethod(method)
-    if (options !== undefined) checkOptions(options)
+    if (options !== undefined) checkOptions(options, this.#parts.kind.maxCallMs)
     if (this.#calls.size >= actorLimits.callsMax)
       throw refusal('overloaded', `${actorLimits.callsMax} actor calls are already in flight; retry later`)
   }
 
   #closedError(): AlthingError {
-    return refusal('closed', `the actors '${this.#parts.kind.name}' were closed`)
+    return refusal('closed', `the actor type '${this.#parts.kind.name}' has been closed in this process`)
   }
 
   #send(call: Call, leftMs: number): void {
     const owners = this.view?.owners
     if (owners === undefined) this.follow()
     const partition = partitionOf(call.id, owners?.length ?? 1)
-    const owner = owners?.[partition]
-    if (owner === undefined) return this.park(call)
+    const finishing = this.view?.finishing?.size === 0 ? undefined : this.view?.finishing?.get(call.id)
+    const owner = finishing ?? owners?.[partition]
+    if (owner === undefined || (finishing !== undefined && !this.#skipsMailbox(call))) return this.park(call)
     call.isOut = true
     const receiver = this.local?.receiver
     if (receiver?.id === owner.host.id) receiver.receive(call, partition, owner.token)
     else this.#linkTo(owner.host).send(call, partition, owner.token, leftMs)
+  }
+
+  #skipsMailbox({ method }: Call): boolean {
+    return method === builtIn.cancel || method === builtIn.destroy || this.#parts.kind.readOnly.has(method)
   }
 
   #linkTo(host: LiveHost): HostLink {
@@ -196,7 +234,7 @@ export class Caller implements CallOwner {
     let nextMs = Infinity
     for (const call of this.#calls.unordered()) {
       if (call.deadlineMs <= nowMs)
-        this.#giveUp(call, 'timeout', `was not answered in time: ${this.#whyLate(call)}`)
+        this.#giveUp(call, 'timeout', `timed out after ${call.timeoutMs} ms: ${this.#whyLate(call)}`)
       else nextMs = Math.min(nextMs, call.deadlineMs)
     }
     this.#sweepAt(Math.max(nextMs, nowMs + sweepMsMin))
@@ -211,27 +249,32 @@ export class Caller implements CallOwner {
       const address = host.tlsAddress ?? host.address
       return `its host at ${address} cannot be reached (${trouble}); ${unreachableAdvice(address, addressOptions)}`
     }
+    if (host !== undefined && host.methods?.includes(call.method) !== true && !call.isOut)
+      return 'its host runs older code, and the actor has not moved to a newer host yet'
     if (!call.isOut) return 'the actor is moving to another host'
-    return 'the store or a method is slow, or actors wait for each other in a cycle (use tell for the way back)'
+    return "a method or the store is slow (set the actor type's 'timeout' for slow methods), or actors are calling each other in a cycle (break it with tell)"
   }
 
   #giveUp(call: Call, code: ErrorCode, what: string, cause?: unknown): void {
     const outcome = call.isOut || call.isRepeat ? 'unknown' : 'none'
-    const message = `the call of '${call.method}' on '${call.id}' of the actors '${this.#parts.kind.name}' ${what}`
+    const message = `the call to '${shownMethod(call.method)}' of the actor '${call.id}' (type '${this.#parts.kind.name}') ${what}`
     call.fail(new AlthingError(code, message, { outcome, cause }))
   }
 }
 
-function checkOptions(options: ActorCallOptions): void {
+function checkOptions(options: ActorCallOptions, timeoutMsMax: number): void {
   assertKnownOptions(options, optionNames)
   const { key, timeoutMs, signal } = options
-  const { timeoutMsMax } = actorLimits
   if (key !== undefined) checkedName('key', key)
   if (
     timeoutMs !== undefined &&
     !(typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= timeoutMsMax)
   )
-    throw invalidArgument('timeoutMs', timeoutMs, `more than 0 and at most ${timeoutMsMax}`)
+    throw invalidArgument(
+      'timeoutMs',
+      timeoutMs,
+      `more than 0 and at most ${timeoutMsMax} (to wait longer, raise the actor type's 'timeout')`,
+    )
   if (signal === undefined) return
   if (typeof signal?.addEventListener !== 'function')
     throw invalidArgument('signal', signal, 'an AbortSignal')

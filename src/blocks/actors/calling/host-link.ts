@@ -52,7 +52,10 @@ export class HostLink {
     if (this.#dial === undefined && this.#world.clock.monotonicMs() < this.#dialAtMs) return call.again(false)
     if ((this.#connection?.queuedBytes ?? 0) > queuedBytesMax)
       return call.refuse(
-        refusal('overloaded', `the host at ${this.#host.address} does not keep up with the calls`),
+        refusal(
+          'overloaded',
+          `the actor host at ${this.#host.address} is not reading calls fast enough; retry later`,
+        ),
       )
     let json: string
     try {
@@ -115,7 +118,8 @@ export class HostLink {
 
   #onWelcome(connection: Connection, welcome: ReturnType<ReadWelcome>): void {
     if (welcome === 'pending') return
-    if (welcome === 'refused') return this.close('another program answers there')
+    if (welcome === 'refused')
+      return this.close('the handshake failed; another process may be using that address')
     this.#channel = new Channel(connection, this.#world.timers, 'caller', welcome.key)
     this.trouble = undefined
     for (const { call, json } of this.#unsent.splice(0)) {
@@ -126,7 +130,7 @@ export class HostLink {
   }
 
   #onReplies(replies: readonly (readonly unknown[])[] | undefined): void {
-    if (replies === undefined) return this.close('it sent a damaged frame')
+    if (replies === undefined) return this.close('it sent a malformed message')
     for (const [number, answer, value] of replies as readonly WireReply[]) {
       const call = this.#sent.get(number)
       if (call === undefined) continue
@@ -150,7 +154,8 @@ export class HostLink {
       if (receivedBytes > this.#receivedBytes) this.#silentChecks = 0
       this.#receivedBytes = receivedBytes
       const isAwaited = this.#sent.size + this.#unsent.length > 0
-      if (++this.#silentChecks > silentChecksMax) return this.close(isAwaited ? 'it is silent' : undefined)
+      if (++this.#silentChecks > silentChecksMax)
+        return this.close(isAwaited ? 'it stopped responding' : undefined)
       if (isAwaited) this.#channel?.ping()
       this.#checkLater()
     })

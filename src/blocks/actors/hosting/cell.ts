@@ -1,3 +1,4 @@
+import type { Compare } from '../../../core/contracts/store.ts'
 import type { AnyState } from '../actor-kind.ts'
 import type { Request } from '../actor-parts.ts'
 import type { Receipts } from './receipts.ts'
@@ -14,6 +15,28 @@ export interface Partition {
   early: Request[] | undefined
   /** Actors with changes that are not stored yet. */
   unstoredCount: number
+  /** Actors that are still running at a former owner, with that owner's token. It only shrinks. */
+  readonly elsewhere: Map<string, number>
+}
+
+/** Guards the last write of an actor that stays behind when its partition moves. */
+export interface LateFence {
+  readonly key: string
+  /** Fails once a host of 0.2 has joined, which would not wait for the actor. */
+  readonly noLegacyHost: Compare
+  /** The next owner reads the receipt there. */
+  readonly receiptKey: string
+}
+
+/** Fields that most actors never need. */
+export class CellExtras {
+  /** Small records that the actor has written, by key: the bounds of lists, its timers, its marks. */
+  readonly records = new Map<string, unknown>()
+  /** Read-only methods that are running. */
+  readers = 0
+  /** It runs nothing more, and is unloaded once its writes are stored. */
+  isRetired = false
+  fence: LateFence | undefined
 }
 
 /** An actor that is awake, or waking. Tens of thousands exist, so it has few fields. */
@@ -31,11 +54,16 @@ export class Cell {
   /** The newest write that is not stored yet. Every answer waits for it. */
   lastWrite: Write | undefined
   usedTick: number
+  extras: CellExtras | undefined
 
   constructor(id: string, partition: Partition, state: AnyState, tick: number) {
     this.id = id
     this.partition = partition
     this.state = state
     this.usedTick = tick
+  }
+
+  extend(): CellExtras {
+    return (this.extras ??= new CellExtras())
   }
 }

@@ -1,3 +1,4 @@
+import { isPresent } from '../../../core/block/key-operations.ts'
 import { Backoff } from '../../../core/base/backoff.ts'
 import { bytesFromText, equalBytes } from '../../../core/base/bytes.ts'
 import { type AlthingError, asAlthingError } from '../../../core/contracts/errors.ts'
@@ -57,7 +58,9 @@ export class Committer {
       let isSent = false
       try {
         const results =
-          resultCount > 0 ? await this.#resultLeases.leaseFor(kind.keepKeysMs, resultCount) : undefined
+          resultCount > 0
+            ? await this.#resultLeases.leaseFor(Math.max(...writes.map(({ keepMs }) => keepMs)), resultCount)
+            : undefined
         const receipts = this.#freshReceiptLease() ?? (await this.#grantReceiptLease())
         isSent = true
         const { succeeded, replies, revision } = await store.txn(
@@ -65,7 +68,7 @@ export class Committer {
         )
         const gate = replies[0]?.op === 'range' ? replies[0].kvs[0] : undefined
         if (!succeeded && !(gate !== undefined && equalBytes(gate.value, gateValue(number))))
-          return 'the store names another owner'
+          return 'another host has taken over its actors'
         this.#gates[lane] = number
         this.#options.reads.saw(revision)
         return 'stored'
@@ -76,7 +79,7 @@ export class Committer {
           this.#receiptLease = undefined
           this.#resultLeases.forget()
         } else if (isRefusal(error))
-          return mayBeStored ? `a write may still be stored: ${error.message}` : error
+          return mayBeStored ? `the outcome of a write is unknown: ${error.message}` : error
         mayBeStored ||= isSent && error.outcome !== 'none'
         if (world.clock.monotonicMs() > endMs) return `a write keeps failing: ${error.message}`
       }
@@ -96,12 +99,25 @@ export class Committer {
         ? { target: 'version', key, op: '=', value: 0 }
         : { target: 'value', key, op: '=', value: gateValue(last) },
     ]
-    for (const { index, token } of new Set(writes.map(({ cell }) => cell.partition)))
+    const owned = writes.filter(({ fence }) => fence === undefined)
+    for (const { index, token } of new Set(owned.map(({ cell }) => cell.partition)))
       compare.push({ target: 'createRevision', key: keys.owner(index), op: '=', value: token })
     const then: Operation[] = [{ op: 'put', key, value: gateValue(number), lease }]
     let receipts = ''
     for (const write of writes) {
-      receipts += write.receipts
+      const { fence, spans } = write
+      if (fence === undefined) receipts += write.receipts
+      else {
+        compare.push(isPresent(fence.key), fence.noLegacyHost)
+        if (write.receipts !== '')
+          then.push({
+            op: 'put',
+            key: fence.receiptKey,
+            value: bytesFromText(write.receipts),
+            lease: leases.receipts,
+          })
+      }
+      if (spans !== undefined) for (const span of spans) then.push({ op: 'delete', ...span })
       for (const [key, value] of write.values) {
         if (value === undefined) then.push({ op: 'delete', key })
         else if (key.startsWith(keys.results)) then.push({ op: 'put', key, value, lease: leases.results })

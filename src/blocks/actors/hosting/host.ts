@@ -1,6 +1,7 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
-import { jsonBytes } from '../../../core/base/json-bytes.ts'
+import { putJson } from '../../../core/block/key-operations.ts'
+import type { ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { isPermanent, loopFailed } from '../../../core/contracts/background-failure.ts'
 import { formatAddress, isLoopback, parseAddress } from '../../../core/contracts/address.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
@@ -8,17 +9,18 @@ import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError, pause, pollUntil, untilFired } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import type { Connection, Listener, PeerKey } from '../../../core/contracts/world.ts'
+import type { Connection, Listener, PeerKey, Timer } from '../../../core/contracts/world.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { leaseTtlMs, randomId } from '../../../core/block/names.ts'
 import { defaultPeerAddress, loopbackAddress } from '../../../core/peers/peer-address.ts'
-import type { HostRecord, PartsRecord } from '../actor-keys.ts'
-import type { ActorParts } from '../actor-parts.ts'
+import type { HostRecord } from '../actor-keys.ts'
+import { type ActorParts, builtIn } from '../actor-parts.ts'
 import type { ActorHost, ActorHostOptions } from '../actor-types.ts'
 import type { Caller, LocalHost } from '../calling/caller.ts'
 import type { View } from '../directory.ts'
 import { addressOptions, hostKey } from '../handshake.ts'
 import { HostPort } from './host-port.ts'
+import { joinWithSchema } from './migration.ts'
 import { Tenure, type TenureSettings } from './tenure.ts'
 
 interface Settings extends TenureSettings {
@@ -31,6 +33,7 @@ interface Term {
   readonly lease: KeptLease
   readonly tenure: Tenure
   readonly port: HostPort
+  readonly record: HostRecord
 }
 
 const rejoinMs = 250
@@ -44,6 +47,9 @@ export class Host implements ActorHost, LocalHost {
   readonly #settings: Settings
   readonly #onClosed: () => void
   readonly #closing = new AbortController()
+  /** Fires when running methods may not go on any longer. */
+  readonly #cutoff = new AbortController()
+  #cutoffTimer: Timer | undefined
   readonly #peerKeys = new Map<string, PeerKey>()
   #listener: Listener | undefined
   #legacyListener: Listener | undefined
@@ -108,12 +114,34 @@ export class Host implements ActorHost, LocalHost {
   }
 
   close(): Promise<void> {
-    this.#closed ??= this.#close()
-    return this.#closed
+    return (
+      this.#closed ?? this.#closeWithin(this.#parts.kind.hasTimeout ? Infinity : 5 * this.#settings.ttlMs)
+    )
+  }
+
+  /** For `althing.close()`, which has no grace period. */
+  closeSoon(): Promise<void> {
+    return this.#closeWithin(this.#settings.ttlMs)
+  }
+
+  drain(budget: ShutdownBudget): Promise<void> {
+    const { name } = this.#parts.kind
+    void untilFired(budget.expired).then(() => this.#cutoff.abort())
+    return budget.wait(this.#closeWithin(Infinity), () => [
+      { block: 'actors', name, ids: this.receiver?.running ?? [] },
+    ])
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
+  }
+
+  #closeWithin(ms: number): Promise<void> {
+    this.#cutoffTimer?.cancel()
+    if (ms !== Infinity && !this.#cutoff.signal.aborted)
+      this.#cutoffTimer = this.#parts.world.timers.after(ms, () => this.#cutoff.abort())
+    this.#closed ??= this.#close()
+    return this.#closed
   }
 
   async #start(throwIfEnded: () => void): Promise<void> {
@@ -163,7 +191,7 @@ export class Host implements ActorHost, LocalHost {
   }
 
   async #join(): Promise<void> {
-    const { store, world, keeper, kind, program } = this.#parts
+    const { world, keeper, kind, program } = this.#parts
     const { signal } = this.#closing
     const lease = await keeper.keep(this.#settings.ttlMs, { signal })
     const record: HostRecord = {
@@ -173,21 +201,14 @@ export class Host implements ActorHost, LocalHost {
       secret: randomId(world, 32),
       isSealed: this.#isSealed,
       acceptsMonitors: true,
+      methods: [...kind.methods.keys(), ...Object.values(builtIn)],
+      version: kind.version,
     }
     const peerKey = hostKey(record)
     this.#peerKeys.set(peerKey.id, peerKey)
     const tenure = new Tenure(this.#parts, lease, this.#settings)
-    this.#term = { lease, tenure, port: new HostPort(this.#parts, record, tenure) }
-    const key = kind.keys.hosts + tenure.id
-    const then = [
-      { op: 'put', key, value: jsonBytes(record), lease: lease.id },
-      {
-        op: 'put',
-        key: kind.keys.parts,
-        value: jsonBytes({ parts: [...kind.parts.keys()] } satisfies PartsRecord),
-      },
-    ] as const
-    await store.txn({ then }, { signal })
+    this.#term = { lease, tenure, record, port: new HostPort(this.#parts, record, tenure) }
+    await joinWithSchema(this.#parts, putJson(kind.keys.hosts + tenure.id, record, lease.id), signal)
   }
 
   async #serve(): Promise<void> {
@@ -239,7 +260,14 @@ export class Host implements ActorHost, LocalHost {
   async #close(): Promise<void> {
     this.#closing.abort()
     await this.#serving
-    await this.receiver?.leave()
+    const { store, kind } = this.#parts
+    const term = this.#term
+    await term?.tenure.leave(this.#cutoff.signal, () => {
+      const record: HostRecord = { ...term.record, isLeaving: true }
+      return store.txn({ then: [putJson(kind.keys.hosts + term.tenure.id, record, term.lease.id)] })
+    })
+    this.#cutoffTimer?.cancel()
+    this.#cutoff.abort()
     await this.#endTerm()
     await this.#listener?.close()
     await this.#legacyListener?.close()

@@ -4,18 +4,21 @@ import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { type KeyValue, limitsOf } from '../../../core/contracts/store.ts'
 import { insist } from '../../../core/block/insist.ts'
+import type { SchemaRecord } from '../actor-keys.ts'
 import { type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import { inTraceOf } from './batch-trace.ts'
 import { Batcher, laneCount } from './batcher.ts'
 import type { Cell } from './cell.ts'
+import type { OtherVersion } from './migration.ts'
 import type { OwnerReads } from './owner-reads.ts'
 
 export interface LoaderOptions {
   readonly signal: AbortSignal
   readonly reads: OwnerReads
   readonly lingerMs: number
-  loaded(cell: Cell, state: AnyState): void
+  schema(): SchemaRecord | undefined
+  loaded(cell: Cell, state: AnyState, other: OtherVersion | undefined): void
   /** Without an error, its calls are sent again. */
   failed(cell: Cell, error: unknown): void
 }
@@ -36,7 +39,12 @@ export class Loader {
       world: parts.world,
       fullCount,
       lingerMs: options.lingerMs,
-      fit: () => fullCount,
+      fit: () => {
+        const former = this.#formerParts()
+        return former === undefined
+          ? fullCount
+          : Math.max(1, Math.floor(txnOperationsMax / (parts.kind.parts.size + former.length + 1)))
+      },
       run: async (cells) => {
         await this.#load(cells.filter(({ phase }) => phase === 'waking'))
         for (let left = cells.length; left > 0; left--) this.#queue.leave()
@@ -68,28 +76,59 @@ export class Loader {
   }
 
   async #load(cells: readonly Cell[]): Promise<void> {
-    const keys = cells.flatMap((cell) => this.#keysOf(cell))
+    const former = this.#formerParts()
+    const keys = cells.flatMap((cell) => this.#keysOf(cell, former))
     const requests = () => cells.flatMap(({ mailbox = [] }) => mailbox)
     const found = await inTraceOf(requests, () => this.#readTogether(keys)).catch(() => undefined)
-    const partCount = this.#parts.kind.parts.size
+    const partCount = keys.length / cells.length
     for (const [index, cell] of cells.entries()) {
       if (cell.phase !== 'waking') continue
       let state: AnyState
+      let other: OtherVersion | undefined
       try {
         // One actor that is too large or forbidden does not keep the others asleep.
-        const kvs = found?.slice(index * partCount, (index + 1) * partCount) ?? (await this.#readSingly(cell))
+        const kvs =
+          found?.slice(index * partCount, (index + 1) * partCount) ??
+          (await this.#readSingly(this.#keysOf(cell, former)))
         state = this.#stateOf(kvs)
+        other = former && this.#otherVersion(kvs, former)
       } catch (error) {
         this.#options.failed(cell, error)
         continue
       }
-      this.#options.loaded(cell, state)
+      this.#options.loaded(cell, state, other)
     }
   }
 
-  #keysOf({ id }: Cell): string[] {
+  /** The fields that a migration may need. `undefined` while no host has had a version, so that most types read nothing extra. */
+  #formerParts(): string[] | undefined {
+    const { kind } = this.#parts
+    const { version = 1, parts = [] } = this.#options.schema() ?? {}
+    return Math.max(version, kind.version) === 1 ? undefined : parts.filter((part) => !kind.parts.has(part))
+  }
+
+  #keysOf({ id, partition }: Cell, former: readonly string[] | undefined): string[] {
+    const { parts, prefix, keys } = this.#parts.kind
     const bytes = byteStringFromText(id)
-    return [...this.#parts.kind.parts.values()].map((start) => start + bytes)
+    const own = [...parts.values()].map((start) => start + bytes)
+    if (former === undefined) return own
+    return [
+      ...own,
+      ...former.map((part) => byteStringFromText(`${prefix}${part}/${id}`)),
+      keys.data(partition.index, id, 'version'),
+    ]
+  }
+
+  #otherVersion(kvs: readonly (KeyValue | undefined)[], parts: readonly string[]): OtherVersion | undefined {
+    const { kind } = this.#parts
+    const stamp = kvs.at(-1)
+    const version = stamp === undefined ? 1 : Number(valueOf(stamp))
+    if (version === kind.version || kvs.every((kv) => kv === undefined)) return undefined
+    const former = parts.flatMap((part, index) => {
+      const kv = kvs[kind.parts.size + index]
+      return kv === undefined ? [] : [[part, valueOf(kv)] as const]
+    })
+    return { version, former: Object.fromEntries(former) }
   }
 
   /** `undefined` when the reply was cut. */
@@ -101,10 +140,10 @@ export class Loader {
   }
 
   /** Only this host writes these keys, so they need not be read at one revision. */
-  async #readSingly(cell: Cell): Promise<(KeyValue | undefined)[]> {
+  async #readSingly(keys: readonly string[]): Promise<(KeyValue | undefined)[]> {
     const { store, world } = this.#parts
     const read = (key: string) => insist(world, this.#options.signal, () => store.range({ key }))
-    return (await Promise.all(this.#keysOf(cell).map(read))).map(({ kvs }) => kvs[0])
+    return (await Promise.all(keys.map(read))).map(({ kvs }) => kvs[0])
   }
 
   #stateOf(kvs: readonly (KeyValue | undefined)[]): AnyState {
@@ -114,13 +153,19 @@ export class Loader {
     let index = 0
     for (const part of parts.keys()) {
       const kv = kvs[index++]
-      if (kv === undefined) continue
-      try {
-        state[part] = frozenJson(part, parseExactJson(textFromBytes(kv.value)))
-      } catch {
-        throw refusal('corrupt', `the actor cannot wake, because the value of ${kv.key} is not JSON`)
-      }
+      if (kv !== undefined) state[part] = valueOf(kv)
     }
     return Object.freeze(state)
+  }
+}
+
+function valueOf({ key, value }: KeyValue): unknown {
+  try {
+    return frozenJson(key, parseExactJson(textFromBytes(value)))
+  } catch {
+    throw refusal(
+      'corrupt',
+      `the actor cannot be loaded, because the value of ${key} is not JSON; repair that key or destroy the actor`,
+    )
   }
 }

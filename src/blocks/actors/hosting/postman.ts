@@ -1,15 +1,16 @@
+import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { errorText } from '../../../core/base/error-text.ts'
-import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import { loopFailed } from '../../../core/contracts/background-failure.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
+import { loopFailed, reportFailure } from '../../../core/contracts/background-failure.ts'
 import { untilBeatMs } from '../../../core/contracts/beat.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
-import { type KeyValue, limitsOf } from '../../../core/contracts/store.ts'
-import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
-import { traceOperation } from '../../../core/contracts/tracing.ts'
+import { type KeyValue, limitsOf, type Operation } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import type { MailRecord } from '../actor-keys.ts'
-import type { ActorParts, Request } from '../actor-parts.ts'
+import { sortable, type Tray } from '../actor-keys.ts'
+import { type ActorParts, shownMethod } from '../actor-parts.ts'
+import { deadLetterEntries } from '../dead-letters.ts'
+import { Box, type Letter, type Pass } from './box.ts'
 import type { Partition } from './cell.ts'
 import type { OwnerReads } from './owner-reads.ts'
 
@@ -19,73 +20,96 @@ export interface PostmanOptions {
   readonly lingerMs: number
 }
 
-/** The tells of one partition. */
-interface Box {
+/** One attempt at a letter. It ends with exactly one of `done`, `later` and `failed`. */
+export interface Delivery {
   readonly partition: Partition
-  /** Keys that a read may still find, and that must not be delivered again. */
-  readonly taken: Set<string>
-  /** Those of them that no read will find that starts from now on. */
-  done: string[]
-  /** Actors that could not take a tell. Their later tells wait too, which keeps the order. */
-  readonly held: Set<string>
-  /** Keys of the tells that wait for those actors. */
-  putOff: string[]
-  /** The last read did not reach the end. */
-  hasMore: boolean
+  /** It must not start any more. */
+  readonly isWithdrawn: () => boolean
+  /** Its key has been deleted. */
+  readonly done: () => void
+  /** It did not start, so no attempt is counted. */
+  readonly later: () => void
+  readonly failed: (error: unknown) => void
 }
 
-const pageSize = 64
-/** Tells of one partition that run or are put off. */
-const takenMax = 1_024
+/** How the keys of one tray are read and delivered. */
+export interface Route {
+  readonly tray: Tray
+  /** `undefined` for a corrupt record. */
+  letterOf(kv: KeyValue): (Letter & { deliver(delivery: Delivery): void }) | undefined
+}
+
+const pageSize = { min: 64, max: 1_024 }
+const maxRecent = 512
+const maxInFlight = 65_536
 const retryMs = 1_000
+/** Later timers are not even read. */
+const horizonMs = 60_000
 
 /**
- * Carries out tells. A tell is a key that the sender's write puts and the receiver's write deletes, so it has its effect once, however long hosts are away.
- * The watch only says where to look: a backlog stays in the store.
+ * Delivers the tells, due timers or effects of a host's partitions. Each is a key that is deleted with its effect, so it
+ * survives any crash. The watch only says where to look: a backlog stays in the store.
  */
 export class Postman {
   readonly #parts: ActorParts
+  readonly #route: Route
   readonly #signal: AbortSignal
   readonly #reads: OwnerReads
   /** Under load, reads start this far apart. */
   readonly #readGapMs: number
-  readonly #deliver: (request: Request, partition: Partition) => void
   readonly #boxes = new Map<number, Box>()
   readonly #due = new Set<Box>()
+  #inFlight = 0
   #isReading = false
+  #isStopped = false
 
-  constructor(
-    parts: ActorParts,
-    { signal, reads, lingerMs }: PostmanOptions,
-    deliver: (request: Request, partition: Partition) => void,
-  ) {
+  constructor(parts: ActorParts, { signal, reads, lingerMs }: PostmanOptions, route: Route) {
     this.#parts = parts
+    this.#route = route
     this.#signal = signal
     this.#reads = reads
     this.#readGapMs = Math.max(20, 3 * lingerMs)
-    this.#deliver = deliver
     void this.#listen()
-    void this.#retry()
   }
 
+  /** Also call it when actors of an open partition become available again. */
   open(partition: Partition): void {
-    const box: Box = { partition, taken: new Set(), done: [], held: new Set(), putOff: [], hasMore: false }
+    const old = this.#boxes.get(partition.index)
+    const box = old?.partition === partition ? old : new Box(partition)
+    if (box !== old) old?.alarm?.timer.cancel()
     this.#boxes.set(partition.index, box)
     this.#ring(box)
+  }
+
+  /** Call it every second. */
+  tick(): void {
+    for (const box of this.#boxes.values()) {
+      box.recent.clear()
+      this.#resume(box)
+    }
+  }
+
+  /** Starts no more deliveries. */
+  stop(): void {
+    this.#isStopped = true
+    for (const { alarm } of this.#boxes.values()) alarm?.timer.cancel()
   }
 
   async #listen(): Promise<void> {
     const { store, world, kind } = this.#parts
     const signal = this.#signal
+    const root = `${kind.keys.root}${this.#route.tray}/`
     while (!signal.aborted) {
       try {
-        for await (const batch of store.watch({ ...prefixRange(kind.keys.mail), signal })) {
+        for await (const batch of store.watch({ ...prefixRange(root), signal })) {
           this.#reads.saw(batch.revision)
           if (batch.kind !== 'events') for (const box of this.#boxes.values()) this.#ring(box)
           else
-            for (const event of batch.events)
-              if (event.type === 'put')
-                this.#ring(this.#boxes.get(Number.parseInt(event.kv.key.slice(kind.keys.mail.length), 10)))
+            for (const event of batch.events) {
+              if (event.type !== 'put') continue
+              const box = this.#boxes.get(Number.parseInt(event.kv.key.slice(root.length), 10))
+              if (box !== undefined) this.#ring(box, this.#untilDueMs(event.kv))
+            }
         }
       } catch (error) {
         await loopFailed(world, signal, 'could not watch for messages to actors', error, {
@@ -96,123 +120,187 @@ export class Postman {
     }
   }
 
-  async #retry(): Promise<void> {
-    while (!this.#signal.aborted) {
-      await pause(this.#parts.world, retryMs, this.#signal)
-      for (const box of this.#boxes.values()) if (box.putOff.length > 0) this.#ring(box, true)
-    }
+  #untilDueMs({ key }: KeyValue): number {
+    if (this.#route.tray !== 'due') return 0
+    return Math.min(horizonMs, Number.parseInt(orderOf(key), 36) - this.#parts.world.clock.wallMs())
   }
 
-  #ring(box: Box | undefined, isRetry = false): void {
-    if (box === undefined || !box.partition.isOpen) return
-    if (isRetry) {
-      for (const key of box.putOff.splice(0)) box.taken.delete(key)
-      box.held.clear()
+  /** Asks for a pass after the delay. Each pass asks for the next one that it knows of. */
+  #ring(box: Box, delayMs = 0): void {
+    if (!(delayMs > 0)) {
+      box.isDirty = true
+      return this.#resume(box)
     }
+    const { clock, timers } = this.#parts.world
+    const atMs = clock.monotonicMs() + delayMs
+    if (this.#isStopped || !box.partition.isOpen || atMs >= (box.alarm?.atMs ?? Infinity)) return
+    box.alarm?.timer.cancel()
+    const ring = (): void => {
+      box.alarm = undefined
+      this.#ring(box)
+    }
+    box.alarm = { atMs, timer: detached(() => timers.after(Math.ceil(delayMs), ring)) }
+  }
+
+  #resume(box: Box): void {
+    if (!this.#wantsRead(box)) return
     this.#due.add(box)
-    if (!this.#isReading) void this.#readDue()
+    if (!this.#isReading) detached(() => void this.#readDue())
+  }
+
+  #wantsRead({ isDirty, pass, partition, recent }: Box): boolean {
+    const hasRoom = recent.size < maxRecent && this.#inFlight < maxInFlight
+    return (isDirty || pass !== undefined) && partition.isOpen && hasRoom && !this.#isStopped
   }
 
   async #readDue(): Promise<void> {
-    const { store, world } = this.#parts
+    const { store, world, kind } = this.#parts
     this.#isReading = true
     while (this.#due.size > 0 && !this.#signal.aborted) {
       const boxes = [...this.#due].slice(0, limitsOf(store.capabilities).txnOperationsMax)
       for (const box of boxes) this.#due.delete(box)
       try {
-        await this.#read(boxes)
+        await this.#read(boxes.filter((box) => this.#wantsRead(box)))
         await pause(world, untilBeatMs(world.clock, this.#readGapMs), this.#signal)
       } catch (error) {
-        if (this.#signal.aborted) return
         await loopFailed(world, this.#signal, 'could not read messages to actors', error, {
-          actors: this.#parts.kind.name,
+          actors: kind.name,
         })
-        for (const box of boxes) this.#due.add(box)
         await pause(world, retryMs, this.#signal)
       }
+      for (const box of boxes) this.#resume(box)
     }
     this.#isReading = false
   }
 
   async #read(boxes: readonly Box[]): Promise<void> {
-    const { kind } = this.#parts
-    const then = boxes.map((box) => {
-      for (const key of box.done.splice(0)) box.taken.delete(key)
-      const limit = Math.min(takenMax, box.taken.size + pageSize)
-      return { op: 'range', ...prefixRange(kind.keys.mailOf(box.partition.index)), limit } as const
-    })
-    const { replies } = await this.#reads.read(then)
+    if (boxes.length === 0) return
+    const { replies, revision } = await this.#reads.read(boxes.map((box) => this.#nextPage(box)))
+    this.#reads.saw(revision)
     for (const [index, box] of boxes.entries()) {
-      const reply = replies[index]
-      if (reply?.op !== 'range' || !box.partition.isOpen) continue
-      const fresh = reply.kvs.filter(({ key }) => !box.taken.has(key))
-      box.hasMore = reply.more
-      for (const kv of fresh) this.#take(box, kv)
-      // Otherwise the end of a tell asks for the next read.
-      if (reply.more && (fresh.length > 0 || box.taken.size === box.done.length)) this.#due.add(box)
+      const [reply, pass] = [replies[index], box.pass]
+      if (reply?.op !== 'range' || pass === undefined || !box.partition.isOpen || this.#isStopped) continue
+      const hasMore = this.#takePage(box, pass, reply.kvs) && reply.more
+      pass.revision ??= revision
+      if (!hasMore) box.pass = undefined
     }
   }
 
-  #take(box: Box, { key, value }: KeyValue): void {
-    const { id, method, input, traceparent, hops } = objectFromBytes<MailRecord>(value) ?? {}
-    box.taken.add(key)
-    if (typeof id !== 'string' || typeof method !== 'string')
-      return this.#log('warn', 'a stored message to an actor is corrupt; delete its key', { key })
-    if (box.held.has(id)) return void box.putOff.push(key)
-    const done = (): void => {
-      box.done.push(key)
-      if (box.hasMore) this.#ring(box)
+  #nextPage(box: Box): Operation {
+    const { kind, world } = this.#parts
+    const { tray } = this.#route
+    const { key, end } = prefixRange(kind.keys.of(tray, box.partition.index))
+    for (const done of box.done.splice(0)) box.taken.delete(done)
+    if (box.pass === undefined) {
+      const nowMs = world.clock.monotonicMs()
+      const skipped = new Set(tray === 'outbox' ? [] : box.partition.elsewhere.keys())
+      box.isDirty = false
+      box.pass = {
+        next: key,
+        revision: undefined,
+        limit: Math.min(pageSize.max, box.taken.size + pageSize.min),
+        skipped,
+      }
+      this.#ring(box, Math.min(box.releaseHolds(nowMs) - nowMs, tray === 'due' ? horizonMs : Infinity))
     }
-    const putOff = (): void => {
-      box.held.add(id)
-      box.putOff.push(key)
-    }
-    const subject = this.#parts.kind.name
-    const remote = parseTraceparent(traceparent)
-    const request: Request = {
-      id,
-      method,
-      input,
-      key: undefined,
-      isRepeat: false,
-      deadlineMs: Infinity,
-      mailKey: key,
-      hops,
-      serial: () => key,
-      around: (work, context) =>
-        context(() =>
-          traceOperation({ name: 'althing.actors.tell', subject, kind: 'consumer', remote }, work),
-        ),
-      succeed: done,
-      fail: (error) => {
-        logUserError(
-          this.#parts.world,
-          'warn',
-          'an actor method called by tell() threw; it will not be retried',
-          error,
-          {
-            actors: subject,
-            id,
-            method,
-          },
-        )
-        done()
-      },
-      refuse: (error) => {
-        if (!box.held.has(id))
-          this.#log('warn', 'could not deliver a message to an actor; retrying', {
-            id,
-            method,
-            error: errorText(error),
-          })
-        putOff()
-      },
-      again: putOff,
-    }
-    this.#deliver(request, box.partition)
+    const { next, limit } = box.pass
+    const last = tray === 'due' ? key + sortable(Math.ceil(world.clock.wallMs() + horizonMs)) : end
+    return { op: 'range', key: next, end: last > next ? last : `${next}\0`, limit }
   }
 
-  #log(level: 'debug' | 'warn', message: string, fields: object): void {
-    this.#parts.world.logger.log(level, message, { actors: this.#parts.kind.name, ...fields })
+  /** False if the rest of the box is not due yet. */
+  #takePage(box: Box, pass: Pass, kvs: readonly KeyValue[]): boolean {
+    const takenBefore = box.taken.size
+    for (const kv of kvs) {
+      if (this.#inFlight >= maxInFlight) box.isDirty = true
+      const waitMs = this.#untilDueMs(kv)
+      if (waitMs > 0) this.#ring(box, waitMs)
+      if (waitMs > 0 || this.#inFlight >= maxInFlight) return false
+      pass.next = `${kv.key}\0`
+      if (kv.modRevision > (pass.revision ?? Infinity)) box.isDirty = true
+      else if (!box.taken.has(kv.key)) this.#take(box, pass, kv)
+    }
+    pass.limit = box.taken.size > takenBefore || kvs.length === 0 ? pageSize.min : pageSize.max
+    return true
   }
+
+  #take(box: Box, pass: Pass, kv: KeyValue): void {
+    const { world, kind } = this.#parts
+    const letter = this.#route.letterOf(kv)
+    if (letter === undefined) {
+      box.taken.add(kv.key)
+      return world.logger.log('warn', 'a stored message to an actor is corrupt; delete its key', {
+        actors: kind.name,
+        key: kv.key,
+      })
+    }
+    if (!box.take(letter, pass)) return
+    this.#inFlight++
+    letter.deliver({
+      partition: box.partition,
+      isWithdrawn: () => this.#isStopped || !box.partition.isOpen || box.isHeld(letter),
+      done: () => {
+        box.attempts.delete(kv.key)
+        this.#end(box, letter)
+      },
+      later: () => this.#postpone(box, letter, retryMs),
+      failed: (error) => this.#onFailure(box, letter, error),
+    })
+  }
+
+  #end(box: Box, letter: Letter): void {
+    this.#inFlight--
+    if (box.end(letter)) box.isDirty = true
+    this.#resume(box)
+  }
+
+  #postpone(box: Box, letter: Letter, delayMs: number): void {
+    box.hold(letter, this.#parts.world.clock.monotonicMs() + delayMs)
+    this.#end(box, letter)
+    this.#ring(box, delayMs)
+  }
+
+  #onFailure(box: Box, letter: Letter, error: unknown): void {
+    const { world, kind } = this.#parts
+    if (box.isHeld(letter) || !box.partition.isOpen) return this.#postpone(box, letter, retryMs)
+    const attempts = (box.attempts.get(letter.kv.key) ?? 0) + 1
+    const delayMs = kind.retry.delayMs(attempts, error)
+    box.attempts.set(letter.kv.key, attempts)
+    const what = this.#route.tray === 'outbox' ? "an actor's effect" : 'a message to an actor'
+    const message = `could not deliver ${what}; ${delayMs === undefined ? 'moving it to the dead letters' : 'retrying'}`
+    const target = { [this.#route.tray === 'outbox' ? 'target' : 'method']: shownMethod(letter.target) }
+    logUserError(world, 'warn', message, error, { actors: kind.name, id: letter.actor, ...target, attempts })
+    if (delayMs !== undefined) return this.#postpone(box, letter, delayMs)
+    box.hold(letter, Infinity)
+    detached(() => void this.#bury(box, letter, attempts, error))
+  }
+
+  async #bury(box: Box, letter: Letter, attempts: number, error: unknown): Promise<void> {
+    const { store, world, kind } = this.#parts
+    const { index, token } = box.partition
+    const { kv, actor, type, target, input } = letter
+    const failure = { actor, type, target, input, attempts, error, tray: this.#route.tray }
+    try {
+      const entries = deadLetterEntries(this.#parts, index, orderOf(kv.key), kv.value, failure)
+      const { revision } = await insist(world, this.#signal, () =>
+        store.txn({
+          compare: [
+            writtenAt(kv.key, kv.modRevision),
+            { target: 'createRevision', key: kind.keys.owner(index), op: '=', value: token },
+          ],
+          then: [deleteKey(kv.key), ...entries.map(([key, value]) => ({ op: 'put', key, value }) as const)],
+        }),
+      )
+      this.#reads.saw(revision)
+      box.attempts.delete(kv.key)
+      this.#postpone(box, letter, 0)
+    } catch (cause) {
+      reportFailure(world, "could not store an actor's dead letter", cause, { actors: kind.name })
+      this.#postpone(box, letter, horizonMs)
+    }
+  }
+}
+
+export function orderOf(key: string): string {
+  return key.slice(key.lastIndexOf('/') + 1)
 }

@@ -1,20 +1,32 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
-import { refusal } from '../../../core/contracts/errors.ts'
+import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import type { AnyState } from '../actor-kind.ts'
-import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
+import { actorLimits, type ActorParts, builtIn, type Request, shownMethod } from '../actor-parts.ts'
+import type { LiveHost } from '../directory.ts'
+import { builtInMethods } from './built-in-methods.ts'
 import { Cell, type Partition } from './cell.ts'
-import { keptKeyOf, keptResult } from './kept-keys.ts'
+import type { TurnRules } from './draft.ts'
+import { isLongCall, keptKeyOf, keptResult } from './kept-keys.ts'
 import { Loader } from './loader.ts'
 import { Mailboxes } from './mailboxes.ts'
+import {
+  cancellation,
+  isCancellation,
+  lostChanges,
+  methodTimeout,
+  missingMethod,
+  newerState,
+} from './method-errors.ts'
+import { migrated, type OtherVersion } from './migration.ts'
 import type { OwnerReads } from './owner-reads.ts'
 import { Pacer } from './pacer.ts'
 import { Packer } from './packer.ts'
 import { receiptName } from './receipts.ts'
 import { Scheduler } from './scheduler.ts'
-import { Turn, type TurnRules } from './turn.ts'
+import { Turn } from './turn.ts'
 import { type Answer, Write } from './write.ts'
 import { Writer } from './writer.ts'
 
@@ -27,6 +39,8 @@ export interface StageOptions {
   readonly awakeMax: number
   readonly lingerMs: number
   lost(why: string): void
+  /** Starts moving the partition to a host that passes the test. False if there is none. */
+  upgrade(partition: Partition, isAble: (host: LiveHost) => boolean): boolean
 }
 
 /** A method or a `wake` that has returned a promise. */
@@ -35,16 +49,27 @@ export interface Running {
   readonly request: Request | undefined
   readonly turn: Turn | undefined
   readonly sinceMs: number
+  /** It runs beside other methods. */
+  readonly isReader: boolean
+  /** Its signal has fired. `cancels` are answered when it has ended. */
+  cut?: { error: AlthingError; readonly atMs: number; readonly cancels: Request[] }
 }
+
+/** A method that takes less is cheap to run again. */
+export const quickMs = 500
 
 /** So many go to sleep in one turn of the event loop, at most. */
 const sleepsMax = 10_000
 /** So few awake actors do not burden the garbage collector. */
 const unpackedMax = 2_000
+/** The memory of an actor whose `sleep` must not run. */
+const neverWoke = Symbol('neverWoke')
 
 /** The awake actors of one host. It wakes them, runs one method of each at a time, and puts them to sleep. */
 export class Stage {
   readonly running = new Set<Running>()
+  /** For each asynchronous method that has ended, whether it was always quick. */
+  readonly isQuick = new Map<string, boolean>()
   readonly #parts: ActorParts
   readonly #options: StageOptions
   readonly #writer: Writer
@@ -70,7 +95,8 @@ export class Stage {
       reads,
       lost,
       lingerMs,
-      refused: (cell) => this.#drop(cell),
+      // Only a migration writes while its actor wakes.
+      refused: (cell, error) => this.#drop(cell, cell.phase === 'waking' ? error : undefined),
       progressed: () => this.#scheduler.resume(),
     })
     this.#packer = new Packer(parts)
@@ -84,8 +110,9 @@ export class Stage {
       signal,
       reads,
       lingerMs: lingerMs / 2,
-      loaded: (cell, state) => this.#wake(cell, state),
-      failed: (cell, error) => this.#drop(cell, error),
+      loaded: (cell, state, other) => this.#wake(cell, state, other),
+      schema: () => options.rules.schema(),
+      failed: (cell, error) => this.#failWake(cell, error),
     })
   }
 
@@ -93,8 +120,13 @@ export class Stage {
     return this.#cells.size
   }
 
+  get isStored(): boolean {
+    return this.#writer.unstoredBytes === 0
+  }
+
   deliver(request: Request, partition: Partition): void {
     const cell = this.#cells.get(request.id)
+    if (this.#interrupts(cell, request)) return
     const overload = this.#overload(cell)
     if (overload !== undefined) return request.refuse(this.#refusal(overload))
     if (cell === undefined) return this.#admit(request, partition)
@@ -107,39 +139,67 @@ export class Stage {
     else this.#schedule(cell, request)
   }
 
-  /** Puts idle actors to sleep, and gives up methods that never end. */
+  /** For a partition that has moved. An actor that stayed behind can still be read and cancelled. */
+  deliverLate(request: Request): void {
+    const cell = this.#cells.get(request.id)
+    if (cell?.extras?.fence === undefined || cell.phase !== 'busy') return request.again(false)
+    if (this.#interrupts(cell, request)) return
+    if (this.#isReader(cell, request) && this.#options.lease.isValid) this.#invoke(cell, request, true)
+    else request.again(false)
+  }
+
+  /** True if this host lacks the method, and the partition will move to a host that has it. */
+  movesFor(partition: Partition, method: string): boolean {
+    if (this.#parts.kind.methods.has(method)) return false
+    return this.#options.upgrade(partition, ({ methods }) => methods?.includes(method) === true)
+  }
+
+  /** Puts idle actors to sleep, and stops methods that exceed their timeout. */
   tick(idleTicks: number): void {
     this.#tick++
     this.#sleepOldest(sleepsMax, this.#tick - idleTicks - 1)
     this.#packer.tick(this.#tick)
     const nowMs = this.#parts.world.clock.monotonicMs()
+    const { timeoutMs } = this.#parts.kind
     for (const running of this.running) {
-      const { cell, request, turn, sinceMs } = running
-      if (nowMs - sinceMs < actorLimits.methodMsMax || cell.lastWrite !== undefined) continue
-      const what = `'${request?.method ?? 'wake'}' of the actor '${cell.id}'`
-      const error = refusal(
-        'timeout',
-        `${what} did not end within ${actorLimits.methodMsMax} ms, and was given up`,
-      )
-      this.#warn('an actor method timed out and was abandoned', cell, error)
-      this.running.delete(running)
-      request?.refuse(error)
-      this.#drop(cell, request === undefined ? error : undefined)
-      if (turn !== undefined) Turn.lose(turn, error.message)
+      const { cell, request, turn, sinceMs, cut } = running
+      const limitMs = turn === undefined ? Math.max(timeoutMs, actorLimits.timeoutMsMax) : timeoutMs
+      if (cut !== undefined) {
+        if (nowMs - cut.atMs >= actorLimits.unwindMs) this.#endCut(running, true)
+      } else if (nowMs - sinceMs >= limitMs && (turn !== undefined || cell.lastWrite === undefined)) {
+        const error = methodTimeout(cell.id, request?.method ?? 'wake', limitMs)
+        this.#warn('an actor method timed out and was abandoned', cell, error)
+        running.cut = { error, atMs: nowMs, cancels: [] }
+        if (turn === undefined) this.#endCut(running, true)
+        else Turn.lose(turn, lostChanges(cell.id, error.message))
+      }
     }
   }
 
   /** Discards a method of a closed partition. Its call runs again at the next owner. */
   abandon(running: Running): void {
-    if (!this.running.delete(running)) return
-    running.request?.again(false)
-    if (running.turn !== undefined) Turn.lose(running.turn, 'the actor has left this host')
+    const { cell, request, turn, cut } = running
+    if (!this.#forget(running)) return
+    if (cut === undefined) request?.again(false)
+    else request?.refuse(cut.error)
+    for (const cancel of cut?.cancels ?? []) cancel.again(false)
+    if (turn !== undefined) Turn.lose(turn, lostChanges(cell.id, 'the actor has left this host'))
   }
 
-  /** Ends the actors of closed partitions. Their writes must have been stored. */
+  /** Ends the actors of closed partitions, except those that stay behind. Their writes must have been stored. */
   dropAll(partitions: readonly Partition[]): void {
     const closed = new Set(partitions)
-    for (const cell of this.#cells.values()) if (closed.has(cell.partition)) this.#drop(cell)
+    for (const cell of this.#cells.values()) {
+      if (!closed.has(cell.partition)) continue
+      if (cell.extras?.fence === undefined) this.#drop(cell)
+      else for (const request of this.#mailboxes.takeAll(cell)) request.again(false)
+    }
+  }
+
+  /** For an actor that stayed behind. False while it still has work. */
+  dropIfDone(cell: Cell): boolean {
+    if (this.#isDone(cell)) this.#drop(cell)
+    return cell.phase === 'gone'
   }
 
   close(): void {
@@ -148,13 +208,65 @@ export class Stage {
     for (const cell of this.#cells.values()) this.#drop(cell)
   }
 
+  #isDone(cell: Cell): boolean {
+    if (cell.phase !== 'idle' || cell.lastWrite !== undefined || cell.mailbox !== undefined) return false
+    return (cell.extras?.readers ?? 0) === 0 && !this.#scheduler.has(cell)
+  }
+
+  #isReader(cell: Cell, { method, mailKey }: Request): boolean {
+    const { readOnly } = this.#parts.kind
+    return (
+      readOnly.size > 0 && readOnly.has(method) && mailKey === undefined && cell.extras?.isRetired !== true
+    )
+  }
+
+  /** Cancels the running method if the request asks for that. True if the request needs nothing more. */
+  #interrupts(cell: Cell | undefined, request: Request): boolean {
+    const isCancel = request.method === builtIn.cancel
+    if (!isCancel && (request.method !== builtIn.destroy || request.isRepeat)) return false
+    const running = [...this.running].find((each) => each.cell === cell && !each.isReader)
+    const method = running?.request?.method ?? ''
+    if (running?.turn === undefined || method === builtIn.destroy || method === builtIn.timerFailed) {
+      if (isCancel) request.succeed(false, undefined)
+      return isCancel
+    }
+    const error = cancellation(request.id, method)
+    running.cut ??= { error, atMs: this.#parts.world.clock.monotonicMs(), cancels: [] }
+    running.cut.error = error
+    if (isCancel) running.cut.cancels.push(request)
+    Turn.lose(running.turn, error)
+    return isCancel
+  }
+
+  /** Ends a method that was cancelled or timed out. One that is still running must not share `memory` with the next. */
+  #endCut(running: Running, isStillRunning: boolean): void {
+    const { cell, request, turn, cut, isReader } = running
+    if (cut === undefined || !this.#forget(running)) return
+    if (request === undefined) return this.#failWake(cell, cut.error)
+    if (turn === undefined || !isCancellation(cut.error)) {
+      if (!isReader) this.#retire(cell)
+      return request.refuse(cut.error)
+    }
+    cell.extend().isRetired = isStillRunning
+    this.#finish(cell, request, turn, true, cut.error)
+    for (const cancel of cut.cancels) this.#answerAgain(cell, cancel, 'true')
+    this.#runQueued(cell)
+  }
+
+  #retire(cell: Cell): void {
+    cell.extend().isRetired = true
+    if (cell.lastWrite === undefined) this.#drop(cell)
+    else void cell.lastWrite.ended.then(() => this.#drop(cell))
+  }
+
   #overload(cell: Cell | undefined): string | undefined {
     const { callsMax, mailboxMax, unstoredBytesMax } = actorLimits
     if (this.#mailboxes.count + this.#scheduler.queue.waiting + this.#writer.waitingCount >= callsMax)
-      return `${callsMax} calls wait at the actor's host`
-    if (this.#writer.unstoredBytes >= unstoredBytesMax) return `${unstoredBytesMax} bytes wait for the store`
+      return `${callsMax} calls are already waiting at the actor's host; retry later`
+    if (this.#writer.unstoredBytes >= unstoredBytesMax)
+      return `${unstoredBytesMax} bytes of actors' changes are waiting to be stored; retry later`
     if ((cell?.mailbox?.length ?? 0) >= mailboxMax)
-      return `${mailboxMax} calls wait for the actor '${cell?.id}'`
+      return `${mailboxMax} calls are already waiting for the actor '${cell?.id}'; retry later`
     return undefined
   }
 
@@ -182,8 +294,7 @@ export class Stage {
     let looks = count + 1_000
     for (const cell of this.#cells.values()) {
       if (left === 0 || looks-- === 0 || cell.usedTick > usedTickMax) return
-      if (cell.phase !== 'idle' || cell.lastWrite !== undefined || cell.mailbox !== undefined) continue
-      if (this.#scheduler.has(cell)) continue
+      if (!this.#isDone(cell)) continue
       this.#drop(cell)
       left--
     }
@@ -196,18 +307,20 @@ export class Stage {
   }
 
   #start(cell: Cell, request: Request): void {
-    if (cell.phase !== 'idle' || cell.mailbox !== undefined) return this.#mailboxes.add(cell, request)
+    const isBusy = cell.phase !== 'idle' || cell.mailbox !== undefined
+    if (isBusy && !this.#isReader(cell, request)) return this.#mailboxes.add(cell, request)
     this.#run(cell, request)
     this.#runQueued(cell)
   }
 
-  #wake(cell: Cell, state: AnyState): void {
+  #wake(cell: Cell, state: AnyState, other?: OtherVersion): void {
     if (cell.phase !== 'waking') return
     if (!cell.partition.isOpen || !this.#options.lease.isValid) return this.#drop(cell)
     cell.state = state
+    if (other !== undefined) return void this.#migrate(cell, other)
     const awoke = (memory: unknown): void => {
       cell.memory = memory
-      if (cell.phase === 'gone') return this.#saySleep(cell)
+      if (cell.phase !== 'waking') return this.#saySleep(cell)
       cell.phase = 'idle'
       if (this.awake > Math.min(unpackedMax, this.#options.awakeMax / 2)) this.#packer.packSoon(cell)
       for (const request of this.#mailboxes.takeAll(cell)) {
@@ -218,7 +331,7 @@ export class Stage {
     }
     const failed = (error: unknown): void => {
       this.#warn("an actor's wake function failed", cell, error)
-      this.#drop(cell, error)
+      this.#failWake(cell, error)
     }
     let memory: unknown
     try {
@@ -235,10 +348,54 @@ export class Stage {
       .then(awoke, failed)
   }
 
-  #note(cell: Cell, request?: Request, turn?: Turn): Running {
-    const running = { cell, request, turn, sinceMs: this.#parts.world.clock.monotonicMs() }
+  async #migrate(cell: Cell, other: OtherVersion): Promise<void> {
+    const { kind, context } = this.#parts
+    if (other.version > kind.version) {
+      const isMoving = this.#options.upgrade(cell.partition, ({ version = 1 }) => version >= other.version)
+      return this.#failWake(cell, isMoving ? undefined : newerState(cell.id, other.version, kind.version))
+    }
+    const running = this.#note(cell)
+    try {
+      const turn = await context(() => migrated(cell, this.#options.rules, other))
+      if (!this.#forget(running)) return
+      if (!cell.partition.isOpen) return this.#drop(cell)
+      this.#writer.add(Turn.complete(turn))
+      Turn.adopt(turn)
+    } catch (error) {
+      this.#forget(running)
+      this.#warn("an actor's migrate function failed", cell, error)
+      return this.#failWake(cell, error)
+    }
+    await cell.lastWrite?.ended
+    this.#wake(cell, cell.state)
+  }
+
+  /** An actor that cannot wake can still be destroyed. */
+  #failWake(cell: Cell, error: unknown): void {
+    if (cell.phase !== 'waking') return
+    const destroy = cell.mailbox?.find(
+      ({ method, deadlineMs }) => method === builtIn.destroy && deadlineMs > 0,
+    )
+    if (error === undefined || destroy === undefined || !cell.partition.isOpen) return this.#drop(cell, error)
+    const others = this.#mailboxes.takeAll(cell).filter((each) => each !== destroy)
+    cell.memory = neverWoke
+    cell.extend().isRetired = true
+    this.#invoke(cell, destroy, false)
+    for (const request of others) request.refuse(error)
+  }
+
+  #note(cell: Cell, request?: Request, turn?: Turn, isReader = false): Running {
+    const running = { cell, request, turn, isReader, sinceMs: this.#parts.world.clock.monotonicMs() }
     this.running.add(running)
+    if (isReader) cell.extend().readers++
     return running
+  }
+
+  /** False if it has been given up already. */
+  #forget(running: Running): boolean {
+    if (!this.running.delete(running)) return false
+    if (running.isReader) running.cell.extend().readers--
+    return true
   }
 
   #runQueued(cell: Cell): void {
@@ -251,40 +408,61 @@ export class Stage {
   #run(cell: Cell, request: Request, isLookedUp = false): void {
     // While the lease holds, no other host can have changed the actor. So a read needs no store.
     if (!cell.partition.isOpen || !this.#options.lease.isValid) return request.again(false)
+    if (this.#isReader(cell, request)) return this.#invoke(cell, request, true)
     if (request.isRepeat || request.key !== undefined) {
       const json = cell.partition.receipts.get(receiptName(request))
       if (json !== undefined) return this.#answerAgain(cell, request, json)
-      const keptKey = isLookedUp ? undefined : keptKeyOf(this.#parts.kind, request)
+      const isNew = isLookedUp || (!request.isRepeat && isLongCall(request))
+      const keptKey = isNew ? undefined : keptKeyOf(this.#parts.kind, request)
       if (keptKey !== undefined) return this.#lookUp(cell, request, keptKey)
     }
-    const method = this.#parts.kind.methods.get(request.method)
+    this.#invoke(cell, request, false)
+  }
+
+  #invoke(cell: Cell, request: Request, isReader: boolean): void {
+    const method = this.#parts.kind.methods.get(request.method) ?? builtInMethods.get(request.method)
     if (method === undefined)
-      return request.refuse(refusal('not-found', `the actor's host has no method '${request.method}'`))
+      return this.movesFor(cell.partition, request.method)
+        ? request.again(false)
+        : request.refuse(missingMethod(request.method))
     this.#packer.unpack(cell)
-    const turn = new Turn(cell, this.#options.rules, request.hops)
-    cell.phase = 'busy'
+    const turn = new Turn(cell, this.#options.rules, request.hops, isReader)
+    if (!isReader) cell.phase = 'busy'
     let result: unknown
+    let isThrown = false
     this.#depth++
     try {
-      result = request.around(() => method(turn, request.input), this.#parts.context)
+      result = request.around(() => method(turn, request.input as never), this.#parts.context)
     } catch (error) {
-      return this.#finish(cell, request, turn, true, error)
-    } finally {
-      this.#depth--
+      isThrown = true
+      result = error
     }
-    if (!isThenable(result)) return this.#finish(cell, request, turn, false, result)
-    const running = this.#note(cell, request, turn)
-    this.#pacer.started(request.method, running.sinceMs)
+    this.#depth--
+    const rest = isThrown ? undefined : isThenable(result) ? result : Turn.load(turn)?.then(() => result)
+    if (rest !== undefined) this.#await(this.#note(cell, request, turn, isReader), request, turn, rest)
+    else if (isReader) this.#finishRead(cell, request, isThrown, result)
+    else this.#finish(cell, request, turn, isThrown, result)
+  }
+
+  #await(running: Running, request: Request, turn: Turn, result: PromiseLike<unknown>): void {
+    const { cell, sinceMs } = running
+    const { method } = request
+    this.#pacer.started(method, sinceMs)
     const end = (isThrown: boolean, value: unknown): void => {
-      if (!this.running.delete(running)) return
-      this.#pacer.ended(request.method, running.sinceMs)
-      this.#finish(cell, request, turn, isThrown, value)
+      if (running.cut !== undefined) return this.#endCut(running, false)
+      if (!this.#forget(running)) return
+      this.#pacer.ended(method, sinceMs)
+      const isQuick = this.#parts.world.clock.monotonicMs() - sinceMs < quickMs
+      if (!isQuick || !this.isQuick.has(method)) this.isQuick.set(method, isQuick)
+      if (running.isReader) return this.#finishRead(cell, request, isThrown, value)
+      this.#finish(cell, request, turn, isThrown, value, isQuick)
       this.#runQueued(cell)
     }
-    Promise.resolve(result).then(
-      (value) => end(false, value),
-      (error: unknown) => end(true, error),
-    )
+    const fail = (error: unknown): void => end(true, error)
+    Promise.resolve(result).then((value) => {
+      const loading = Turn.load(turn)
+      return loading === undefined ? end(false, value) : loading.then(() => end(false, value), fail)
+    }, fail)
   }
 
   #answerAgain(cell: Cell, request: Request, json: string): void {
@@ -313,25 +491,40 @@ export class Stage {
     )
   }
 
-  #finish(cell: Cell, request: Request, turn: Turn, isThrown: boolean, value: unknown): void {
+  #finishRead(cell: Cell, request: Request, isThrown: boolean, value: unknown): void {
+    if (isThrown) this.#logThrown(cell, request, value)
+    if (cell.phase === 'gone') request.again(false)
+    else this.#writer.answer(cell, { request, isThrown, value, json: undefined, receipt: undefined })
+  }
+
+  #finish(cell: Cell, request: Request, turn: Turn, isThrown: boolean, value: unknown, isQuick = true): void {
     const write = Turn.end(turn)
-    // The postman logs for tells.
-    if (isThrown && request.isAwaitedHere !== true && request.mailKey === undefined)
-      this.#warn('a method of an actor threw', cell, value, request.method)
+    if (isThrown) this.#logThrown(cell, request, value)
     if (cell.phase === 'gone') return request.again(false)
     let answer: Answer = { request, isThrown, value, json: undefined, receipt: undefined }
-    if (!isThrown && (write ?? request.key ?? request.mailKey) !== undefined) {
+    const key = isQuick && isLongCall(request) ? undefined : request.key
+    if (!isThrown && (write ?? key ?? request.mailKey) !== undefined) {
       try {
-        answer = this.#writer.keep(write ?? new Write(cell), request, value)
-        cell.state = turn.state
+        answer = this.#writer.keep(Turn.complete(turn), request, value)
+        Turn.adopt(turn)
       } catch (error) {
         answer = { ...answer, isThrown: true, value: error }
       }
     }
-    if (answer.isThrown && request.mailKey !== undefined)
+    const isRetried = answer.isThrown && request.isRetried?.(answer.value) === true
+    if (answer.isThrown && request.mailKey !== undefined && !isRetried)
       this.#writer.keep(new Write(cell), request, undefined)
-    cell.phase = 'idle'
-    this.#writer.answer(cell, answer)
+    if (cell.extras?.isRetired === true) this.#retire(cell)
+    else cell.phase = 'idle'
+    // At once, so that the sender's next tell does not overtake this one.
+    if (isRetried) request.refuse(answer.value)
+    else this.#writer.answer(cell, answer)
+  }
+
+  /** A local caller gets the stack itself, and the postman logs for tells. */
+  #logThrown(cell: Cell, request: Request, error: unknown): void {
+    if (request.isAwaitedHere !== true && request.mailKey === undefined && !isCancellation(error))
+      this.#warn('a method of an actor threw', cell, error, shownMethod(request.method))
   }
 
   /** Its waiting calls fail with the error, or are sent again if there is none. */
@@ -342,12 +535,13 @@ export class Stage {
     const mailbox = this.#mailboxes.takeAll(cell).concat(this.#scheduler.withdraw(cell))
     this.#cells.delete(cell.id)
     this.#packer.forget(cell)
-    if (phase !== 'idle') for (const running of this.running) if (running.cell === cell) this.abandon(running)
+    if (phase !== 'idle' || (cell.extras?.readers ?? 0) > 0)
+      for (const running of this.running) if (running.cell === cell) this.abandon(running)
     for (const request of mailbox) {
       if (error === undefined) request.again(false)
       else request.refuse(error)
     }
-    if (phase !== 'waking') this.#saySleep(cell)
+    if (phase !== 'waking' && cell.memory !== neverWoke) this.#saySleep(cell)
   }
 
   #saySleep(cell: Cell): void {

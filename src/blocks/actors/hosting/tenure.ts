@@ -1,8 +1,11 @@
+import { anySignal } from '../../../core/base/any-signal.ts'
+import { asBuffer } from '../../../core/base/bytes.ts'
+import { putJson } from '../../../core/block/key-operations.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { textHash } from '../../../core/base/text-hash.ts'
-import { loopFailed } from '../../../core/contracts/background-failure.ts'
+import { loopFailed, reportFailure } from '../../../core/contracts/background-failure.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
@@ -10,16 +13,20 @@ import { pause, pollUntil } from '../../../core/contracts/waiting.ts'
 import { insist } from '../../../core/block/insist.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { randomId } from '../../../core/block/names.ts'
-import { type FiguresRecord, type OwnerRecord, partitionOf } from '../actor-keys.ts'
-import { actorLimits, type ActorParts, type Receiver, type Request } from '../actor-parts.ts'
-import type { View } from '../directory.ts'
-import type { Cell, Partition } from './cell.ts'
+import { type FiguresRecord, type OwnerRecord, partitionOf, sortable } from '../actor-keys.ts'
+import { actorLimits, type ActorParts, type Receiver, type Request, shownMethod } from '../actor-parts.ts'
+import { hasLegacyHost, type LiveHost, type View } from '../directory.ts'
+import type { Partition } from './cell.ts'
+import type { TurnRules } from './draft.ts'
+import { tellRoute, timerRoute } from './inbound-routes.ts'
 import { Monitors } from './monitors.ts'
+import { Outbox } from './outbox.ts'
 import { OwnerReads } from './owner-reads.ts'
 import { planMoves } from './placement.ts'
 import { Postman } from './postman.ts'
-import { recallReceipts, Receipts, receiptStepMs } from './receipts.ts'
-import { Stage } from './stage.ts'
+import { readRecord, recallReceipts, Receipts, receiptStepMs } from './receipts.ts'
+import { quickMs, type Running, Stage } from './stage.ts'
+import { Stragglers } from './stragglers.ts'
 
 export interface TenureSettings {
   readonly idleMs: number
@@ -31,8 +38,8 @@ export interface TenureSettings {
 const stepMs = 500
 const stepMsPerActor = 1
 const stepMsMax = 10_000
-/** How long methods may go on after their partition has closed. */
-const graceMs = 500
+/** A method that ends within this time is not worth leaving behind. */
+const briefMs = 20
 const pollMs = 5
 const figuresMs = 2_000
 
@@ -43,7 +50,8 @@ export class Tenure implements Receiver {
   readonly #lease: KeptLease
   readonly #ended = sharedAbortController()
   readonly #stage: Stage
-  readonly #postman: Postman
+  readonly #postmen: readonly [tells: Postman, timers: Postman, effects: Postman]
+  readonly #stragglers: Stragglers
   readonly #monitors: Monitors
   readonly #reads: OwnerReads
   readonly #partitions = new Map<number, Partition>()
@@ -51,11 +59,16 @@ export class Tenure implements Receiver {
   readonly #tokens = new Map<number, number>()
   /** Released partitions for which the store may hold receipts of this host. */
   readonly #withReceipts = new Set<number>()
+  readonly #pinning = new Set<Partition>()
+  /** Actors that their former host has passed on, while their last receipt is read. */
+  readonly #arriving = new Set<string>()
   #view: View | undefined
   #mailCount = 0
   #earlyCount = 0
   #isMoving = false
+  #isReleasing = false
   #isLeaving = false
+  #isClosed = false
 
   constructor(parts: ActorParts, lease: KeptLease, { idleMs, awakeMax, lingerMs }: TenureSettings) {
     const { world, store, kind } = parts
@@ -63,9 +76,15 @@ export class Tenure implements Receiver {
     this.id = randomId(world)
     this.#parts = parts
     this.#lease = lease
-    const { valueBytesMax } = limitsOf(store.capabilities)
-    const rules = { kind, valueBytesMax, mailKey: (from: Cell, to: string) => this.#mailKey(from, to) }
     const reads = new OwnerReads(parts, signal)
+    const rules: TurnRules = {
+      ...parts,
+      reads,
+      limits: limitsOf(store.capabilities),
+      schema: () => this.#view?.schema,
+      partitionOf: (id) => partitionOf(id, this.#view?.owners.length ?? 1),
+      nextOrder: ({ partition }) => `${sortable(partition.token)}.${sortable(++this.#mailCount)}.${this.id}`,
+    }
     this.#reads = reads
     this.#monitors = new Monitors(parts, this.id)
     this.#stage = new Stage(parts, {
@@ -77,11 +96,19 @@ export class Tenure implements Receiver {
       awakeMax,
       lingerMs,
       lost: (why) => this.end(why),
+      upgrade: (partition, isAble) => this.#upgrade(partition, isAble),
     })
-    this.#postman = new Postman(parts, { signal, lingerMs, reads }, (request, partition) =>
-      this.#stage.deliver(request, partition),
-    )
-    const tickMs = Math.min(1_000, idleMs / 4)
+    this.#stragglers = new Stragglers(parts, { host: this.id, lease: lease.id, signal, stage: this.#stage })
+    const post = { signal, lingerMs, reads }
+    this.#postmen = [
+      new Postman(parts, post, tellRoute(parts, this.#stage)),
+      new Postman(parts, post, timerRoute(parts, this.#stage)),
+      new Postman(parts, post, new Outbox(parts, post)),
+    ]
+    void this.#every(1_000, () => {
+      for (const postman of this.#postmen) postman.tick()
+    })
+    const tickMs = Math.min(1_000, idleMs / 4, Math.max(10, kind.timeoutMs / 4))
     void this.#every(tickMs, () => this.#stage.tick(Math.ceil(idleMs / tickMs)))
     void this.#every(receiptStepMs, () => {
       for (const { receipts } of this.#partitions.values()) receipts.age()
@@ -103,6 +130,13 @@ export class Tenure implements Receiver {
     return this.#partitions.size
   }
 
+  /** The running methods, as `ID.METHOD`. */
+  get running(): string[] {
+    return [...this.#stage.running].map(
+      ({ cell, request }) => `${cell.id}.${shownMethod(request?.method ?? 'wake')}`,
+    )
+  }
+
   /** The store lists this host, and it has taken the free partitions that are its to take. */
   get isSettled(): boolean {
     const view = this.#view
@@ -113,7 +147,8 @@ export class Tenure implements Receiver {
 
   receive(request: Request, index: number, token: number): void {
     const partition = this.#partitions.get(index)
-    if (partition?.token !== token || !partition.isOpen) return request.again(false)
+    if (partition?.token !== token || !partition.isOpen) return this.#stage.deliverLate(request)
+    if (partition.elsewhere.size > 0 && partition.elsewhere.has(request.id)) return request.again(false)
     // Only a call that may have run before needs the receipts, so most calls are served while those are read.
     if (partition.early === undefined || (!request.isRepeat && request.key === undefined))
       return this.#stage.deliver(request, partition)
@@ -135,9 +170,13 @@ export class Tenure implements Receiver {
     const isOusted =
       (wasListed && !view.hosts.some(({ id }) => id === this.id)) ||
       [...this.#partitions.values()].some(({ index, token }) => view.owners[index]?.token !== token)
-    if (isOusted) return this.end('its keys are gone from the store')
+    if (isOusted) return this.end('its lease expired, or its keys were deleted from the store')
     this.#monitors.viewChanged(view)
-    if (this.#isLeaving) return
+    if (hasLegacyHost(view) && [...this.#stage.running].some(({ cell }) => cell.extras?.fence !== undefined))
+      return this.end('a host of an older Althing release joined during a handover')
+    for (const partition of this.#partitions.values())
+      for (const [id, token] of partition.elsewhere)
+        if (view.finishing?.has(id) !== true) void this.#welcome(partition, id, token, view.revision)
     const gained: Partition[] = []
     for (const [index, owner] of view.owners.entries()) {
       if (owner?.host.id !== this.id || this.#tokens.get(index) === owner.token) continue
@@ -145,38 +184,92 @@ export class Tenure implements Receiver {
         index,
         token: owner.token,
         receipts: new Receipts(textHash(this.id)),
-        isOpen: true,
+        isOpen: !this.#isClosed,
         early: [],
         unstoredCount: 0,
+        elsewhere: new Map(),
       })
     }
-    if (gained.length > 0) void this.#takeOver(gained)
+    if (gained.length > 0) void this.#takeOver(gained, view)
     if (!this.#isMoving) void this.#move()
   }
 
-  /** Finishes the calls under way. Ending the lease then frees all partitions at once. */
-  async leave(): Promise<void> {
+  /**
+   * Lets running methods finish until `cutoff` fires. If they take a while and another host can take over, `announce` runs
+   * and the partitions move at once. Otherwise ending the lease frees them.
+   */
+  async leave(cutoff: AbortSignal, announce: () => Promise<unknown>): Promise<void> {
+    const { world, kind } = this.#parts
+    const { running, isQuick } = this.#stage
+    const [startMs, underWay] = [world.clock.monotonicMs(), [...running]]
+    let closedMs = Infinity
     this.#isLeaving = true
-    await this.#drain([...this.#partitions.values()], this.#lease.ttlMs)
+    for (const postman of this.#postmen.slice(0, 2)) postman.stop()
+    const isDone = (): boolean => {
+      const nowMs = world.clock.monotonicMs()
+      const { hosts = [] } = this.#view ?? {}
+      const hasHeir =
+        !hasLegacyHost({ hosts }) && hosts.some(({ id, isLeaving }) => id !== this.id && isLeaving !== true)
+      // Without an heir, the partitions stay open for the calls that running methods make.
+      if (!this.#isClosed && (hasHeir || !underWay.some((each) => running.has(each)))) {
+        closedMs = nowMs
+        this.#closeAll()
+      }
+      if (
+        hasHeir &&
+        running.size > 0 &&
+        this.partitions > 0 &&
+        !this.#isReleasing &&
+        nowMs - startMs >= briefMs
+      )
+        void this.#release([...this.#partitions.keys()], announce)
+      // A method that is always quick, and now is not, waits for a call to a closed partition.
+      const isStuck = ({ cell, request }: Running): boolean =>
+        !hasHeir &&
+        nowMs - closedMs > quickMs &&
+        cell.extras?.fence === undefined &&
+        isQuick.get(request?.method ?? '') === true
+      for (const each of running) if (!isStuck(each)) return false
+      return true
+    }
+    await pollUntil(world, isDone, {
+      everyMs: pollMs,
+      timeoutMs: Infinity,
+      signal: anySignal([cutoff, this.ended]),
+    })
+    this.#closeAll()
+    if (running.size > 0)
+      world.logger.log(
+        'warn',
+        'an actor host stopped before its methods ended; their changes are discarded',
+        { actors: kind.name, count: running.size, methods: this.running.slice(0, 20) },
+      )
+    for (const each of running) this.#stage.abandon(each)
+    await this.#until(() => this.#stage.isStored, this.#lease.ttlMs)
   }
 
   /** Stops at once. Callers repeat their unanswered calls at the next owner. */
   end(why: string): void {
     if (this.ended.aborted) return
     this.#ended.abort(why)
-    for (const partition of this.#partitions.values()) this.#close(partition)
+    this.#closeAll()
+    for (const postman of this.#postmen) postman.stop()
     this.#partitions.clear()
     this.#stage.close()
     this.#monitors.close()
   }
 
-  async #takeOver(partitions: readonly Partition[]): Promise<void> {
+  async #takeOver(partitions: readonly Partition[], view: View): Promise<void> {
+    const byIndex = new Map(partitions.map((partition) => [partition.index, partition]))
+    for (const [id, { token }] of view.finishing ?? [])
+      byIndex.get(partitionOf(id, view.owners.length))?.elsewhere.set(id, token)
+    // A straggler may have written after the claim, and be gone from this view already.
+    this.#reads.saw(Math.max(view.revision ?? 0, ...partitions.map(({ token }) => token)))
     const stranger = partitions.some(({ index }) => this.#withReceipts.has(index)) ? undefined : this.id
     for (const partition of partitions) {
       this.#partitions.set(partition.index, partition)
       this.#tokens.set(partition.index, partition.token)
-      this.#reads.saw(partition.token)
-      this.#postman.open(partition)
+      for (const postman of this.#postmen) postman.open(partition)
     }
     const wanted = new Map(partitions.map(({ index, receipts }) => [index, receipts]))
     try {
@@ -187,6 +280,49 @@ export class Tenure implements Receiver {
     for (const partition of partitions)
       for (const request of this.#takeEarly(partition))
         this.receive(request, partition.index, partition.token)
+  }
+
+  /** Takes over an actor that stayed behind at a former owner. */
+  async #welcome(partition: Partition, id: string, token: number, revision = 0): Promise<void> {
+    const name = `${partition.token}/${id}`
+    if (this.#arriving.has(name)) return
+    this.#arriving.add(name)
+    this.#reads.saw(revision)
+    try {
+      const key = this.#parts.kind.keys.of('receipts/late', partition.index, `${token}/${id}`)
+      const [reply] = (await this.#reads.read([{ op: 'range', key }])).replies
+      for (const { value } of reply?.op === 'range' ? reply.kvs : [])
+        readRecord(asBuffer(value), new Map([[partition.index, partition.receipts]]))
+    } catch (error) {
+      return this.end(errorText(error))
+    }
+    this.#arriving.delete(name)
+    partition.elsewhere.delete(id)
+    if (partition.isOpen) for (const postman of this.#postmen) postman.open(partition)
+  }
+
+  /** Pins the partition to a host with newer code. The pin ends with this host, so a rolling deploy leaves none. */
+  #upgrade(partition: Partition, isAble: (host: LiveHost) => boolean): boolean {
+    const { store, world, kind } = this.#parts
+    const able = this.#view?.hosts.filter((host) => host.isLeaving !== true && isAble(host)) ?? []
+    const host = able[partition.index % able.length]?.id
+    if (host === undefined) return false
+    if (this.#pinning.has(partition) || this.#view?.pins?.get(partition.index) === host) return true
+    this.#pinning.add(partition)
+    void store
+      .txn({
+        then: [putJson(kind.keys.pins + partition.index, { host } satisfies OwnerRecord, this.#lease.id)],
+      })
+      .catch((error: unknown) =>
+        reportFailure(world, 'could not move actors to a newer host', error, { actors: kind.name }),
+      )
+      .finally(() => this.#pinning.delete(partition))
+    return true
+  }
+
+  #closeAll(): void {
+    this.#isClosed = true
+    for (const partition of this.#partitions.values()) this.#close(partition)
   }
 
   #takeEarly(partition: Partition): readonly Request[] {
@@ -218,7 +354,10 @@ export class Tenure implements Receiver {
       }
       // A host that has just released may have to claim at once, if another one dies.
       const isDue = (): boolean =>
-        this.#view !== view && (claim.length > 0 || planMoves(this.#view ?? view, this.id).claim.length > 0)
+        this.#view !== view &&
+        (claim.length > 0 ||
+          this.#view?.pins?.size !== view.pins?.size ||
+          planMoves(this.#view ?? view, this.id).claim.length > 0)
       const sleptMs = claim.length > 0 ? 0 : (awake - this.awake) * stepMsPerActor
       const timeoutMs = Math.min(stepMsMax, Math.max(stepMs, sleptMs))
       await pollUntil(world, isDue, { everyMs: pollMs, timeoutMs, signal: this.ended })
@@ -237,24 +376,31 @@ export class Tenure implements Receiver {
     })
   }
 
-  async #release(indexes: readonly number[]): Promise<void> {
-    const { txnOperationsMax } = limitsOf(this.#parts.store.capabilities)
-    const partitions = indexes
-      .slice(0, txnOperationsMax)
-      .flatMap((index) => this.#partitions.get(index) ?? [])
-    if (partitions.length === 0) return
-    await this.#drain(partitions, Infinity)
-    if (this.ended.aborted) return
-    for (const { index, receipts } of partitions) {
-      this.#partitions.delete(index)
-      if (!receipts.isEmpty) this.#withReceipts.add(index)
-    }
-    this.#stage.dropAll(partitions)
+  async #release(indexes: readonly number[], announce?: () => Promise<unknown>): Promise<void> {
+    const { store, world } = this.#parts
+    const fail = (error: unknown): void => this.end(errorText(error))
+    this.#isReleasing = true
     try {
+      if (announce !== undefined) await insist(world, this.ended, announce)
+      const wanted = indexes
+        .flatMap((index) => this.#partitions.get(index) ?? [])
+        .filter(({ early }) => early === undefined)
+      const { partitions, stragglers } = await this.#drain(
+        wanted.slice(0, limitsOf(store.capabilities).txnOperationsMax),
+      )
+      if (this.ended.aborted || partitions.length === 0) return
+      for (const { index, receipts } of partitions) {
+        this.#partitions.delete(index)
+        if (!receipts.isEmpty) this.#withReceipts.add(index)
+      }
+      this.#stage.dropAll(partitions)
       // If one of the keys has gone already, the others must still be freed.
       if (!(await this.#free(partitions))) for (const partition of partitions) await this.#free([partition])
+      this.#stragglers.passOn(stragglers).catch(fail)
     } catch (error) {
-      this.end(errorText(error))
+      fail(error)
+    } finally {
+      this.#isReleasing = false
     }
   }
 
@@ -270,24 +416,36 @@ export class Tenure implements Receiver {
     return succeeded
   }
 
-  /** When it resolves in time, nothing of these partitions waits for the store, and no method of theirs will store anything. */
-  async #drain(partitions: readonly Partition[], storeMs: number): Promise<void> {
-    const { running } = this.#stage
-    const until = (isSo: () => boolean, timeoutMs: number) =>
-      pollUntil(this.#parts.world, isSo, { everyMs: pollMs, timeoutMs, signal: this.ended })
-    const own = () => [...running].filter(({ cell }) => partitions.includes(cell.partition))
-    // A method under way may call other actors of these partitions, so they stay open for it.
-    const underWay = own()
-    await until(() => !underWay.some((each) => running.has(each)), this.#lease.ttlMs)
-    for (const partition of partitions) this.#close(partition)
-    await until(() => own().length === 0, graceMs)
-    for (const each of own()) this.#stage.abandon(each)
-    await until(() => partitions.every(({ unstoredCount }) => unstoredCount === 0), storeMs)
+  /** Closes partitions, and returns those that can move: only their stragglers will store anything more. */
+  async #drain(wanted: readonly Partition[]) {
+    const isLegacy = hasLegacyHost(this.#view ?? { hosts: [] })
+    const own = (): Running[] =>
+      [...this.#stage.running].filter(({ cell }) => wanted.includes(cell.partition))
+    const without = (busy: readonly Running[]) => (partition: Partition) =>
+      !busy.some(({ cell }) => cell.partition === partition)
+    // A host of 0.2 cannot wait for stragglers, so it gets a partition only between its slow methods.
+    const underWay = isLegacy ? own() : []
+    const slow = (): Running[] => underWay.filter((each) => this.#stage.running.has(each))
+    await this.#until(() => slow().length === 0, quickMs)
+    const closed = wanted.filter(without(slow()))
+    for (const partition of closed) this.#close(partition)
+    const methods = (): Running[] =>
+      own().filter(({ cell, turn }) => turn !== undefined && !cell.partition.isOpen)
+    await this.#until(() => methods().length === 0, isLegacy ? quickMs : briefMs)
+    const cells = [...new Set(methods().map(({ cell }) => cell))]
+    const isKept = cells.length === 0 || (await this.#stragglers.keep(cells))
+    const partitions = isKept ? closed : closed.filter(without(methods()))
+    for (const partition of closed) {
+      if (partitions.includes(partition) || this.#isClosed) continue
+      partition.isOpen = true
+      for (const postman of this.#postmen) postman.open(partition)
+    }
+    await this.#until(() => partitions.every(({ unstoredCount }) => unstoredCount === 0), Infinity)
+    return { partitions, stragglers: isKept ? cells : [] }
   }
 
-  #mailKey(from: Cell, to: string): string {
-    const box = this.#parts.kind.keys.mailOf(partitionOf(to, this.#view?.owners.length ?? 1))
-    return `${box}${sortable(from.partition.token)}.${sortable(++this.#mailCount)}.${this.id}`
+  #until(isSo: () => boolean, timeoutMs: number): Promise<boolean> {
+    return pollUntil(this.#parts.world, isSo, { everyMs: pollMs, timeoutMs, signal: this.ended })
   }
 
   async #publishFigures(): Promise<void> {
@@ -316,8 +474,4 @@ export class Tenure implements Receiver {
   #traced(step: string, work: () => Promise<void>): Promise<void> {
     return traceOperation({ name: `althing.actors.${step}`, subject: this.#parts.kind.name }, work)
   }
-}
-
-function sortable(number: number): string {
-  return number.toString(36).padStart(11, '0')
 }

@@ -1,23 +1,23 @@
-import { byteStringFromText } from '../../../core/base/bytes.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { currentTraceparent } from '../../../core/messages/message.ts'
+import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
-import { formatTraceparent } from '../../../core/contracts/trace-context.ts'
-import { currentTrace } from '../../../core/contracts/tracing.ts'
 import { unchangedJson } from '../../../core/contracts/values.ts'
 import { checkedName } from '../../../core/block/names.ts'
-import type { MailRecord } from '../actor-keys.ts'
-import { type ActorKind, type AnyState, frozenJson } from '../actor-kind.ts'
+import type { EffectRecord, MailRecord } from '../actor-keys.ts'
+import { type AnyState, frozenJson, kindsOfHandles } from '../actor-kind.ts'
 import type { Actor } from '../actor-types.ts'
+import type { ActorList, ActorMap, ActorTimers } from '../collection-types.ts'
+import type { ActorJobSettings, ActorMessageSettings, ActorTarget } from '../effect-types.ts'
 import { messageJson } from '../wire.ts'
 import type { Cell } from './cell.ts'
+import { checkedValue, Draft, type TurnRules } from './draft.ts'
+import { StoredList } from './stored-list.ts'
+import { StoredMap } from './stored-map.ts'
+import { StoredTimers } from './stored-timers.ts'
 import { Write } from './write.ts'
-
-export interface TurnRules {
-  readonly kind: ActorKind
-  readonly valueBytesMax: number
-  /** A new key for a tell. The keys of one sender grow. */
-  mailKey(from: Cell, to: string): string
-}
 
 /** A trace follows so many tells in a row. Otherwise an actor that keeps telling itself would make it endless. */
 const tracedHopsMax = 16
@@ -30,9 +30,12 @@ export class Turn implements Actor<AnyState, unknown> {
   #state: AnyState
   #write: Write | undefined
   #lost: LazySignal | undefined
+  #draft: Draft | undefined
+  #mode: 'writing' | 'reading' | 'destroyed'
   #isOver = false
 
-  constructor(cell: Cell, rules: TurnRules, hops = 0) {
+  constructor(cell: Cell, rules: TurnRules, hops = 0, isReadOnly = false) {
+    this.#mode = isReadOnly ? 'reading' : 'writing'
     this.#hops = hops
     this.#cell = cell
     this.#rules = rules
@@ -45,9 +48,44 @@ export class Turn implements Actor<AnyState, unknown> {
     return turn.#write
   }
 
-  static lose(turn: Turn, why: string): void {
+  /** Call it when the method has returned. If it gives a promise, wait for that before `complete`. */
+  static load(turn: Turn): Promise<unknown> | undefined {
+    turn.#isOver = true
+    return turn.#draft?.load()
+  }
+
+  /** Returns all changes. Throws `too-large`. */
+  static complete(turn: Turn): Write {
+    turn.#write ??= new Write(turn.#cell)
+    turn.#draft?.apply(turn.#write)
+    return turn.#write
+  }
+
+  /** Gives the actor the changes, once they are queued for the store. */
+  static adopt(turn: Turn): void {
+    turn.#cell.state = turn.#state
+    turn.#draft?.remember()
+    if (turn.#mode === 'destroyed') turn.#cell.extend().isRetired = true
+  }
+
+  static lose(turn: Turn, reason: Error): void {
     turn.#lost ??= new LazySignal()
-    turn.#lost.abort(refusal('lost', `the changes of this method of '${turn.id}' are discarded: ${why}`))
+    turn.#lost.abort(reason)
+  }
+
+  static draft(turn: Turn): Draft {
+    turn.#draft ??= new Draft(turn.#cell, turn.#rules, {
+      change: (what) => turn.#change(what),
+      changes: () => {
+        if (turn.#lost?.fired !== undefined) throw turn.#lost.fired.reason
+        return turn.#write
+      },
+    })
+    return turn.#draft
+  }
+
+  get signal(): AbortSignal {
+    return this.lost
   }
 
   get lost(): AbortSignal {
@@ -71,48 +109,150 @@ export class Turn implements Actor<AnyState, unknown> {
     return this.#cell.memory
   }
 
+  get timers(): ActorTimers {
+    return StoredTimers.of(Turn.draft(this))
+  }
+
   set(part: string, value: unknown): void {
-    const { parts, defaults, watched } = this.#rules.kind
+    const { parts, defaults, watched, version } = this.#rules.kind
     const start = parts.get(part)
-    if (start === undefined) throw invalidArgument('part', part, `one of ${[...parts.keys()].join(', ')}`)
-    const json = value === undefined ? undefined : unchangedJson(part, frozenJson(part, value))
-    this.#put(`the part '${part}'`, start + byteStringFromText(this.id), json)
-    if (watched.includes(part)) (this.#write as Write).isWatched = true
+    if (start === undefined)
+      throw invalidArgument('part', part, `one of the state's fields: ${[...parts.keys()].join(', ')}`)
+    const what = `the state field '${part}'`
+    const bytes =
+      value === undefined
+        ? undefined
+        : checkedValue(what, unchangedJson(part, frozenJson(part, value)), this.#rules)
+    const write = this.#change(what)
+    write.put(start + byteStringFromText(this.id), bytes)
+    if (watched.includes(part)) write.isWatched = true
+    if (version > 1) Turn.draft(this).ensure(write, Turn.draft(this).key('version'), version)
     const state = { ...this.#state }
     state[part] = value === undefined ? defaults[part] : value
     this.#state = Object.freeze(state)
   }
 
+  list<Item>(name: string): ActorList<Item> {
+    const draft = Turn.draft(this)
+    return draft.handle(`list ${checkedName('name', name)}`, () => new StoredList<Item>(draft, name))
+  }
+
+  map<Value>(name: string): ActorMap<Value> {
+    return new StoredMap(Turn.draft(this), checkedName('name', name))
+  }
+
   tell(id: string, method: string, input?: unknown): void {
+    const rules = this.#rules
     checkedName('id', id)
-    this.#rules.kind.assertMethod(method)
+    rules.kind.assertMethod(method)
     const json = messageJson('input', { id, method, input } satisfies MailRecord)
-    this.#put('the tell', this.#rules.mailKey(this.#cell, id), this.#withTrace(json))
+    const full = `${json.slice(0, -1)},${JSON.stringify({ from: this.id, ...this.#trace() }).slice(1)}`
+    // A tell that fits only without its sender and trace goes without.
+    const value = checkedValue(
+      'the tell',
+      Buffer.byteLength(full) <= rules.limits.valueBytesMax ? full : json,
+      rules,
+    )
+    this.#open('the tell').put(
+      rules.kind.keys.of('mail', rules.partitionOf(id), rules.nextOrder(this.#cell)),
+      value,
+    )
   }
 
-  /** A tell that fits only without its trace goes without. */
-  #withTrace(json: string): string {
-    const trace = currentTrace()
-    if (trace === undefined || this.#hops >= tracedHopsMax) return json
-    const traced = `${json.slice(0, -1)},"traceparent":"${formatTraceparent(trace)}","hops":${this.#hops + 1}}`
-    return Buffer.byteLength(traced) <= this.#rules.valueBytesMax ? traced : json
+  send(actors: object, id: string, method: string, input?: unknown): void {
+    const kind = kindsOfHandles.get(actors)
+    const { name } = this.#rules.kind
+    if (kind === undefined) throw invalidArgument('actors', actors, 'the result of althing.actors.open()')
+    if (kind.name === name) return this.tell(id, method, input)
+    checkedName('id', id)
+    kind.assertMethod(method)
+    const record: MailRecord = { id, method, input, from: `${name}\t${this.id}`, ...this.#trace() }
+    this.#addEffect('send', kind.name, record, {})
   }
 
-  #put(what: string, key: string, json: string | undefined): void {
+  addJob(queue: ActorTarget, data: unknown, settings: ActorJobSettings = {}): void {
+    assertKnownOptions(settings, ['id', 'key', 'delay'])
+    if (settings.id !== undefined) checkedName('id', settings.id)
+    if (settings.key !== undefined) checkedName('key', settings.key)
+    if (settings.delay !== undefined) durationArgument('delay', settings.delay)
+    this.#addEffect('job', queue?.name, data, settings)
+  }
+
+  startWorkflow(workflow: ActorTarget, input: unknown, settings: Pick<ActorJobSettings, 'id'> = {}): void {
+    assertKnownOptions(settings, ['id'])
+    if (settings.id !== undefined) checkedName('id', settings.id)
+    this.#addEffect('workflow', workflow?.name, input, settings)
+  }
+
+  publish(topic: ActorTarget, data: unknown, settings: ActorMessageSettings = {}): void {
+    assertKnownOptions(settings, ['key', 'headers'])
+    const { key = this.id, headers } = settings
+    if (typeof key !== 'string') throw invalidArgument('key', key, 'a string')
+    if (Object.values(headers ?? {}).some((value) => typeof value !== 'string'))
+      throw invalidArgument('headers', headers, 'an object of strings')
+    this.#addEffect('publish', topic?.name, data, { key, headers })
+  }
+
+  destroy(): void {
+    if (this.#mode === 'destroyed') return
+    const { keys, prefix, parts, defaults } = this.#rules.kind
+    const { id, partition } = this.#cell
+    const write = this.#change("the actor's deletion")
+    const draft = Turn.draft(this)
+    for (const part of [...parts.keys(), ...(this.#rules.schema()?.parts ?? [])])
+      write.put(byteStringFromText(`${prefix}${part}/${id}`), undefined)
+    write.put(keys.of('ids', partition.index, id), undefined)
+    write.clear(prefixRange(draft.key('')))
+    write.clear(prefixRange(keys.of('dead', partition.index, `${id}\t`)))
+    draft.pending.clear()
+    StoredTimers.of(draft).clear()
+    this.#state = defaults
+    this.#mode = 'destroyed'
+  }
+
+  #addEffect(type: EffectRecord['type'], target: string, input: unknown, settings: object): void {
+    const rules = this.#rules
+    if (type !== 'send') rules.kind.target(type, target)
+    const record: EffectRecord = {
+      id: this.id,
+      type,
+      target,
+      input,
+      settings,
+      traceparent: this.#trace()?.traceparent,
+    }
+    const what = `the message to '${target}'`
+    const value = checkedValue(what, messageJson('input', record), rules)
+    this.#open(what).put(
+      rules.kind.keys.of('outbox', this.#cell.partition.index, rules.nextOrder(this.#cell)),
+      value,
+    )
+  }
+
+  #trace(): Pick<MailRecord, 'traceparent' | 'hops'> | undefined {
+    const traceparent = this.#hops < tracedHopsMax ? currentTraceparent() : undefined
+    return traceparent === undefined ? undefined : { traceparent, hops: this.#hops + 1 }
+  }
+
+  /** For the actor's own data. */
+  #change(what: string): Write {
+    if (this.#mode === 'destroyed') throw refusal('closed', `${what} cannot be stored after self.destroy()`)
+    return this.#open(what)
+  }
+
+  #open(what: string): Write {
     if (this.#lost?.fired !== undefined) throw this.#lost.fired.reason
     if (this.#isOver)
       throw refusal(
         'closed',
-        `${what} cannot be stored, because this method of the actor '${this.id}' has ended; await the work`,
+        `${what} cannot be stored, because this method of the actor '${this.id}' has already returned; is an await missing?`,
       )
-    const value = json === undefined ? undefined : Buffer.from(json)
-    const { valueBytesMax } = this.#rules
-    if (value !== undefined && value.length > valueBytesMax)
+    if (this.#mode === 'reading')
       throw refusal(
-        'too-large',
-        `${what} has ${value.length} bytes, but at most ${valueBytesMax} are allowed`,
+        'invalid-argument',
+        `${what} cannot be stored, because this method is listed in 'readOnly'`,
       )
     this.#write ??= new Write(this.#cell)
-    this.#write.put(key, value)
+    return this.#write
   }
 }

@@ -1,7 +1,9 @@
+import type { KeySpan } from '../../../core/base/bytes.ts'
+import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import type { StoreLimits } from '../../../core/contracts/store.ts'
 import type { Operation } from '../../../core/contracts/tracing.ts'
 import type { Request } from '../actor-parts.ts'
-import type { Cell } from './cell.ts'
+import type { Cell, LateFence } from './cell.ts'
 
 /** How a method ended. */
 export interface Answer {
@@ -65,6 +67,13 @@ export class Write implements Size {
   isWatched = false
   /** The same actor's next write, which starts when this one is stored. */
   next: Write | undefined
+  /** Ranges to delete. They overlap neither each other nor `values`. */
+  spans: KeySpan[] | undefined
+  /** Replaces the comparison of the partition's owner. */
+  fence: LateFence | undefined
+  /** How long its kept results must last, or 0 if it has none. */
+  keepMs = 0
+  #ended: Deferred<void> | undefined
 
   constructor(cell: Cell) {
     this.cell = cell
@@ -72,10 +81,35 @@ export class Write implements Size {
 
   /** At least one, for the comparison of its owner. */
   get operations(): number {
-    return Math.max(1, this.values.size)
+    return Math.max(1, this.values.size + (this.spans?.length ?? 0))
+  }
+
+  /** Resolves once it is stored, refused or given up. */
+  get ended(): Promise<void> {
+    return (this.#ended ??= createDeferred()).promise
+  }
+
+  end(): void {
+    this.#ended?.resolve()
+  }
+
+  /** Deletes a range, with this write's earlier changes in it. */
+  clear(span: KeySpan): void {
+    for (const [key, value] of this.values) {
+      if (key < span.key || key >= span.end) continue
+      this.values.delete(key)
+      this.bytes -= key.length + overheadBytes + (value?.length ?? 0)
+    }
+    this.#setSpans([...without(this.spans ?? [], span), span])
+  }
+
+  clears(key: string): boolean {
+    return this.spans?.some((span) => span.key <= key && key < span.end) === true
   }
 
   put(key: string, value: Uint8Array | undefined): void {
+    // A transaction may write each key only once.
+    if (this.spans !== undefined) this.#setSpans(without(this.spans, { key, end: `${key}\0` }))
     if (this.values.has(key)) this.bytes -= this.values.get(key)?.length ?? 0
     else this.bytes += key.length + overheadBytes
     this.bytes += value?.length ?? 0
@@ -95,6 +129,7 @@ export class Write implements Size {
   }
 
   mayAbsorb(later: Write): boolean {
+    if ((this.spans ?? later.spans ?? later.fence) !== undefined) return false
     return !this.isSealed && !(this.isWatched && later.isWatched)
   }
 
@@ -102,5 +137,25 @@ export class Write implements Size {
     this.isWatched ||= later.isWatched
     for (const [key, value] of later.values) this.put(key, value)
     this.addReceipts(later.receipts, later.receiptBytes)
+    this.keepMs = Math.max(this.keepMs, later.keepMs)
   }
+
+  #setSpans(spans: KeySpan[]): void {
+    this.bytes += bytesOf(spans) - bytesOf(this.spans ?? [])
+    this.spans = spans
+  }
+}
+
+function bytesOf(spans: readonly KeySpan[]): number {
+  return spans.reduce((sum, { key, end }) => sum + key.length + end.length + overheadBytes, 0)
+}
+
+function without(spans: readonly KeySpan[], hole: KeySpan): KeySpan[] {
+  return spans.flatMap((span) => {
+    if (span.end <= hole.key || hole.end <= span.key) return [span]
+    return [
+      { key: span.key, end: hole.key },
+      { key: hole.end, end: span.end },
+    ].filter(({ key, end }) => key < end)
+  })
 }

@@ -2,20 +2,20 @@ import { SlotTable } from '../../../core/base/slot-table.ts'
 import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
 import { beginOperation } from '../../../core/contracts/tracing.ts'
-import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
+import { actorLimits, type ActorParts, type Request, shownMethod } from '../actor-parts.ts'
 import { messageJson } from '../wire.ts'
 import { inTraceOf } from './batch-trace.ts'
 import { Batcher, laneCount } from './batcher.ts'
 import type { Cell } from './cell.ts'
 import { Committer, type CommitterOptions } from './committer.ts'
-import { keptKeyOf } from './kept-keys.ts'
+import { keepMsOf, keptKeyOf } from './kept-keys.ts'
 import { receiptLine, receiptName } from './receipts.ts'
 import { type Answer, fitsBeside, give, roomOf, type Size, type Write } from './write.ts'
 
 export interface WriterOptions extends CommitterOptions {
   readonly lingerMs: number
   /** The state of this actor in memory is ahead of the store for good. */
-  refused(cell: Cell): void
+  refused(cell: Cell, error: AlthingError): void
   /** A batch has been stored or refused. */
   progressed(): void
   /** This host cannot know any more what the store holds. */
@@ -78,14 +78,17 @@ export class Writer {
     if (!fitsBeside(write, nothing, room)) {
       throw refusal(
         'too-large',
-        `'${request.method}' stores ${write.operations} parts and tells in ${write.bytes} bytes, its result included; ` +
-          `one call may store ${room.operations} in ${room.bytes} bytes, with a result of ${room.receiptBytes}`,
+        `the method '${shownMethod(request.method)}' writes ${write.operations} keys and ${write.bytes} bytes, counting fields, items, tells and its result; ` +
+          `one call can write ${room.operations} keys and ${room.bytes} bytes, with a result of up to ${room.receiptBytes} bytes`,
       )
     }
     if (receipt !== undefined) receipts.set(receipt, json)
     const keptKey = keptKeyOf(this.#kind, request)
-    if (keptKey !== undefined) write.putIfRoom(keptKey, Buffer.from(json), room)
-    this.#add(write)
+    if (keptKey !== undefined) {
+      write.putIfRoom(keptKey, Buffer.from(json), room)
+      write.keepMs = keepMsOf(this.#kind, request)
+    }
+    this.add(write)
     return { request, isThrown: false, value, json, receipt }
   }
 
@@ -103,15 +106,19 @@ export class Writer {
   close(): void {
     this.#batcher.clear()
     for (const head of this.#heads.takeAll())
-      for (let write: Write | undefined = head; write !== undefined; write = write.next)
+      for (let write: Write | undefined = head; write !== undefined; write = write.next) {
+        write.end()
         for (const { request, operation } of write.answers) {
           operation?.end('failed')
           request.again(true)
         }
+      }
   }
 
-  #add(write: Write): void {
+  /** Queues changes that need no receipt. */
+  add(write: Write): void {
     const { cell } = write
+    write.fence = cell.extras?.fence
     const last = cell.lastWrite
     if (last?.mayAbsorb(write) === true && fitsBeside(last, write, this.#room)) {
       this.unstoredBytes -= last.bytes
@@ -137,6 +144,8 @@ export class Writer {
     const sum: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
     let count = 0
     for (const write of writes) {
+      // Its receipt has a key of its own.
+      if (write.fence !== undefined) sum.operations++
       if (count > 0 && !fitsBeside(sum, write, this.#room)) break
       count++
       sum.operations += write.operations
@@ -174,7 +183,7 @@ export class Writer {
   #onRefused(first: Write, error: AlthingError): void {
     const { cell } = first
     this.#settle(cell)
-    this.#options.refused(cell)
+    this.#options.refused(cell, error)
     for (let write: Write | undefined = first; write !== undefined; write = write.next) {
       this.#takeOff(write)
       for (const { request, receipt, operation } of write.answers) {
@@ -187,6 +196,7 @@ export class Writer {
   }
 
   #takeOff(write: Write): void {
+    write.end()
     this.#heads.take(write.slot)
     this.unstoredBytes -= write.bytes
     this.waitingCount -= write.answers.length
@@ -199,6 +209,6 @@ export class Writer {
 }
 
 /** A full store may take such a write alone. */
-function deletes({ values }: Write): boolean {
-  return [...values.values()].includes(undefined)
+function deletes({ values, spans }: Write): boolean {
+  return spans !== undefined || [...values.values()].includes(undefined)
 }

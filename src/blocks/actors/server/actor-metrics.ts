@@ -18,5 +18,13 @@ export const plugin = blockMetrics({
       'One-way messages to actors that are not yet delivered',
       (actors) => byName(actors, 'tells'),
     ],
+    'actor_effects{actor}': [
+      'Jobs, workflow starts and messages from actors that are not yet delivered',
+      (actors) => byName(actors, 'effects'),
+    ],
+    'actor_dead_letters{actor}': [
+      'Tells, timers and effects that have used up their attempts',
+      (actors) => byName(actors, 'deadLetters'),
+    ],
   },
 })

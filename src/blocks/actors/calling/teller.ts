@@ -1,0 +1,45 @@
+import { createHash } from 'node:crypto'
+import { bytesFromText } from '../../../core/base/bytes.ts'
+import { isAbsent, putJson } from '../../../core/block/key-operations.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { currentTraceparent } from '../../../core/messages/message.ts'
+import { EntryLeases } from '../../../core/leases/entry-leases.ts'
+import { partitionOf, sortable } from '../actor-keys.ts'
+import type { ActorParts } from '../actor-parts.ts'
+import type { ActorTellOptions } from '../actor-types.ts'
+import { settlePartitions } from '../directory.ts'
+import { messageJson } from '../wire.ts'
+
+/** Stores tells that come from outside any actor. It needs no host. */
+export class Teller {
+  readonly #parts: ActorParts
+  readonly #name: string
+  readonly #leases: EntryLeases
+  #partitions: number | undefined
+  #lastMs = 0
+  #count = 0
+
+  constructor(parts: ActorParts) {
+    this.#parts = parts
+    this.#name = randomId(parts.world)
+    this.#leases = new EntryLeases(parts.store, parts.world)
+  }
+
+  async tell(id: string, method: string, input: unknown, { key, ...call }: ActorTellOptions): Promise<void> {
+    const { store, world, kind } = this.#parts
+    kind.assertMethod(method)
+    const record = { id, method, input, from: this.#name, traceparent: currentTraceparent() }
+    const value = bytesFromText(messageJson('input', record))
+    this.#lastMs = Math.max(this.#lastMs, Math.floor(world.clock.wallMs()))
+    const order = `${sortable(this.#lastMs)}.${sortable(++this.#count)}.${this.#name}`
+    this.#partitions ??= await settlePartitions(this.#parts, call)
+    const partition = partitionOf(id, this.#partitions)
+    const put = { op: 'put', key: kind.keys.of('mail', partition, order), value } as const
+    if (key === undefined) return void (await store.txn({ then: [put] }, call))
+    const hash = createHash('sha256').update(`${id}\v${method}\v${key}`).digest('base64url')
+    const mark = kind.keys.of('told', partition, hash)
+    await this.#leases.write(kind.keepKeysMs, 1, (lease) =>
+      store.txn({ compare: [isAbsent(mark)], then: [put, putJson(mark, true, lease)] }, call),
+    )
+  }
+}

@@ -1,0 +1,94 @@
+// A dead letter is two keys: a short summary to list, and the original record, which may fill a whole value.
+import { errorText } from '../../core/base/error-text.ts'
+import { exactJson } from '../../core/base/exact-json.ts'
+import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
+import { deleteKey, readKeys, recordIn, writtenAt } from '../../core/block/key-operations.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import { partitionOf, type Tray } from './actor-keys.ts'
+import { mergedPage, prefixesOf, readLayout } from './actor-listing.ts'
+import { type ActorParts, shownMethod } from './actor-parts.ts'
+import type { ActorPageOptions } from './actor-types.ts'
+import type { ActorDeadLetter } from './effect-types.ts'
+
+interface Summary extends Omit<ActorDeadLetter, 'id'> {
+  /** A replay puts the record back there. */
+  readonly tray: Tray
+}
+
+export interface Failure extends Pick<Summary, 'actor' | 'type' | 'target' | 'attempts' | 'tray'> {
+  readonly input: unknown
+  readonly error: unknown
+}
+
+/** The keys and values of a new dead letter. `order` is the end of its key in its tray. */
+export function deadLetterEntries(
+  { kind, world }: ActorParts,
+  partition: number,
+  order: string,
+  record: Uint8Array,
+  failure: Failure,
+): [string, Uint8Array][] {
+  const summary: Summary = {
+    ...failure,
+    target: shownMethod(failure.target),
+    input: exactJson(failure.input).slice(0, 200),
+    error: errorText(failure.error).slice(0, 1_000),
+    atMs: Math.floor(world.clock.wallMs()),
+  }
+  return [
+    [kind.keys.of('dead', partition, `${failure.actor}\t${order}`), jsonBytes(summary)],
+    [kind.keys.data(partition, failure.actor, `dead\t${order}`), record],
+  ]
+}
+
+export async function listDeadLetters(
+  store: Store,
+  name: string,
+  options: ActorPageOptions,
+): Promise<ActorDeadLetter[]> {
+  const after = options.after === undefined ? undefined : splitId('after', options.after).join('\t')
+  const page = await mergedPage(store, name, { ...options, after }, false, (layout) =>
+    prefixesOf(layout, 'dead'),
+  )
+  return page.map(([key, value]) => {
+    const { tray: _, ...summary } = (objectFromBytes(value) ?? {}) as Summary
+    return { id: key.replace('\t', '@'), ...summary }
+  })
+}
+
+/** Rejects with `not-found`. Of two concurrent calls, only one succeeds. */
+export async function resolveDeadLetter(
+  store: Store,
+  name: string,
+  id: string,
+  action: 'replay' | 'drop',
+  call?: CallOptions,
+): Promise<void> {
+  const [actor, order] = splitId('id', id)
+  const { keys, partitions } = await readLayout(store, name, call)
+  const partition = partitionOf(actor, partitions)
+  const both = [
+    keys.of('dead', partition, `${actor}\t${order}`),
+    keys.data(partition, actor, `dead\t${order}`),
+  ]
+  const [summary, record] = await readKeys(store, both, call)
+  if (summary !== undefined && record !== undefined) {
+    const then = both.map(deleteKey)
+    if (action === 'replay')
+      then.push({
+        op: 'put',
+        key: keys.of(recordIn<Summary>(summary).tray, partition, order),
+        value: record.value,
+      })
+    if ((await store.txn({ compare: [writtenAt(summary.key, summary.modRevision)], then }, call)).succeeded)
+      return
+  }
+  throw refusal('not-found', `the actor type '${name}' has no dead letter '${id}'`, { name, id })
+}
+
+function splitId(field: string, id: string): [actor: string, order: string] {
+  const at = typeof id === 'string' ? id.lastIndexOf('@') : -1
+  if (at < 1) throw invalidArgument(field, id, 'the id of a dead letter')
+  return [id.slice(0, at), id.slice(at + 1)]
+}

@@ -1,0 +1,79 @@
+import type { Duration } from '../../core/base/duration.ts'
+
+/** A queue that actors can add jobs to. Pass the result of `queues.open`. */
+export interface ActorQueue<Data> {
+  /** The name of the queue. */
+  readonly name: string
+  /** Adds a job. */
+  add(data: Data, options?: never): Promise<unknown>
+}
+
+/** A workflow that actors can start. Pass the result of `workflows.saga`. */
+export interface ActorWorkflow<Input> {
+  /** The name of the workflow. */
+  readonly name: string
+  /** Starts a run. */
+  start(input: Input, options?: never): Promise<unknown>
+}
+
+/** A topic that actors can publish to. Pass the result of `topics.topic`. */
+export interface ActorTopic<Data> {
+  /** The name of the topic. */
+  readonly name: string
+  /** Publishes a message. */
+  publish(data: Data, options?: never): Promise<unknown>
+}
+
+/** A queue, workflow or topic that an actor's methods use. */
+export type ActorTarget = ActorQueue<never> | ActorWorkflow<never> | ActorTopic<never>
+
+/** Settings of a job that an actor adds. */
+export interface ActorJobSettings {
+  /** The job's id, by which the queue ignores duplicates. Default: a unique id. */
+  readonly id?: string | undefined
+  /** Groups jobs for the queue's `perKey` limits. */
+  readonly key?: string | undefined
+  /** How long the job waits in the queue before it may start. Default: no delay. */
+  readonly delay?: Duration | undefined
+}
+
+/** Settings of a message that an actor publishes. */
+export interface ActorMessageSettings {
+  /** The message key. Default: the actor's id, which keeps its messages in order. */
+  readonly key?: string | undefined
+  /** Metadata that travels with the message. */
+  readonly headers?: Readonly<Record<string, string>> | undefined
+}
+
+/** How tells, timers and effects are retried before they become dead letters. */
+export interface ActorRetryPolicy {
+  /** The maximum number of attempts. Default 10. A method that exceeds its `timeout` gets at most 3. */
+  readonly attempts?: number | undefined
+  /** The delay before the first retry. It doubles each time, up to five minutes. Default `'1s'`. */
+  readonly backoff?: Duration | undefined
+  /**
+   * Also retries a tell whose method throws. Default false: the error is logged and the tell is discarded.
+   * Timers are always retried.
+   */
+  readonly onThrow?: boolean | undefined
+}
+
+/** A tell, timer or effect that has used up its attempts. It is kept until you replay or drop it. */
+export interface ActorDeadLetter {
+  /** Identifies the dead letter, for replaying or dropping it. */
+  readonly id: string
+  /** The id of the receiving actor for `tell` and `timer`, and otherwise of the sending actor. */
+  readonly actor: string
+  /** The kind of delivery. `send` is a tell to another actor type. */
+  readonly type: 'tell' | 'timer' | 'send' | 'job' | 'workflow' | 'publish'
+  /** The name of the method, actor type, queue, workflow or topic. */
+  readonly target: string
+  /** The first 200 characters of the input, as JSON. */
+  readonly input: string
+  /** The error message of the last attempt. */
+  readonly error: string
+  /** The number of attempts. */
+  readonly attempts: number
+  /** When the last attempt failed, in milliseconds since 1970. */
+  readonly atMs: number
+}

@@ -1,0 +1,105 @@
+// These run like a user's methods: one at a time, and committed in the same way.
+import { createHash } from 'node:crypto'
+import { exactJson } from '../../../core/base/exact-json.ts'
+import { jsonBytes } from '../../../core/base/json-bytes.ts'
+import { logUserError } from '../../../core/contracts/log-user-error.ts'
+import type { MailRecord } from '../actor-keys.ts'
+import { builtIn } from '../actor-parts.ts'
+import type { ActorTimer } from '../collection-types.ts'
+import { deadLetterEntries } from '../dead-letters.ts'
+import { copyOf } from '../wire.ts'
+import { isCancellation, missingMethod } from './method-errors.ts'
+import { StoredTimers } from './stored-timers.ts'
+import { Turn } from './turn.ts'
+
+/** One attempt to run an actor's earliest timer. It never leaves the host. */
+export interface Firing {
+  timer?: ActorTimer
+  error?: unknown
+}
+
+export const builtInMethods = new Map<string, (turn: Turn, input: never) => unknown>([
+  [builtIn.destroy, (turn) => turn.destroy()],
+  [builtIn.fireTimer, fireTimer],
+  [builtIn.timerFailed, timerFailed],
+  [builtIn.skipTime, skipTime],
+])
+
+async function fireTimer(turn: Turn, firing: Firing): Promise<void> {
+  const draft = Turn.draft(turn)
+  const timers = StoredTimers.of(draft)
+  // The key that led here is deleted with this commit, even if nothing is due.
+  timers.reindex()
+  const [timer] = await timers.list()
+  const nowMs = draft.rules.world.clock.wallMs()
+  if (timer === undefined || timer.atMs > nowMs) return
+  firing.timer = timer
+  timers.replace(timer.name, nextRepeat(timer, nowMs))
+  const method = draft.rules.kind.methods.get(timer.method)
+  if (method === undefined) throw missingMethod(timer.method)
+  await method(turn, copyOf('input', timer.input))
+}
+
+/** Postpones the timer, so that it holds up none of the actor's others. */
+async function timerFailed(turn: Turn, { timer, error }: Required<Firing>): Promise<void> {
+  const draft = Turn.draft(turn)
+  const { rules, cell } = draft
+  const timers = StoredTimers.of(draft)
+  const { name, method, input } = timer
+  timers.reindex()
+  const current = (await timers.list()).find((each) => each.name === name)
+  if (exactJson(current) !== exactJson(timer)) return
+  const nowMs = rules.world.clock.wallMs()
+  timers.replace(name, nextRepeat(timer, nowMs))
+  if (isCancellation(error)) return
+  const attempts = (timer.attempts ?? 0) + 1
+  const delayMs = rules.kind.retry.delayMs(attempts, error)
+  const message = `an actor's timer failed; ${delayMs === undefined ? 'moving it to the dead letters' : 'retrying'}`
+  logUserError(rules.world, 'warn', message, error, {
+    actors: rules.kind.name,
+    id: cell.id,
+    timer: name,
+    attempts,
+  })
+  if (delayMs !== undefined)
+    return timers.replace(name, { ...timer, attempts, atMs: Math.ceil(nowMs + delayMs) })
+  // A repeating timer goes on, so it keeps only its latest dead letter.
+  const order =
+    timer.everyMs === undefined
+      ? rules.nextOrder(cell)
+      : createHash('sha256').update(`${cell.id}\t${name}`).digest('hex').slice(0, 32)
+  const record = jsonBytes({ id: cell.id, method, input, from: order, isTimer: true } satisfies MailRecord)
+  const failure = {
+    actor: cell.id,
+    type: 'timer',
+    target: method,
+    tray: 'mail',
+    input,
+    attempts,
+    error,
+  } as const
+  for (const entry of deadLetterEntries(rules, cell.partition.index, order, record, failure))
+    draft.owner.change('a dead letter').put(...entry)
+}
+
+/** Skips to the next timer and runs it. Returns the time left to skip, or `undefined` at the end. */
+async function skipTime(turn: Turn, ms: number): Promise<number | undefined> {
+  const draft = Turn.draft(turn)
+  const timers = StoredTimers.of(draft)
+  const all = await timers.list()
+  const waitMs = Math.max(0, Math.ceil((all[0]?.atMs ?? Infinity) - draft.rules.world.clock.wallMs()))
+  for (const timer of all) timers.replace(timer.name, { ...timer, atMs: timer.atMs - Math.min(ms, waitMs) })
+  if (waitMs > ms) return undefined
+  await fireTimer(turn, {})
+  return ms - waitMs
+}
+
+function nextRepeat(timer: ActorTimer, nowMs: number): ActorTimer | undefined {
+  const { atMs, everyMs } = timer
+  if (everyMs === undefined) return undefined
+  return {
+    ...timer,
+    attempts: undefined,
+    atMs: atMs + everyMs * (1 + Math.max(0, Math.floor((nowMs - atMs) / everyMs))),
+  }
+}

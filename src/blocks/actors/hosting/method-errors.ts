@@ -1,0 +1,34 @@
+import { type AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { shownMethod } from '../actor-parts.ts'
+
+export function missingMethod(method: string): AlthingError {
+  return refusal(
+    'not-found',
+    `the actor's host has no method '${shownMethod(method)}'; deploy it to the hosts first`,
+  )
+}
+
+export function cancellation(id: string, method: string): AlthingError {
+  const message = `the method '${shownMethod(method)}' of the actor '${id}' was cancelled`
+  return refusal('aborted', message, { isCancelled: true })
+}
+
+export function isCancellation(error: unknown): boolean {
+  return isAlthingError(error, 'aborted') && error.details?.['isCancelled'] === true
+}
+
+export function methodTimeout(id: string, method: string, methodTimeoutMs: number): AlthingError {
+  const message = `'${shownMethod(method)}' of the actor '${id}' did not end within ${methodTimeoutMs} ms; to allow more, set the actor type's 'timeout'`
+  return refusal('timeout', message, { methodTimeoutMs })
+}
+
+export function newerState(id: string, stored: number, own: number): AlthingError {
+  return refusal(
+    'conflict',
+    `the state of the actor '${id}' has version ${stored}, but its host has version ${own}; deploy the newer code again`,
+  )
+}
+
+export function lostChanges(id: string, why: string): AlthingError {
+  return refusal('lost', `this method's changes to the actor '${id}' are discarded: ${why}`)
+}

@@ -1,0 +1,68 @@
+import { byteStringFromText } from '../../../core/base/bytes.ts'
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import type { Operation } from '../../../core/contracts/store.ts'
+import type { PartsRecord, SchemaRecord } from '../actor-keys.ts'
+import type { AnyState } from '../actor-kind.ts'
+import type { ActorParts } from '../actor-parts.ts'
+import type { Cell } from './cell.ts'
+import type { TurnRules } from './draft.ts'
+import { Turn } from './turn.ts'
+
+/** Stored state of another version than this host's. */
+export interface OtherVersion {
+  readonly version: number
+  /** Stored fields that this host's definition lacks. */
+  readonly former: AnyState
+}
+
+/** Runs the user's migration, and returns its changes. */
+export async function migrated(
+  cell: Cell,
+  rules: TurnRules,
+  { version, former }: OtherVersion,
+): Promise<Turn> {
+  const { kind } = rules
+  const state = await kind.migrate?.(Object.freeze({ ...cell.state, ...former }), version)
+  if (typeof state !== 'object' || state === null)
+    throw invalidArgument('the result of migrate', state, 'an object with the fields of the state')
+  const turn = new Turn(cell, rules)
+  for (const [part, value] of Object.entries(state))
+    if (!Object.hasOwn(former, part) && value !== cell.state[part]) turn.set(part, value)
+  const draft = Turn.draft(turn)
+  const write = draft.owner.change('the migrated state')
+  for (const part of Object.keys(former))
+    write.put(byteStringFromText(`${kind.prefix}${part}/${cell.id}`), undefined)
+  draft.putRecord(write, draft.key('version'), kind.version)
+  return turn
+}
+
+/** Lists a host together with its version and fields, so that any later owner of an actor knows of them. */
+export async function joinWithSchema(
+  { store, kind }: ActorParts,
+  join: Operation,
+  signal: AbortSignal,
+): Promise<void> {
+  const { keys } = kind
+  for (;;) {
+    const [first, latest] = await readKeys(store, [keys.parts, keys.schema], { signal })
+    const initial = (first && objectFromBytes<PartsRecord>(first.value)?.parts) ?? [...kind.parts.keys()]
+    const known = { version: 1, parts: initial, ...(latest && objectFromBytes<SchemaRecord>(latest.value)) }
+    const parts = [...new Set([...known.parts, ...initial, ...kind.parts.keys()])]
+    const version = Math.max(known.version, kind.version)
+    const then = [join]
+    if (first === undefined) then.push(putJson(keys.parts, { parts: initial } satisfies PartsRecord))
+    if (
+      version > known.version ||
+      parts.length > known.parts.length ||
+      (latest === undefined && parts.length > kind.parts.size)
+    )
+      then.push(putJson(keys.schema, { version, parts } satisfies SchemaRecord))
+    const compare = [
+      writtenAt(keys.parts, first?.modRevision ?? 0),
+      writtenAt(keys.schema, latest?.modRevision ?? 0),
+    ]
+    if ((await store.txn({ compare, then }, { signal })).succeeded) return
+  }
+}
