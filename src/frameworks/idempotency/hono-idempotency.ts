@@ -1,13 +1,22 @@
 import { createDeferred } from '../../core/base/deferred.ts'
+import { settledWithin } from '../../core/contracts/waiting.ts'
 import { hasEarlyReply, onEarlyReply } from '../early-reply.ts'
 import { type HonoContext, webRequestOf } from '../hono/hono-middleware.ts'
 import { lateResponseOf } from '../hono/hono-split.ts'
-import { bodyBytesMax, type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'
+import {
+  bodyBytesMax,
+  cutAnswer,
+  type IdempotencyOptions,
+  IdempotentRequests,
+} from './idempotent-requests.ts'
 
 export type HonoExchange = Omit<HonoContext, 'res'> & {
   readonly req: { arrayBuffer(): Promise<ArrayBuffer> }
   res: Response
 }
+
+/** A body that takes longer than this to read is a stream, and goes out while it is recorded. */
+const bufferMs = 5
 
 /**
  * Creates Hono middleware that replays the stored response for a repeated `Idempotency-Key`. Install it after
@@ -34,7 +43,19 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
         const late = lateResponseOf(context)
         if (late !== undefined) overtaken.resolve(undefined)
         const { status, headers, body } = ((await late) ?? context.res).clone()
-        return { status, headers: Object.fromEntries(headers), body: await startOf(body) }
+        const recorded = startOf(body).then(
+          (bytes) => ({ status, headers: Object.fromEntries(headers), body: bytes }),
+          () => cutAnswer(status),
+        )
+        const buffered = await Promise.race([
+          recorded,
+          settledWithin(options.althing.world, recorded, bufferMs),
+        ])
+        if (buffered === undefined && late === undefined) {
+          context.res = endingAfter(context.res, answering)
+          overtaken.resolve(undefined)
+        }
+        return await recorded
       },
     })
     const instead = await Promise.race([answering, overtaken.promise])
@@ -45,6 +66,12 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
       headers: { ...Object.fromEntries(context.res.headers), ...(headers as Record<string, string>) },
     })
   }
+}
+
+/** Holds back only the end, so that a client that has the whole response finds it stored. */
+function endingAfter(response: Response, stored: Promise<unknown>): Response {
+  const flush = async (): Promise<void> => void (await stored)
+  return new Response(response.body?.pipeThrough(new TransformStream({ flush })), response)
 }
 
 /** As in the other frameworks, spaces and the order of fields do not make JSON a different request. */

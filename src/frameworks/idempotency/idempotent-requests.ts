@@ -45,13 +45,24 @@ export interface Exchange<Native> extends Omit<WebRequest, 'remoteAddress'> {
   /** A deadline has answered the client already. */
   isAnswered(): boolean
   /** Runs the handler. Its answer should not be complete at the client before `answer` has resolved. `undefined`: it will never be known. */
-  handle(): Promise<HttpResponse | undefined>
+  handle(): Promise<Answer | undefined>
+  /** The start of an answer whose client has left, and which the handler has not ended. */
+  abandoned?(): Answer | undefined
+}
+
+export interface Answer extends HttpResponse {
+  /** Its stream broke off, so it cannot be replayed. */
+  readonly isCut?: true
+}
+
+export function cutAnswer(status: number): Answer {
+  return { status, headers: {}, body: new Uint8Array(), isCut: true }
 }
 
 type Identity = Readonly<{ key: string; caller: string; request: unknown }>
 
-interface StoredAnswer extends Omit<HttpResponse, 'body'> {
-  /** Base64. `null`: it was too large. */
+interface StoredAnswer extends Omit<Answer, 'body'> {
+  /** Base64. `null`: it was too large, or cut. */
   readonly body: string | null
   /** Holds the key for a handler that has not answered. The answer follows under {@link lateOperation}. */
   readonly isPending?: true
@@ -150,12 +161,14 @@ export class IdempotentRequests<Native> {
         if (exchange.isAnswered()) throw unsuccessful
         hasRun = true
         holders.set(exchange.native as object, identity.caller)
-        return this.#outcome(exchange.handle(), identity)
+        return this.#outcome(exchange, identity)
       })
       if (hasRun) return undefined
       if (stored.isPending !== true) return replayOf(stored)
       return replayOf(
-        await transactions.once(lateOperation, identity, () => Promise.reject<StoredAnswer>(unanswered())),
+        await transactions.once(lateOperation, identity, () =>
+          Promise.reject<StoredAnswer>(stored.isCut ? interrupted(stored.status) : unanswered()),
+        ),
       )
     } catch (thrown) {
       const error = asAlthingError(thrown)
@@ -172,7 +185,8 @@ export class IdempotentRequests<Native> {
   }
 
   /** Rejects to free the key. A handler may never answer, so after a while a stored mark takes the place of the lease. */
-  async #outcome(handling: Promise<HttpResponse | undefined>, identity: Identity): Promise<StoredAnswer> {
+  async #outcome(exchange: Exchange<Native>, identity: Identity): Promise<StoredAnswer> {
+    const handling = exchange.handle()
     const { transactions, world } = this.#options.althing
     const { timeout, keepFor } = this.#times
     const answer = await Promise.race([
@@ -183,8 +197,9 @@ export class IdempotentRequests<Native> {
       if (isFailure(answer)) throw unsuccessful
       return storable(answer)
     }
-    const freesKey = answer === 'late' && this.#options.timeout !== undefined
-    const storeLate = async (late: HttpResponse | undefined): Promise<void> => {
+    const begun = exchange.abandoned?.()
+    const freesKey = answer === 'late' && begun === undefined && this.#options.timeout !== undefined
+    const storeLate = async (late: Answer | undefined): Promise<void> => {
       if (late === undefined || (freesKey && isFailure(late))) return
       await transactions.once(freesKey ? 'http' : lateOperation, { ...identity, keepFor }, () =>
         storable(late),
@@ -196,8 +211,13 @@ export class IdempotentRequests<Native> {
       })
     })
     if (freesKey) throw unanswered()
-    return { ...storable(refuse(409, unanswered())), isPending: true }
+    return { ...storable(begun ?? refuse(409, unanswered())), isPending: true }
   }
+}
+
+function interrupted(status: number): AlthingError {
+  const message = `the first request with this idempotency key was handled with status ${status}, but its response was interrupted and cannot be replayed`
+  return refusal('not-found', message, { idempotency: 'not-stored' })
 }
 
 function unanswered(): AlthingError {
@@ -212,7 +232,8 @@ function isFailure({ status, body }: HttpResponse): boolean {
   return status >= 400 && !(error?.code === 'lost' && error.outcome === 'unknown')
 }
 
-function storable({ status, headers, body }: HttpResponse): StoredAnswer {
+function storable({ status, headers, body, isCut }: Answer): StoredAnswer {
+  if (isCut) return { status, headers, body: null, isCut }
   return {
     status,
     headers: Object.fromEntries(Object.entries(headers).filter(([name]) => !notStored.includes(name))),
@@ -220,7 +241,8 @@ function storable({ status, headers, body }: HttpResponse): StoredAnswer {
   }
 }
 
-function replayOf({ status, headers, body }: StoredAnswer): HttpResponse {
+function replayOf({ status, headers, body, isCut }: StoredAnswer): HttpResponse {
+  if (isCut) return refuse(410, interrupted(status))
   const lost = `the request was done with status ${status}, but its answer was too large to keep`
   if (body === null) return refuse(410, refusal('too-large', lost))
   return { status, headers: { ...headers, 'idempotent-replayed': 'true' }, body: Buffer.from(body, 'base64') }

@@ -5,7 +5,8 @@ import type { HttpResponse } from '../../blocks/cache/http/http-message.ts'
 import { replaceResponse } from '../../blocks/cache/http/response-capture.ts'
 import { hasEarlyReply } from '../early-reply.ts'
 import { webRequestOf } from '../node-middleware.ts'
-import { type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'
+import { watchForBrokenStream } from './broken-streams.ts'
+import { type Answer, cutAnswer, type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'
 import { recordResponse } from './record-response.ts'
 
 /** An Express or Fastify request with a parsed body. */
@@ -50,11 +51,17 @@ export function createNodeIdempotency<Native extends ParsedRequest = ParsedReque
     // Those set so far, as for CORS, are set anew for each request.
     const before = { ...reply.getHeaders() }
     const isAnswered = (): boolean => hasEarlyReply(response) || response.writableEnded
-    const handle = (): Promise<HttpResponse | undefined> => {
-      const recorded = recordResponse(response, before, stored.promise)
+    const handle = (): Promise<Answer | undefined> => {
+      const broken = createDeferred<Answer>()
+      const recorded = Promise.race([recordResponse(response, before, stored.promise), broken.promise])
+      watchForBrokenStream(response, reply, () => broken.resolve(cutAnswer(response.statusCode)))
       next()
       return recorded.then((answer) => (answer.status >= 400 && isTimedOut(native) ? undefined : answer))
     }
+    const abandoned = (): Answer | undefined =>
+      response.destroyed && response.headersSent && response.statusCode < 400
+        ? cutAnswer(response.statusCode)
+        : undefined
     const send = (instead: HttpResponse | undefined): void => {
       stored.resolve()
       if (instead === undefined || isAnswered()) return
@@ -62,7 +69,7 @@ export function createNodeIdempotency<Native extends ParsedRequest = ParsedReque
       replaceResponse(response, { ...instead, headers: { ...before, ...instead.headers } })
     }
     requests
-      .answer({ ...request, native, body, isAnswered, handle })
+      .answer({ ...request, native, body, isAnswered, handle, abandoned })
       .then(send)
       .catch(next)
   }

@@ -1,0 +1,45 @@
+import type { ServerResponse } from 'node:http'
+import type { Readable } from 'node:stream'
+
+/**
+ * Calls `onBroken` when a streamed response will never be complete. Frameworks drop a file or stream whose
+ * client has left, and then never call `end`. A handler that writes by hand may still finish, so a closed
+ * connection alone proves nothing. `reply` is Fastify's reply, or else the response itself.
+ */
+export function watchForBrokenStream(response: ServerResponse, reply: object, onBroken: () => void): void {
+  let isClosed = response.destroyed
+  let needsClient = false
+  const check = (): void => {
+    if (isClosed && needsClient) onBroken()
+  }
+  const dependOnClient = (): void => {
+    needsClient = true
+    check()
+  }
+  const stopped = (source: Readable): void => {
+    if (!source.readableEnded) dependOnClient()
+  }
+  response.once('close', () => {
+    isClosed = true
+    check()
+  })
+  response.on('pipe', (source: Readable) => source.once('close', () => stopped(source)))
+  response.on('unpipe', stopped)
+  beforeCall(response, 'destroy', onBroken)
+  beforeCall(response, 'sendFile', dependOnClient)
+  if (reply === response) return
+  beforeCall(reply, 'send', (payload) => {
+    const body = payload instanceof Response ? payload.body : payload
+    // Fastify takes the status from a Response only during the call.
+    if (body instanceof ReadableStream) queueMicrotask(dependOnClient)
+  })
+}
+
+function beforeCall(target: object, name: string, listener: (first: unknown) => void): void {
+  const method: unknown = Reflect.get(target, name)
+  if (typeof method !== 'function') return
+  Reflect.set(target, name, (...given: unknown[]) => {
+    listener(given[0])
+    return method.apply(target, given)
+  })
+}
