@@ -139,6 +139,27 @@ describe.skipIf(isAbsent)("jobs in the user's PostgreSQL transaction", () => {
     await expect(s.sql.end(await begin(), s.queue, end)).rejects.toMatchObject({ code: 'stale-token' })
   })
 
+  test.each([
+    ['repeatable read', 'held'],
+    ['serializable', 'held'],
+    ['repeatable read', 'redelivered'],
+    ['repeatable read', 'removed'],
+  ])('commit after progress only while the delivery holds: %s, %s', async (isolation, fate) => {
+    const s = await scene()
+    await s.add('a')
+    const { delivery: ifDelivery } = await s.claimOne()
+    const client = await begin(isolation)
+    const staged = await s.sql.end(client, s.queue, { id: 'a', ifDelivery, state: 'completed' })
+    await s.change({ id: 'a', ifDelivery, note: '{"progress":1}' })
+    if (fate !== 'held') await s.change({ id: 'a', state: fate === 'removed' ? fate : 'waiting' })
+    if (fate === 'redelivered') await s.claimOne()
+    const code = await client.query('commit').then(
+      () => 'none',
+      (error) => error.code,
+    )
+    expect([code, await staged.isCommitted()]).toEqual(fate === 'held' ? ['none', true] : ['40001', false])
+  })
+
   test('win against a change that comes during the commit', async () => {
     const s = await scene()
     await s.add('a')

@@ -176,7 +176,8 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   readonly update: Delivery<Payload>['update'] = async (data) => {
     const body = jobBody(this.header, dataText(data))
     assertFits('data', Buffer.byteLength(body), limitsOf(this.#link.store.capabilities))
-    await this.#claim.change((job) => ({ change: { ...unchanged(job), body } }))
+    // On PostgreSQL, a changed job needs a note to complete in an older snapshot: see `noted-deliveries.ts`.
+    await this.#claim.change((job) => ({ change: { ...unchanged(job), body, note: job.note || '{}' } }))
     this.data = data
   }
 

@@ -15,6 +15,16 @@ const duplicates: readonly unknown[] = ['42P07', '42710', '42723']
 export async function migrate(
   client: PostgresClient,
   place: Place,
+  series: MigrationSeries,
+  mayMigrate: boolean,
+): Promise<void> {
+  await applyMissing(client, place, series, mayMigrate)
+  if (mayMigrate && series.patch !== undefined) await run(client, series.patch(place.schema)).catch(() => {})
+}
+
+async function applyMissing(
+  client: PostgresClient,
+  place: Place,
   { table, migrations, oldestUsable = migrations.length }: MigrationSeries,
   mayMigrate: boolean,
 ): Promise<void> {

@@ -18,6 +18,11 @@ export interface MigrationSeries {
   readonly migrations: readonly Migration[]
   /** The oldest schema version that a client can use without migrating. Default: the newest version. */
   readonly oldestUsable?: number | undefined
+  /**
+   * Idempotent SQL for an optional improvement. It has no version, because older releases refuse versions
+   * that they do not know. If it fails, the next client to open tries again.
+   */
+  readonly patch?: (schema: string) => string
 }
 
 /** In order, without gaps. One that has been released is never changed: what must become different takes another. */

@@ -3,6 +3,7 @@ import { bookkeeping } from './sql/bookkeeping.ts'
 import { changing } from './sql/changing.ts'
 import { claiming } from './sql/claiming.ts'
 import { lookups } from './sql/lookups.ts'
+import { notedDeliveries } from './sql/noted-deliveries.ts'
 import { plainCalls } from './sql/plain-calls.ts'
 import { reading } from './sql/reading.ts'
 import { runJobs, running } from './sql/running.ts'
@@ -29,4 +30,5 @@ export const jobSchema: MigrationSeries = {
       sql: (schema) => `set local search_path = ${schema}, pg_temp;${lookups}${plainCalls(schema)}`,
     },
   ],
+  patch: notedDeliveries,
 }

@@ -5,7 +5,7 @@ import { entrySettings } from './tables.ts'
 export const staleState = 'AL001'
 export const foreignState = 'AL002'
 
-const stale = (path: string): string =>
+export const stale = (path: string): string =>
   `raise sqlstate '${staleState}' using message = format('the job %s has ended, or has gone to another worker', ${path})`
 
 /**
