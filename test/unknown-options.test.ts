@@ -59,3 +59,18 @@ test.each(Object.entries(calls))('a call with %s still works, and warns once', a
   const texts = warn.mock.calls.map(([text]) => text)
   expect(texts).toEqual([expect.stringMatching(`^${field} is not an option; the options are [a-zA-Z, ]+$`)])
 })
+
+test('an option that only similar calls honour is named in a warning', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  await using althing = await open('memory:', { accept: ['durable'] })
+  const inTransaction: object = { transaction: {} }
+  await althing.queues.open('a').cancel('a', inTransaction)
+  await althing.queues.open('a').repeat('a', 1, { every: '1h', id: 'b' })
+  await althing.atomics.value('a').set(1, inTransaction)
+  expect(warn.mock.calls.map(([text]) => String(text).split(':')[0]).sort()).toEqual([
+    'a write to the store ignores the option transaction',
+    'queue.cancel ignores the option transaction',
+    'queue.repeat ignores the option id',
+  ])
+})

@@ -17,6 +17,30 @@ describe.skipIf(!isOnPath('mariadbd'))('transactions in MariaDB', () => {
   })
   afterAll(() => server.stop())
   testSql(() => mysql(server.pool))
+
+  test('a signal ends the statement, and rolls back a nested transaction too', async () => {
+    const database = mysql(server.pool)
+    const { add, read } = await booksIn(database)
+    const stop = new AbortController()
+    const slow = 'select benchmark(100000000000, 1)'
+    const running = async () =>
+      (await server.pool.query('select id from information_schema.processlist where info = ?', [slow]))[0]
+    const ended = database
+      .transaction(
+        async (db) => {
+          await db.query('begin')
+          await add(db, 'nested', { balance: 1 })
+          await db.query('commit')
+          await db.query(slow)
+        },
+        { signal: stop.signal, isolation: 'serializable' },
+      )
+      .catch(String)
+    await expect.poll(running).toHaveLength(1)
+    stop.abort(new Error('stopped'))
+    await expect.poll(running).toHaveLength(0)
+    expect([await ended, (await read('nested')).balance]).toEqual(['Error: stopped', 0])
+  })
 })
 
 describe.skipIf(postgresUnavailable() !== undefined)('transactions in PostgreSQL', () => {

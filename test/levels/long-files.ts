@@ -1,6 +1,7 @@
 /** Only `npm run test:long` runs these. A single slow test in another file takes `{ tags: 'long' }` instead. */
 export const longFiles: readonly string[] = [
   // The full matrix of engines. CI has each contract on one set-up of each server, and the recipes on Redis.
+  'test/conformance/sql-libraries-from-npm.test.ts',
   'test/conformance/{etcd,nats}-differential.test.ts',
   'test/conformance/{etcd,nats,postgres,redis}-faults.test.ts',
   'test/conformance/{etcd-proxy,etcd-weaknesses,nats-three-servers,redis-topologies,shards}.test.ts',

@@ -20,7 +20,7 @@ export const transactions = {
   reserve: {
     transactions: {
       inFlight: ['transactions/(open|idempotency/running|branches/undecided)/'],
-      upkeep: ['transactions/relays/'],
+      upkeep: ['transactions/(relays|outboxes)/'],
     },
   },
   operations: { transactions: () => import('./transaction-operations.ts') },

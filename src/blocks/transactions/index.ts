@@ -32,6 +32,8 @@ export type { SagaPage, SagaQuery } from './sagas/search.ts'
 export type { SagaHistory, StepHistory } from './sagas/timeline.ts'
 export type { Unfinished } from './sagas/unfinished.ts'
 export type { Inbox, InboxOptions } from './sql/inbox.ts'
+export type { SqlTransaction } from '../../core/contracts/sql-transaction.ts'
+export type { IsolationLevel } from './sql/transaction-options.ts'
 export type { Outbox } from './sql/outbox.ts'
 export type { OutboxMessage, OutboxSink, RelayOptions } from './sql/relay.ts'
 export {

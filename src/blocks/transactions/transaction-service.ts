@@ -275,15 +275,16 @@ export class TransactionService extends Service {
 
   /**
    * Opens a transactional outbox, whose messages are sent only if your SQL transaction commits. Use a
-   * different `name` for each database. The default table is `althing_outbox`.
+   * different `name` for each database and each destination, and start a relay for each. The default table
+   * is `althing_outbox`.
    */
   async outbox<Connection>(
     name: string,
     database: SqlDatabase<Connection>,
     options: TableOptions = {},
   ): Promise<Outbox<Connection>> {
-    const [{ Outbox, outboxColumns }, { Relay }] = await lateModule(() =>
-      Promise.all([import('./sql/outbox.ts'), import('./sql/relay.ts')]),
+    const [{ Outbox, outboxColumns }, { Relay }, { OutboxOwners }] = await lateModule(() =>
+      Promise.all([import('./sql/outbox.ts'), import('./sql/relay.ts'), import('./sql/outbox-owners.ts')]),
     )
     const { store, world, keeper } = this
     const role = {
@@ -298,13 +299,15 @@ export class TransactionService extends Service {
     const toQueues: OutboxSink = {
       send: ({ topic, data, ...job }) => this.#queues.queue(topic).add(data as string, job),
     }
-    return new Outbox(table, (given = {}) => {
+    const owners = new OutboxOwners(store, world, name)
+    const startRelay: Outbox<Connection>['relay'] = (given = {}) => {
       assertKnownOptions(given, ['to', 'attempts', 'every'])
-      const relay = new Relay(table, given.to ?? toQueues, given)
+      const relay = new Relay(table, owners, given.to ?? toQueues, given)
       return this.#inBackground((signal) =>
         holdRole(role, signal, (hold) => withAnySignal([signal, hold.lost], (ended) => relay.run(ended))),
       )
-    })
+    }
+    return new Outbox(await table.qualified(), startRelay, owners)
   }
 
   /**
@@ -319,13 +322,9 @@ export class TransactionService extends Service {
     assertKnownOptions(options, ['table', 'consumer', 'keepFor'])
     const { consumer = 'default', keepFor = '7d' } = options
     const table = this.#table(database, 'inbox', { table: options.table })
-    const inbox = new Inbox(
-      table,
-      checkedName('consumer', consumer),
-      durationArgument('keepFor', keepFor, 1_000),
-    )
+    const [name, keepMs] = [checkedName('consumer', consumer), durationArgument('keepFor', keepFor, 1_000)]
     await table.create(inboxColumns)
-    return inbox
+    return new Inbox(table, name, keepMs, await table.qualified())
   }
 
   /**

@@ -88,9 +88,7 @@ export class Commit {
     // Presumed abort: what is not known to be committed is not.
     if (steps.length > 0 && isFinal !== true)
       this.#saga.turnBack('its coordinator stopped before it had decided')
-    const votes = await Promise.allSettled(
-      this.#parties.map((party) => this.#prepare(party, 1).then(() => party)),
-    )
+    const votes = await Promise.allSettled(this.#prepareAll())
     let ballot: Ballot = { missing: this.#parties }
     for (const vote of votes)
       ballot = ballotStep(
@@ -99,6 +97,23 @@ export class Commit {
       )
     if (ballotStep(ballot, { propose: 'commit' }).decision !== 'commit')
       throw votes.find((vote) => vote.status === 'rejected')?.reason
+  }
+
+  /** Parties that hold locks are prepared in one order everywhere, since no database sees a deadlock across them. */
+  #prepareAll(): Promise<string>[] {
+    const orderOf = (party: string): string | undefined => this.#participants[party]?.lockOrder
+    const prepare = (party: string): Promise<string> => this.#prepare(party, 1).then(() => party)
+    // A replay must reach every recorded prepare, so that each can be aborted.
+    const recorded = new Set(this.#saga.record.steps.map(({ name }) => name))
+    const locking = this.#parties
+      .filter((party) => orderOf(party) !== undefined && !recorded.has(`prepare ${party}`))
+      .sort((a, b) => (`${orderOf(a)}\0${a}` < `${orderOf(b)}\0${b}` ? -1 : 1))
+    const parallel = this.#parties.filter((party) => !locking.includes(party)).map(prepare)
+    let previous: Promise<string> | undefined
+    return [
+      ...parallel,
+      ...locking.map((party) => (previous = previous?.then(() => prepare(party)) ?? prepare(party))),
+    ]
   }
 
   #prepare(party: string, attempts: number): Promise<void> {

@@ -10,6 +10,7 @@ export interface Branch {
   readonly attempt: number
   /** In a three-phase commit: the names of all parties. */
   readonly parties?: readonly string[]
+  /** Fires when the coordinator stops waiting for this call. */
   readonly signal?: AbortSignal
 }
 
@@ -19,6 +20,12 @@ export interface Branch {
  * this. Throw `reject(reason)` to vote no; other errors may be retried.
  */
 export interface Participant<Payload = unknown> {
+  /**
+   * Set this if `prepare` holds locks until the decision. A coordinator prepares such participants one at a
+   * time, sorted by this text, so that concurrent transactions take turns instead of deadlocking.
+   * `preparedParticipant` sets it to identify its database. Default: prepare in parallel.
+   */
+  readonly lockOrder?: string | undefined
   /**
    * Prepares the change ("try" in TCC). Once it resolves, `commit` must be able to succeed, even after a
    * crash.

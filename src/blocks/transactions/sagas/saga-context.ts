@@ -8,6 +8,7 @@ import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { inputText } from '../json-text.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
+import { checkedIsolation } from '../sql/transaction-options.ts'
 import { Calls } from './calls.ts'
 import { Children } from './children.ts'
 import { Efforts, pauses, type Work } from './efforts.ts'
@@ -103,7 +104,8 @@ export class SagaContext implements Saga {
       typeof given[0] === 'function' ? [undefined, ...given] : given
     ) as [SqlDatabase<never> | undefined, Transact, AnyTransaction | undefined]
     if (typeof run !== 'function') throw invalidArgument(`transaction ${name}`, run, 'a function')
-    assertKnownOptions(options, ['compensate', 'attempts', 'timeout'])
+    assertKnownOptions(options, ['compensate', 'attempts', 'timeout', 'isolation'])
+    checkedIsolation(options.isolation)
     const [work, undo] =
       typeof given[0] === 'function'
         ? this.#inStore(run, options)
@@ -321,18 +323,21 @@ export class SagaContext implements Saga {
 
   #inSql(steps: SqlSteps<never>, run: Transact, options: AnyTransaction): readonly [Work, Undo] {
     const limits = limitsOf(options)
+    const settings = { isolation: options.isolation, signalWithinMs: limits.timeoutMs }
     const work: Work = {
       ...limits,
-      run: (context) => steps.run(context.key, context.signal, (connection) => run(connection, context)),
-      shutOut: ({ key }) => steps.shutOut(key),
+      run: (context) =>
+        steps.run(context.key, context.signal, (connection) => run(connection, context), settings),
+      shutOut: ({ key, signal }) => steps.shutOut(key, { ...settings, signal }),
     }
     const undo: Undo = (step) => ({
       ...limits,
-      run: () =>
+      run: ({ signal }) =>
         steps.undo(
           stepKeyOf(this.record, step),
           step.state === 'done' ? { result: valueIn(step.result) } : undefined,
           (connection, result) => options.compensate?.(connection, result as never),
+          { ...settings, signal },
         ),
     })
     return [work, undo]

@@ -2,6 +2,7 @@ import type { Duration } from '../../../core/base/duration.ts'
 import type { Fence } from '../../../core/block/fencing.ts'
 import type { StoreChanges } from '../commit/store-ledger.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
+import type { IsolationLevel } from '../sql/transaction-options.ts'
 
 /** The context passed to a step's function. */
 export interface StepContext {
@@ -62,6 +63,11 @@ export interface SagaStepOptions<Result = unknown> extends StepOptions<Result> {
 export interface TransactionOptions<Data, Result> extends Omit<StepOptions, 'compensate'> {
   /** Undoes the step, once, in a transaction of its own. It runs only if the step has committed. */
   compensate?(data: Data, result: Result): unknown
+  /**
+   * The isolation level of a SQL step and its compensation. If it is set, a serialization failure or deadlock
+   * reruns the transaction up to 50 times within one attempt. Default: the database's own level.
+   */
+  readonly isolation?: IsolationLevel
 }
 
 /** Options for `saga.child`. */

@@ -4,6 +4,7 @@ import { fenceKeptMs } from '../commit/ledger-participant.ts'
 import { digestOf } from '../digest.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 import { SqlTable } from '../sql/sql-table.ts'
+import type { SqlTransactionSettings } from '../sql/transaction-options.ts'
 import { resultOfTransaction } from './efforts.ts'
 import { valueIn } from './saga-record.ts'
 
@@ -32,25 +33,40 @@ export class SqlSteps<Connection> {
     this.#table = new SqlTable(world, database, 'althing_steps')
   }
 
-  run(key: string, signal: AbortSignal, work: (connection: Connection) => unknown): Promise<unknown> {
-    return this.#withRow(key, async (connection, row) => {
+  run(
+    key: string,
+    signal: AbortSignal,
+    work: (connection: Connection) => unknown,
+    settings?: SqlTransactionSettings,
+  ): Promise<unknown> {
+    return this.#withRow(key, { ...settings, signal }, async (connection, row) => {
       if (row?.result === null) throw reject('the SQL step was abandoned, and can no longer commit')
       if (row !== undefined) return valueIn(row.result)
       const result = resultOfTransaction(await work(connection))
-      await this.#table.query(connection, 'update TABLE set result = ? where id = ?', result, digestOf(key))
+      await this.#table.afterWork(
+        connection,
+        'update TABLE set result = ? where id = ?',
+        result,
+        digestOf(key),
+      )
       signal.throwIfAborted()
       return valueIn(result)
     })
   }
 
   /** Afterwards the step has committed, or never will. */
-  shutOut(key: string): Promise<Found> {
-    return this.#withRow(key, (_, row) => Promise.resolve(foundIn(row)))
+  shutOut(key: string, settings: SqlTransactionSettings = {}): Promise<Found> {
+    return this.#withRow(key, settings, (_, row) => Promise.resolve(foundIn(row)))
   }
 
   /** `done`: what the saga knows of the step. Its row may be gone by now. */
-  undo(key: string, done: Found, work: (connection: Connection, result: unknown) => unknown): Promise<void> {
-    return this.#withRow(`undo ${key}`, async (connection, row) => {
+  undo(
+    key: string,
+    done: Found,
+    work: (connection: Connection, result: unknown) => unknown,
+    settings: SqlTransactionSettings = {},
+  ): Promise<void> {
+    return this.#withRow(`undo ${key}`, settings, async (connection, row) => {
       if (row !== undefined) return
       const found = done ?? foundIn(await this.#lock(connection, key))
       if (found !== undefined) await work(connection, found.result)
@@ -59,6 +75,7 @@ export class SqlSteps<Connection> {
 
   async #withRow<T>(
     key: string,
+    settings: SqlTransactionSettings,
     work: (connection: Connection, row: Row | undefined) => Promise<T>,
   ): Promise<T> {
     this.#created ??= this.#table
@@ -68,7 +85,7 @@ export class SqlSteps<Connection> {
         throw error
       })
     await this.#created
-    return await this.#table.withRow((connection) => this.#lock(connection, key), work)
+    return await this.#table.withRow((connection) => this.#lock(connection, key), work, settings)
   }
 
   /** `undefined`: the row is new. Waits for a transaction that is adding it. */

@@ -1,7 +1,11 @@
 import type { Duration } from '../../../core/base/duration.ts'
 import { checkedName } from '../../../core/block/names.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
+import { warnOfIgnoredOption, warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
+import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { digestOf } from '../digest.ts'
 import type { SqlTable, TableOptions } from './sql-table.ts'
+import type { SqlTransactionSettings } from './transaction-options.ts'
 
 export interface InboxOptions extends TableOptions {
   /** How long a message is remembered. Default `'7d'`. */
@@ -15,26 +19,65 @@ export const inboxColumns = 'id varchar(64) primary key'
 /** Makes the effect of a message happen once, however often it is delivered. */
 export class Inbox<Connection> {
   readonly #table: SqlTable<Connection>
+  readonly #qualified: SqlTable<Connection>
   readonly #consumer: string
   readonly #keepMs: number
 
-  constructor(table: SqlTable<Connection>, consumer: string, keepMs: number) {
+  constructor(table: SqlTable<Connection>, consumer: string, keepMs: number, qualified = table) {
+    this.#qualified = qualified
     this.#table = table
     this.#consumer = consumer
     this.#keepMs = keepMs
   }
 
   /**
-   * Runs `handle` in a transaction that also records the message id. Returns false, without running it, for a
-   * duplicate.
+   * Records the message id in your open `transaction`, and runs `handle`. Returns false, without running it,
+   * for a duplicate. If `handle` throws, roll the transaction back.
+   * @throws `invalid-argument` if `transaction` is a pool.
    */
-  async once(id: string, handle: (connection: Connection) => unknown): Promise<boolean> {
-    const table = this.#table
+  once<Transaction extends Connection | SqlTransaction>(
+    id: string,
+    handle: (transaction: Transaction) => unknown,
+    options: { readonly transaction: Transaction },
+  ): Promise<boolean>
+  /**
+   * Runs `handle` in a new transaction that also records the message id. Returns false, without running it,
+   * for a duplicate. With `isolation`, a serialization failure or deadlock runs `handle` again.
+   */
+  once(
+    id: string,
+    handle: (connection: Connection) => unknown,
+    options?: Pick<SqlTransactionSettings, 'isolation' | 'signal'>,
+  ): Promise<boolean>
+  async once(
+    id: string,
+    handle: (connection: Connection) => unknown,
+    options: SqlTransactionSettings & { readonly transaction?: unknown } = {},
+  ): Promise<boolean> {
+    warnOfUnknownOptions(options, ['transaction', 'isolation', 'signal'])
+    const { transaction, ...settings } = options
+    const table = transaction === undefined ? this.#table : this.#qualified
     const row = { id: digestOf([this.#consumer, checkedName('id', id)]), due_ms: table.inMs(this.#keepMs) }
     const note = (connection: Connection) => table.addNew(connection, row)
-    return await table.withRow(note, async (connection, isNew) => {
+    const work = async (connection: Connection, isNew: boolean): Promise<boolean> => {
       if (isNew) await handle(connection)
       return isNew
-    })
+    }
+    if (transaction === undefined) return await table.withRow(note, work, settings)
+    for (const name of ['isolation', 'signal'])
+      warnOfIgnoredOption('inbox.once in your transaction', options, name)
+    const connection = table.joined(transaction, 'transaction')
+    // Not awaited: the caller may hold the pool's last connection.
+    table
+      .prune()
+      .catch((error: unknown) => reportFailure(table.world, 'could not delete expired inbox rows', error))
+    const isNew = await note(connection)
+    try {
+      return await work(connection, isNew)
+    } catch (error) {
+      // A caller that catches this error and commits must not mark the message as handled.
+      await table.afterWork(connection, 'delete from TABLE where id = ?', row.id).catch(() => {})
+      throw error
+    }
   }
 }

@@ -1,9 +1,11 @@
 import { parseExactJson } from '../../../core/base/exact-json.ts'
-import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
+import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
 import { currentTraceparent } from '../../../core/messages/message.ts'
 import { digestOf } from '../digest.ts'
 import { inputText } from '../json-text.ts'
+import { type OutboxOwners, tagColumn, withoutTags } from './outbox-owners.ts'
 import type { OutboxMessage, OutboxRow, RelayOptions } from './relay.ts'
 import { neverMs, type SqlTable } from './sql-table.ts'
 
@@ -16,38 +18,35 @@ export interface Running extends AsyncDisposable {
   close(): Promise<void>
 }
 
-/** Messages that are sent if, and only if, the user's own transaction commits. */
+/** A transactional outbox. Its messages are sent at least once, and only if your SQL transaction commits. */
 export class Outbox<Connection> {
   readonly #table: SqlTable<Connection>
+  readonly #owners: OutboxOwners
   /**
    * Starts a relay, which sends the stored messages until it is closed. Start one in every instance; only one
    * is active at a time.
    */
   readonly relay: (options?: RelayOptions) => Running
 
-  constructor(table: SqlTable<Connection>, relay: Outbox<Connection>['relay']) {
+  constructor(table: SqlTable<Connection>, relay: Outbox<Connection>['relay'], owners: OutboxOwners) {
+    this.#owners = owners
     this.#table = table
     this.relay = relay
   }
 
-  /** Adds a row on the connection of your open transaction. Resolves with the id of the message. */
+  /**
+   * Adds a message in your open transaction, and returns its id. On PostgreSQL, the transaction may come from
+   * `pg`, postgres.js, Kysely, Drizzle, Knex, Prisma or Sequelize.
+   * @throws `invalid-argument` if `transaction` is a pool, or `too-large` for a message over 512 KiB.
+   */
   async add(
-    connection: Connection,
-    { topic, key, data }: Pick<OutboxMessage, 'topic' | 'key' | 'data'>,
+    transaction: Connection | SqlTransaction,
+    content: Pick<OutboxMessage, 'topic' | 'key' | 'data'>,
   ): Promise<string> {
     const table = this.#table
-    // A pool has `query` too, but would write outside the transaction.
-    if (
-      typeof connection !== 'object' ||
-      connection === null ||
-      'idleCount' in connection ||
-      'getConnection' in connection
-    )
-      throw invalidArgument(
-        'connection',
-        typeof connection,
-        'the connection of your transaction, not the pool',
-      )
+    const connection = table.joined(transaction, 'connection')
+    const { topic, key, data } = content
+    warnOfUnknownOptions({ ...content, fence: undefined }, ['topic', 'key', 'data'])
     const id = randomId(table.world, 16)
     const lane = key === undefined ? id : digestOf(checkedName('key', key))
     const message: OutboxMessage = {
@@ -57,7 +56,7 @@ export class Outbox<Connection> {
       data,
       traceparent: currentTraceparent(),
     }
-    const text = inputText('data', message)
+    const text = this.#owners.tagged(inputText('data', message))
     await table.query(
       connection,
       'insert into TABLE (id, lane, message, failures, due_ms) values (?, ?, ?, 0, 0)',
@@ -74,7 +73,7 @@ export class Outbox<Connection> {
    */
   async parked(): Promise<readonly (OutboxMessage & { readonly error: string })[]> {
     const { rows } = await this.#table.alone<OutboxRow>(
-      'select message, error from TABLE where due_ms = ? order by seq limit 100',
+      `select message, error from TABLE where due_ms = ? and ${await this.#isOwn()} order by seq limit 100`,
       neverMs,
     )
     return rows.map(({ message, error }) => ({ ...(parseExactJson(message) as OutboxMessage), error }))
@@ -82,13 +81,20 @@ export class Outbox<Connection> {
 
   /** Sends all parked messages again. Resolves with their number. */
   async retry(): Promise<number> {
-    return (await this.#table.alone('update TABLE set due_ms = 0, failures = 0 where due_ms = ?', neverMs))
-      .changed
+    const sql = `update TABLE set due_ms = 0, failures = 0 where due_ms = ? and ${await this.#isOwn()}`
+    return (await this.#table.alone(sql, neverMs)).changed
   }
 
   /** Deletes a parked message. Returns false if none has this id. */
   async discard(id: string): Promise<boolean> {
     const sql = 'delete from TABLE where due_ms = ? and id = ?'
     return (await this.#table.alone(sql, neverMs, checkedName('id', id))).changed > 0
+  }
+
+  /** A SQL condition that excludes the parked messages of other outboxes. */
+  async #isOwn(): Promise<string> {
+    const sql = `select distinct ${tagColumn} as tag from TABLE where due_ms = ? and ${tagColumn} like 'outbox:%'`
+    const { rows } = await this.#table.alone<{ tag: string }>(sql, neverMs)
+    return withoutTags(await this.#owners.relayedByOthers(rows.map(({ tag }) => tag)))
   }
 }

@@ -1,13 +1,19 @@
+import { withTurn } from '../../../core/block/with-turn.ts'
+import { sqlFailureOf } from '../../../core/contracts/sql-transaction.ts'
+import { untilAborted } from '../../../core/contracts/waiting.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { BranchState } from '../../../protocols/commit/branch-rules.ts'
 import { fenceKeptMs } from '../commit/ledger-participant.ts'
 import { type Branch, type Participant, refusedCall } from '../commit/participant.ts'
+import { withNesting } from './nested-transactions.ts'
 import { branchColumns, sqlLedger } from './sql-ledger.ts'
 import type { SqlTable } from './sql-table.ts'
 
 /** Prepares that wait for a prepared transaction's rows could take every connection, and leave none for its commit. */
 const lockTimeout = "set local lock_timeout = '2s'"
 const undefinedObject = '42704'
+const lockNotAvailable = '55P03'
+const participantsByPool = new WeakMap<object, number>()
 
 /**
  * A party on PostgreSQL's `PREPARE TRANSACTION`: the work stays invisible, with its rows locked, until the decision.
@@ -19,23 +25,12 @@ export async function preparedParticipant<Connection, Payload>(
   work: (connection: Connection, payload: Payload) => unknown,
 ): Promise<Participant<Payload>> {
   const { database } = table
-  await checkServer(table)
+  const lockOrder = await checkServer(table)
+  const inTurn = takingTurns(database.source ?? database)
   const ledger = sqlLedger(await table.create(branchColumns))
   const state = async (branch: Branch): Promise<BranchState> => {
     const { rows } = await table.alone('select 1 from pg_prepared_xacts where gid = ?', nameOf(branch))
     return rows.length > 0 ? 'prepared' : ((await ledger.read(branch.id))?.state ?? 'none')
-  }
-  const fence = async (
-    connection: Connection,
-    { id, attempt }: Branch,
-    end: BranchState,
-  ): Promise<boolean> => {
-    await database.query(connection, lockTimeout)
-    return await table.addNew(connection, {
-      id,
-      entry: JSON.stringify({ id, attempt, state: end }),
-      due_ms: table.inMs(fenceKeptMs),
-    })
   }
   /** False: nothing is prepared under this name. */
   const finish = (verb: 'commit' | 'rollback', branch: Branch): Promise<boolean> =>
@@ -47,18 +42,25 @@ export async function preparedParticipant<Connection, Payload>(
       )
   return {
     state,
+    lockOrder,
     async prepare(branch, payload) {
       await table.prune()
       const known = await state(branch)
       if (known === 'aborted') throw refusedCall('prepare', branch, known)
       if (known !== 'none') return
-      await database.borrow(async (connection) => {
+      const { signal } = branch
+      const prepare = async (connection: Connection): Promise<void> => {
         await database.query(connection, 'begin')
-        if (!(await fence(connection, branch, 'committed')))
-          throw refusal('conflict', `branch ${branch.id} was decided meanwhile`)
-        await work(connection, payload)
+        if (!(await fence(table, connection, branch, 'committed')))
+          throw refusal(
+            'conflict',
+            `branch ${branch.id} was committed or aborted while it was being prepared`,
+          )
+        await work(database.source === undefined ? connection : withNesting(connection, 'postgres'), payload)
+        signal?.throwIfAborted()
         await database.query(connection, `prepare transaction '${nameOf(branch)}'`)
-      })
+      }
+      await inTurn(() => database.borrow(prepare, { signal }), signal)
     },
     async commit(branch) {
       const known = (await finish('commit', branch)) ? 'committed' : await state(branch)
@@ -66,24 +68,66 @@ export async function preparedParticipant<Connection, Payload>(
     },
     async abort(branch) {
       await finish('rollback', branch)
-      const isNew = await database.transaction((connection) => fence(connection, branch, 'aborted'))
+      const isNew = await database.transaction((connection) => fence(table, connection, branch, 'aborted'))
       if (!isNew && (await state(branch)) === 'committed') throw refusedCall('abort', branch, 'committed')
     },
   }
 }
 
-async function checkServer<Connection>(table: SqlTable<Connection>): Promise<void> {
+async function fence<Connection>(
+  table: SqlTable<Connection>,
+  connection: Connection,
+  { id, attempt }: Branch,
+  state: BranchState,
+): Promise<boolean> {
+  await table.query(connection, lockTimeout)
+  const entry = JSON.stringify({ id, attempt, state })
+  return await table.addNew(connection, { id, entry, due_ms: table.inMs(fenceKeptMs) })
+}
+
+/**
+ * Limits a participant's prepares to its share of the pool. The transaction that holds their rows then finds
+ * a connection for its next prepare, and for its commit. A prepare waits for rows until its signal fires.
+ */
+function takingTurns(pool: { readonly options?: { readonly max?: number } }) {
+  const number = (participantsByPool.get(pool) ?? 0) + 1
+  participantsByPool.set(pool, number)
+  return async (prepare: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> => {
+    const share = Math.floor(((pool.options?.max ?? 10) - 1) / (participantsByPool.get(pool) ?? 1))
+    for (;;) {
+      try {
+        return await withTurn(
+          pool,
+          (turn) => untilAborted(turn(String(number)), signal).then(prepare),
+          Math.max(1, share),
+        )
+      } catch (error) {
+        // "for update nowait" has the same SQLSTATE, but is the user's vote.
+        const isTimeout =
+          sqlFailureOf(error).state === lockNotAvailable &&
+          (error as { routine?: string }).routine === 'ProcessInterrupts'
+        if (!isTimeout || signal?.aborted !== false) throw error
+      }
+    }
+  }
+}
+
+/** Returns a name for the database that is the same in every process. */
+async function checkServer<Connection>(table: SqlTable<Connection>): Promise<string | undefined> {
   const { dialect } = table.database
   if (dialect !== 'postgres')
     throw invalidArgument('database', dialect, 'PostgreSQL; use sqlParticipant for others')
-  const { rows } = await table.alone<{ most: string }>(
-    "select current_setting('max_prepared_transactions') as most",
+  const sql = `select current_setting('max_prepared_transactions') as most,
+    concat_ws(' ', current_database(), inet_server_port(), inet_server_addr()) as place`
+  const { rows } = await table.database.borrow((connection) =>
+    table.query<{ most: string; place: string }>(connection, sql),
   )
   if (rows[0]?.most === '0')
     throw refusal(
       'missing-guarantee',
       'this PostgreSQL has max_prepared_transactions = 0; raise it, or use sqlParticipant',
     )
+  return rows[0]?.place
 }
 
 /** These statements take no parameters, so the id must be harmless. */

@@ -5,13 +5,15 @@ import { grouped } from '../../../core/base/grouped.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
-import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { wishOf } from '../../queues/job-errors.ts'
 import { failureText } from '../../../core/base/failure-text.ts'
 import { withinTime } from '../within-time.ts'
+import { isBrokerOutage } from './broker-outage.ts'
+import { type OutboxOwners, tagColumn, withoutTags } from './outbox-owners.ts'
 import { neverMs, type SqlTable } from './sql-table.ts'
 
 export interface OutboxMessage {
@@ -23,6 +25,7 @@ export interface OutboxMessage {
   readonly key?: string
   /** The message's payload. */
   readonly data: unknown
+  /** The W3C trace context of the call that added the message. */
   readonly traceparent?: string
 }
 
@@ -34,7 +37,10 @@ export interface OutboxSink {
 export interface RelayOptions {
   /** Where messages are sent. Default: the queue named by each message's `topic`. */
   readonly to?: OutboxSink
-  /** How many sends may fail before a message is parked (set aside until `retry()`). Default 5. */
+  /**
+   * How many sends may fail before a message is parked (set aside until `retry()`). Outages of the receiver,
+   * such as connection errors and timeouts, do not count. Default 5.
+   */
   readonly attempts?: number
   /** The polling interval while the table is empty. Default `'100ms'`. */
   readonly every?: Duration
@@ -42,6 +48,7 @@ export interface RelayOptions {
 
 export interface OutboxRow {
   readonly seq: string | number
+  readonly tag: string
   readonly lane: string
   readonly message: string
   readonly failures: number
@@ -51,22 +58,28 @@ export interface OutboxRow {
 const batchMax = 100
 const sendMs = 30_000
 const pauses = { minMs: 1_000, maxMs: 60_000 }
+const outagePauses = { minMs: 1_000, maxMs: 10_000 }
 
 /** Sends rows and then deletes them. It keeps no position in the table, so a transaction that commits late is not passed over. */
 export class Relay<Connection> {
   readonly #table: SqlTable<Connection>
+  readonly #owners: OutboxOwners
   readonly #sink: OutboxSink
   readonly #attempts: number
   readonly #everyMs: number
+  /** Consecutive batches of which nothing could be sent. */
+  #failedBatches = 0
 
   /** Throws `invalid-argument`. */
   constructor(
     table: SqlTable<Connection>,
+    owners: OutboxOwners,
     sink: OutboxSink,
     { attempts = 5, every = '100ms' }: RelayOptions,
   ) {
     if (typeof sink?.send !== 'function') throw invalidArgument('to', sink, 'an object with a function send')
     this.#table = table.withTimeout()
+    this.#owners = owners
     this.#sink = sink
     this.#attempts = wholeNumber('attempts', attempts, 1, 1e6)
     this.#everyMs = durationArgument('every', every, 1)
@@ -77,12 +90,17 @@ export class Relay<Connection> {
     const table = this.#table
     const over = sharedAbortController()
     ended.addEventListener('abort', () => over.abort(), { once: true })
-    const due = `select seq, lane, message, failures from TABLE where lane not in (select lane from TABLE where due_ms > ?) order by seq limit ${batchMax}`
     try {
+      await this.#owners.register(ended)
       while (!ended.aborted) {
+        const isOwn = withoutTags(this.#owners.skipped)
+        const due = `select seq, lane, message, failures, ${tagColumn} as tag from TABLE where ${isOwn} and lane not in (select lane from TABLE where due_ms > ? and ${isOwn} and ${this.#owners.blocking}) order by seq limit ${batchMax}`
         const { rows } = await table.alone<OutboxRow>(due, table.inMs(0))
+        const tags = rows.map(({ tag }) => tag)
+        if (!(await this.#owners.maySend(tags, ended))) continue
         const lanes = [...grouped(rows, ({ lane }) => lane).values()]
         const sent = (await Promise.all(lanes.map((lane) => this.#sendInOrder(lane, over.signal)))).flat()
+        if (rows.length > 0) this.#failedBatches = sent.length === 0 ? this.#failedBatches + 1 : 0
         await table.remove(
           'seq',
           sent.map(({ seq }) => seq),
@@ -114,13 +132,15 @@ export class Relay<Connection> {
   async #putOff(row: OutboxRow, error: unknown): Promise<void> {
     const table = this.#table
     const { random } = table.world
-    const { reason, delayMs = backoffMs(random, pauses, row.failures), isUncounted } = wishOf(error)
-    // A store that is away, or a full queue, is not the fault of the message.
-    const failures =
-      row.failures + Number(isUncounted !== true && !(isAlthingError(error) && error.retryable))
+    const isOutage = isBrokerOutage(error)
+    const pauseMs = isOutage
+      ? backoffMs(random, outagePauses, this.#failedBatches)
+      : backoffMs(random, pauses, row.failures)
+    const { reason, delayMs = pauseMs, isUncounted } = wishOf(error)
+    const failures = row.failures + Number(isUncounted !== true && !isOutage)
     const isParked = failures >= this.#attempts || reason === 'rejected'
     const text = failureText(error).slice(0, 1_000).replaceAll('\0', '')
-    const subject = { table: table.name, seq: row.seq }
+    const subject = { table: table.name, seq: Number(row.seq) }
     if (isParked)
       logUserError(
         table.world,
@@ -129,8 +149,12 @@ export class Relay<Connection> {
         error,
         subject,
       )
+    else if (isOutage)
+      reportFailure(table.world, 'the receiver of an outbox is unavailable; retrying', error, {
+        table: table.name,
+      })
     else if (failures > row.failures)
-      logUserError(table.world, 'warn', 'a message of the outbox was not sent', error, subject)
+      logUserError(table.world, 'warn', 'could not send an outbox message; retrying', error, subject)
     await table.alone(
       'update TABLE set failures = ?, due_ms = ?, error = ? where seq = ?',
       failures,

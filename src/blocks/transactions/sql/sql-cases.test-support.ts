@@ -142,6 +142,40 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
     },
   )
 
+  test('outboxes that share a table keep their messages apart, and an outage parks none', async () => {
+    const [{ transactions }, database] = [await opened(), databaseOf()]
+    const named = (name: string) => transactions.outbox(name, database, { table: 'shared_outbox' })
+    const [mails, events] = [await named('mails'), await named('events')]
+    await database.transaction(async (connection) => {
+      for (let data = 0; data < 101; data++) await events.add(connection, { topic: 'e', key: 'k', data })
+      await mails.add(connection, { topic: 'm', key: 'k', data: 'mail' })
+    })
+    events.relay({ to: { send: () => Promise.reject(reject('malformed')) }, every: 10 })
+    await expect.poll(() => events.parked()).toMatchObject([{ data: 0 }])
+    const got: unknown[] = []
+    let sends = 0
+    const send = ({ data }: OutboxMessage) =>
+      ++sends < 8 ? Promise.reject(retryAfter(1, 'connect ECONNREFUSED')) : got.push(data)
+    mails.relay({ to: { send }, every: 10 })
+    await expect.poll(() => got).toEqual(['mail'])
+    expect([await mails.parked(), await mails.retry()]).toEqual([[], 0])
+  })
+
+  test('a relay sends stored rows of older releases, and of an outbox without a relay', {
+    tags: 'long',
+  }, async () => {
+    const [{ transactions }, database] = [await opened(), databaseOf()]
+    const outbox = await transactions.outbox('worker', database, { table: 'adopting' })
+    const insert = "insert into adopting (id, lane, message, failures, due_ms) values (?, 'k', ?, 0, 0)"
+    await database.transaction(async (connection) => {
+      await database.query(connection, insert, ['a', '{"id":"a","topic":"t"}'])
+      await database.query(connection, insert, ['b', '{"id":"outbox:0123456789abcdef","id":"b","topic":"t"}'])
+    })
+    const got: string[] = []
+    outbox.relay({ to: { send: ({ id }) => got.push(id) } })
+    await expect.poll(() => got, { timeout: 60_000 }).toEqual(['a', 'b'])
+  })
+
   test('the inbox has each effect once for each consumer, and forgets old ids', async () => {
     const [{ transactions }, database] = [await opened(), databaseOf()]
     const { add, read } = await booksIn(database)

@@ -1,17 +1,24 @@
 // The user's own database, through the client that the user has. We load no driver.
-import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import {
+  isSqlTransaction,
+  queryThrough,
+  sqlLibraryOf,
+  type SqlResult,
+} from '../../../core/contracts/sql-transaction.ts'
+import { sendCancelRequest } from './cancel-request.ts'
+import { withNesting } from './nested-transactions.ts'
+import { openers, type Orm, ormTransaction, type TransactionOf } from './orm-transactions.ts'
+import { checkedIsolation, type SqlTransactionSettings } from './transaction-options.ts'
 
 export type SqlValue = string | number | null
 
-export interface SqlResult<Row> {
-  readonly rows: readonly Row[]
-  /** The number of rows that the statement changed. */
-  readonly changed: number
-}
-
 /** An adapter for your SQL database. Create one with `postgres`, `mysql` or `sqlite`. */
 export interface SqlDatabase<Connection> {
+  /** The kind of database. */
   readonly dialect: 'postgres' | 'mysql' | 'sqlite'
+  /** The pool or ORM instance that was passed to `postgres`. Omit it in an adapter of your own. */
+  readonly source?: object
   /** Runs a SQL statement. Use `?` as the placeholder for each value. */
   query<Row = never>(
     connection: Connection,
@@ -19,14 +26,17 @@ export interface SqlDatabase<Connection> {
     values?: readonly SqlValue[],
   ): Promise<SqlResult<Row>>
   /** Runs `work` with exclusive use of a connection. If it fails, its open transaction is rolled back. */
-  borrow<T>(work: (connection: Connection) => Promise<T>): Promise<T>
+  borrow<T>(
+    work: (connection: Connection) => Promise<T>,
+    options?: Pick<SqlTransactionSettings, 'signal'>,
+  ): Promise<T>
   /**
-   * Runs `work` in a transaction, and commits if it resolves. If `signal` fires, a pooled connection is
-   * closed rather than reused.
+   * Runs `work` in a transaction, and commits if it resolves. On PostgreSQL and MySQL, a transaction that
+   * `work` begins on its connection becomes a savepoint.
    */
   transaction<T>(
     work: (connection: Connection) => T | Promise<T>,
-    options?: { readonly signal?: AbortSignal },
+    options?: SqlTransactionSettings,
   ): Promise<T>
 }
 
@@ -71,18 +81,66 @@ export interface SqliteConnection {
   }
 }
 
-/** A connection, and how to give it back. */
-type Lend<Connection> = () => Promise<readonly [Connection, (isBroken: boolean) => void]>
+interface Loan<Connection> {
+  readonly connection: Connection
+  giveBack(isBroken: boolean): void
+  /** Stops the running statement. The connection is closed when this settles. */
+  cancel?(): Promise<void>
+}
+
+type Lend<Connection> = () => Promise<Loan<Connection>>
 type Query<Connection> = (
   connection: Connection,
   sql: string,
   values: SqlValue[],
 ) => Promise<SqlResult<unknown>>
 
-/** Adapts a `pg` pool for outboxes, inboxes, participants and SQL steps. */
-export function postgres(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<PostgresConnection> {
-  if (typeof pool?.connect !== 'function' || 'connectionParameters' in pool)
-    throw invalidArgument('pool', typeof pool, 'a Pool of package pg')
+/**
+ * Adapts a Kysely, Drizzle, Knex, Prisma or postgres.js instance on PostgreSQL for outboxes, inboxes, SQL
+ * participants and SQL steps. Your functions receive that library's own transaction object.
+ * @throws `invalid-argument` for a transaction or an unsupported library.
+ */
+export function postgres<Database extends Orm & { readonly connect?: undefined }>(
+  database: Database,
+): SqlDatabase<TransactionOf<Database>>
+/**
+ * Adapts a `pg` pool for outboxes, inboxes, participants and SQL steps.
+ * @throws `invalid-argument` for a single client.
+ */
+export function postgres(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<PostgresConnection>
+export function postgres(source: object): SqlDatabase<unknown> {
+  const pool = source as Parameters<typeof onPool>[0]
+  if (typeof pool?.connect === 'function' && !('connectionParameters' in pool))
+    return { ...onPool(pool), source }
+  const opener = openers[sqlLibraryOf(source) ?? 'pg']
+  if (opener === undefined || isSqlTransaction(source))
+    throw invalidArgument(
+      'pool',
+      isSqlTransaction(source) ? 'a single connection or transaction' : typeof source,
+      'a Pool of package pg, or a Kysely, Drizzle, Knex, Prisma or postgres.js instance',
+    )
+  return {
+    dialect: 'postgres',
+    source,
+    query: (connection, sql, values) => queryThrough(connection as object)(numbered(sql), values),
+    transaction: (work, options) => ormTransaction(source, opener, work, options),
+    borrow: () =>
+      Promise.reject(
+        refusal(
+          'invalid-argument',
+          `preparedParticipant and borrow need postgres(pool) with a pg Pool, not ${sqlLibraryOf(source)}`,
+          { field: 'database' },
+        ),
+      ),
+  }
+}
+
+function numbered(sql: string): string {
+  let count = 0
+  return sql.replaceAll('?', () => `$${++count}`)
+}
+
+function onPool(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<PostgresConnection> {
   const lend: Lend<PostgresConnection> = async () => {
     const client = await pool.connect()
     // Without a listener, a connection that breaks ends the process. The next query reports it.
@@ -92,15 +150,12 @@ export function postgres(pool: { connect(): Promise<PooledPostgres> }): SqlDatab
       client.release(isBroken)
       client.off('error', ignore)
     }
-    return [client, giveBack]
+    return { connection: client, giveBack, cancel: () => sendCancelRequest(client, pool) }
   }
   return databaseOf('postgres', lend, async (connection, sql, values) => {
-    let count = 0
-    const { rows, rowCount, command } = await connection.query(
-      sql.replaceAll('?', () => `$${++count}`),
-      values,
-    )
-    // PostgreSQL answers so, without an error, when a failed statement was caught and ignored.
+    if (typeof connection.query !== 'function') return await queryThrough(connection)(numbered(sql), values)
+    const { rows, rowCount, command } = await connection.query(numbered(sql), values)
+    // PostgreSQL answers a commit this way, without an error, if a failed statement was caught and ignored.
     if (command === 'ROLLBACK' && !sql.startsWith('rollback'))
       throw new Error('the transaction was rolled back, because one of its statements had failed')
     return { rows, changed: rowCount ?? 0 }
@@ -114,9 +169,18 @@ export function mysql(pool: {
 }): SqlDatabase<MysqlConnection> {
   if (typeof pool?.getConnection !== 'function' || 'promise' in pool)
     throw invalidArgument('pool', typeof pool, 'a pool of package mysql2/promise')
+  const kill = async (thread: number): Promise<void> => {
+    const other = await pool.getConnection()
+    await other.query(`kill query ${thread}`).finally(() => other.release())
+  }
   const lend: Lend<MysqlConnection> = async () => {
     const connection = await pool.getConnection()
-    return [connection, (isBroken) => (isBroken ? connection.destroy() : connection.release())]
+    return {
+      connection,
+      giveBack: (isBroken) => (isBroken ? connection.destroy() : connection.release()),
+      // Not awaited: a full pool has no connection to kill from until this one is closed.
+      cancel: async () => void kill(Number(Reflect.get(connection, 'threadId'))).catch(() => {}),
+    }
   }
   return databaseOf('mysql', lend, async (connection, sql, values) => {
     // `query` would paste the values into the text, which is wrong under NO_BACKSLASH_ESCAPES.
@@ -137,7 +201,7 @@ export function sqlite<Connection extends SqliteConnection>(database: Connection
   let free: Promise<unknown> = Promise.resolve()
   const lend: Lend<Connection> = () =>
     new Promise((lent) => {
-      free = free.then(() => new Promise((giveBack) => lent([database, giveBack])))
+      free = free.then(() => new Promise((giveBack) => lent({ connection: database, giveBack })))
     })
   return databaseOf('sqlite', lend, async (connection, sql, values) => {
     const statement = connection.prepare(sql)
@@ -152,53 +216,68 @@ function databaseOf<Connection>(
   lend: Lend<Connection>,
   query: Query<Connection>,
 ): SqlDatabase<Connection> {
-  const borrow = async <T>(
-    work: (connection: Connection) => Promise<T>,
-    begin?: string,
-    signal?: AbortSignal,
-  ): Promise<T> => {
-    const [connection, giveBack] = await lend()
-    if (signal?.aborted === true) {
-      giveBack(false)
-      throw signal.reason
-    }
-    let isGiven = false
-    const giveOnce = (isBroken: boolean): void => {
-      if (!isGiven) giveBack(isBroken)
-      isGiven = true
-    }
-    const discard = (): void => giveOnce(true)
-    if (dialect !== 'sqlite') signal?.addEventListener('abort', discard)
-    let isBroken = true
-    try {
-      // If this fails, the open transaction is somebody else's, and must not be rolled back.
-      if (begin !== undefined) await query(connection, begin, [])
-      isBroken = false
-      return await work(connection)
-    } catch (error) {
-      isBroken ||= await query(connection, 'rollback', []).then(
-        () => false,
-        () => true,
-      )
-      throw error
-    } finally {
-      signal?.removeEventListener('abort', discard)
-      giveOnce(isBroken)
-    }
-  }
   return {
     dialect,
     query: (connection, sql, values = []) => query(connection, sql, [...values]) as Promise<SqlResult<never>>,
-    borrow,
-    transaction: (work, options) =>
-      borrow(
-        async (connection) => {
-          const result = await work(connection)
-          await query(connection, 'commit', [])
-          return result
-        },
-        dialect === 'sqlite' ? 'begin immediate' : 'begin',
-        options?.signal,
-      ),
+    borrow: async (work, options) => await useLoan(await lend(), query, [], work, options?.signal),
+    async transaction(work, { signal, isolation } = {}) {
+      const begin = beginning(dialect, checkedIsolation(isolation))
+      const loan = await lend()
+      const commit = async (connection: Connection) => {
+        const result = await work(dialect === 'sqlite' ? connection : withNesting(connection, dialect))
+        if (loan.cancel !== undefined) signal?.throwIfAborted()
+        // Cancelling a commit would end its wait for a synchronous replica.
+        loan.cancel &&= async () => {}
+        await query(connection, 'commit', [])
+        return result
+      }
+      return await useLoan(loan, query, begin, commit, signal)
+    },
+  }
+}
+
+function beginning(dialect: string, isolation: string | undefined): readonly string[] {
+  if (dialect === 'sqlite') return ['begin immediate']
+  if (isolation === undefined) return ['begin']
+  const level = `isolation level ${isolation}`
+  return dialect === 'mysql' ? [`set transaction ${level}`, 'begin'] : [`begin ${level}`]
+}
+
+async function useLoan<Connection, T>(
+  loan: Loan<Connection>,
+  query: Query<Connection>,
+  begin: readonly string[],
+  work: (connection: Connection) => Promise<T>,
+  signal: AbortSignal | undefined,
+): Promise<T> {
+  const { connection } = loan
+  if (signal?.aborted === true) {
+    loan.giveBack(false)
+    throw signal.reason
+  }
+  let discarded: Promise<void> | undefined
+  const close = (): void => loan.giveBack(true)
+  const discard = (): void => {
+    discarded = loan.cancel?.().then(close, close)
+  }
+  signal?.addEventListener('abort', discard)
+  let isBroken = true
+  try {
+    // If this fails, the open transaction is somebody else's, and must not be rolled back.
+    for (const sql of begin) await query(connection, sql, [])
+    isBroken = false
+    return await work(connection)
+  } catch (error) {
+    // Closing rolls back. After an explicit rollback, late statements of `work` would each commit.
+    if (discarded !== undefined) throw signal?.reason
+    isBroken ||= await query(connection, 'rollback', []).then(
+      () => false,
+      () => true,
+    )
+    throw error
+  } finally {
+    signal?.removeEventListener('abort', discard)
+    if (discarded === undefined) loan.giveBack(isBroken)
+    else await discarded
   }
 }

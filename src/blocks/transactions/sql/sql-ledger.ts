@@ -25,12 +25,16 @@ export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Conne
     return (await table.query<Row>(connection, locking, id)).rows.flatMap(entryIn)[0]
   }
   return {
-    change: ({ id }, decide) =>
-      table.withRow(lock(id), async (connection, known) => {
-        const entry = await decide(known, connection)
-        const dueMs = isDecided(entry) ? table.inMs(fenceKeptMs) : neverMs
-        await table.query(connection, update, exactJson(entry), dueMs, id)
-      }),
+    change: ({ id, signal }, decide) =>
+      table.withRow(
+        lock(id),
+        async (connection, known) => {
+          const entry = await decide(known, connection)
+          const dueMs = isDecided(entry) ? table.inMs(fenceKeptMs) : neverMs
+          await table.afterWork(connection, update, exactJson(entry), dueMs, id)
+        },
+        { signal },
+      ),
     read: async (id) => (await table.alone<Row>(select, id)).rows.flatMap(entryIn)[0],
     undecided: async () =>
       (

@@ -1,9 +1,11 @@
 import { backoffMs } from '../../../core/base/backoff.ts'
-import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import { joinTransaction, sqlFailureOf, type SqlResult } from '../../../core/contracts/sql-transaction.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { withinTime } from '../within-time.ts'
-import type { SqlDatabase, SqlResult, SqlValue } from './sql-database.ts'
+import type { SqlDatabase, SqlValue } from './sql-database.ts'
+import type { SqlTransactionSettings } from './transaction-options.ts'
 
 export interface TableOptions {
   /** The table name, of letters, digits and `_`. The table is created if it is missing. */
@@ -17,9 +19,15 @@ export const neverMs = Number.MAX_SAFE_INTEGER
 const backgroundTimeoutMs = 30_000
 const pruneMs = 60_000
 const prunedMax = 500
-const conflictsMax = 20
-/** The SQLSTATE of a deadlock in MySQL, and of a serialization failure in PostgreSQL. */
-const rolledBack = '40001'
+const conflictsMax = 50
+/** The SQLSTATEs of serialization failures and deadlocks. */
+const conflictStates: readonly unknown[] = ['40001', '40P01']
+const currentSettings = "current_setting('role') as role, current_setting('search_path') as path"
+
+interface Settings {
+  readonly role: string
+  readonly path: string
+}
 
 const types = {
   postgres: { SERIAL: 'bigserial primary key', TEXT: 'text' },
@@ -32,17 +40,23 @@ export class SqlTable<Connection> {
   readonly name: string
   readonly database: SqlDatabase<Connection>
   readonly world: World
+  /** The settings under which each open transaction added its row. */
+  readonly #settings = new WeakMap<object, Settings>()
   #prunedMs = -Infinity
   #hasTimeout = false
 
-  constructor(world: World, database: SqlDatabase<Connection>, name: string) {
+  constructor(world: World, database: SqlDatabase<Connection>, name: string, schema?: string) {
     if (typeof database?.borrow !== 'function')
-      throw invalidArgument('database', typeof database, 'postgres(pool), mysql(pool) or sqlite(db)')
+      throw invalidArgument(
+        'database',
+        typeof database,
+        'postgres(pool), mysql(pool) or sqlite(db) from althing/transactions; wrap an ORM as postgres(db)',
+      )
     if (!/^[a-z_]\w{0,62}$/i.test(name))
       throw invalidArgument('table', name, "up to 63 letters, digits and '_'")
     this.world = world
     this.database = database
-    this.name = name
+    this.name = schema === undefined ? name : `${schema}.${name}`
   }
 
   /** The same table for a background loop: {@link alone} gives up after 30 seconds. */
@@ -50,6 +64,25 @@ export class SqlTable<Connection> {
     const table = new SqlTable(this.world, this.database, this.name)
     table.#hasTimeout = true
     return table
+  }
+
+  /** The same table under its full name, for users' transactions, which may have any `search_path`. */
+  async qualified(): Promise<SqlTable<Connection>> {
+    if (this.database.source === undefined) return this
+    const { rows } = await this.alone<{ schema: string }>(
+      "select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass('TABLE')",
+    )
+    return new SqlTable(this.world, this.database, this.name, rows[0]?.schema)
+  }
+
+  /** Checks a transaction that the user opened. A pool runs statements too, but outside the transaction. */
+  joined(transaction: unknown, field: string): Connection {
+    const given = Object(transaction) as { query?: unknown }
+    if (this.database.source !== undefined && typeof given.query !== 'function')
+      joinTransaction(transaction, field)
+    if (given !== transaction || 'idleCount' in given || 'getConnection' in given)
+      throw invalidArgument(field, typeof transaction, 'the connection of your transaction, not the pool')
+    return transaction as Connection
   }
 
   /** Needs no right to create tables where it exists. */
@@ -73,7 +106,29 @@ export class SqlTable<Connection> {
   }
 
   query<Row = never>(connection: Connection, sql: string, ...values: SqlValue[]): Promise<SqlResult<Row>> {
-    return this.database.query(connection, sql.replaceAll('TABLE', this.name), values)
+    return this.database.query(
+      connection,
+      sql.replaceAll('TABLE', () => this.name),
+      values,
+    )
+  }
+
+  /**
+   * Changes the row of {@link addNew} after the user's work, which may have switched its role or
+   * `search_path`. Those are restored afterwards, because deferred triggers still run under them.
+   */
+  async afterWork(connection: Connection, sql: string, ...values: SqlValue[]): Promise<void> {
+    const ours = this.#settings.get(connection as object)
+    const theirs = ours && (await this.#settingsOf(connection))
+    const isSwitched = ours && theirs && (ours.role !== theirs.role || ours.path !== theirs.path)
+    const use = "select set_config('role', ?, true) as role, set_config('search_path', ?, true) as path"
+    if (isSwitched) await this.query(connection, use, ours.role, ours.path)
+    await this.query(connection, sql, ...values)
+    if (isSwitched) await this.query(connection, use, theirs.role, theirs.path)
+  }
+
+  async #settingsOf(connection: Connection): Promise<Settings | undefined> {
+    return (await this.query<Settings>(connection, `select ${currentSettings}`)).rows[0]
   }
 
   /** In a transaction of its own. */
@@ -89,13 +144,22 @@ export class SqlTable<Connection> {
     const into = `into TABLE (${Object.keys(row).join(', ')}) values (${marks(values)})`
     const sql =
       this.database.dialect === 'mysql' ? `insert ignore ${into}` : `insert ${into} on conflict do nothing`
-    return (await this.query(connection, sql, ...values)).changed > 0
+    if (this.database.source === undefined) return (await this.query(connection, sql, ...values)).changed > 0
+    const [added] = (await this.query<Settings>(connection, `${sql} returning ${currentSettings}`, ...values))
+      .rows
+    const settings = added ?? (await this.#settingsOf(connection))
+    if (settings !== undefined) this.#settings.set(connection as object, settings)
+    return added !== undefined
   }
 
-  /** One transaction: `lock` takes a row of ours, then `work` runs. Those that wait for one row can deadlock; the loser starts again, unless its work has begun. */
+  /**
+   * Runs `lock`, which takes a row of ours, and then `work` in one transaction. A deadlock or serialization
+   * failure restarts it. Once `work` has begun, that happens only for callers that chose an isolation level.
+   */
   async withRow<Row, Result>(
     lock: (connection: Connection) => Promise<Row>,
     work: (connection: Connection, row: Row) => Promise<Result>,
+    settings: SqlTransactionSettings = {},
   ): Promise<Result> {
     await this.prune()
     for (let conflicts = 1; ; conflicts++) {
@@ -105,15 +169,14 @@ export class SqlTable<Connection> {
           const row = await lock(connection)
           hasBegun = true
           return await work(connection, row)
-        })
+        }, settings)
       } catch (error) {
-        if (hasBegun || conflicts === conflictsMax) throw error
-        const { code, sqlState = code } = error as { code?: string; sqlState?: string }
-        if (sqlState !== rolledBack) throw error
+        const mayRestart = conflicts < conflictsMax && (!hasBegun || settings.isolation !== undefined)
+        if (!mayRestart || !conflictStates.includes(sqlFailureOf(error).state)) throw withIsolationHint(error)
         await pause(
           this.world,
           backoffMs(this.world.random, { minMs: 2, maxMs: 200 }, conflicts),
-          undefined,
+          settings.signal,
           true,
         )
       }
@@ -158,4 +221,14 @@ export class SqlTable<Connection> {
 
 function marks(values: readonly unknown[]): string {
   return values.map(() => '?').join(', ')
+}
+
+function withIsolationHint(error: unknown): unknown {
+  const { state, message } = sqlFailureOf(error)
+  if (state !== '25001' || !/isolation|characteristics/i.test(message)) return error
+  return new AlthingError(
+    'invalid-argument',
+    "cannot change the isolation level of a transaction that has begun; pass an option such as { isolation: 'serializable' } to saga.transaction or inbox.once",
+    { outcome: 'none', cause: error, details: { field: 'isolation' } },
+  )
 }

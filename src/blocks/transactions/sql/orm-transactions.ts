@@ -1,0 +1,105 @@
+// Transactions that the user's ORM opens for us, so that steps and handlers receive its own transaction object.
+import { queryThrough, type SqlLibrary, type SqlQuery } from '../../../core/contracts/sql-transaction.ts'
+import { untilAborted } from '../../../core/contracts/waiting.ts'
+import { checkedIsolation, type SqlTransactionSettings } from './transaction-options.ts'
+
+/** A Kysely, Drizzle, Knex, Prisma or postgres.js instance. */
+export type Orm =
+  | { readonly transaction: unknown }
+  | { readonly $transaction: unknown }
+  | { readonly begin: unknown }
+
+type Takes<Transaction> = (transaction: Transaction) => never
+
+/** The object that an ORM passes to its transaction callbacks. */
+export type TransactionOf<Database> = Database extends { $transaction(work: Takes<infer Prisma>): unknown }
+  ? Prisma
+  : Database extends { begin(mode: string, work: Takes<infer PostgresJs>): unknown }
+    ? PostgresJs
+    : Database extends { transaction(): { execute(work: Takes<infer Kysely>): unknown } }
+      ? Kysely
+      : Database extends { transaction(work: Takes<infer DrizzleOrKnex>): unknown }
+        ? DrizzleOrKnex
+        : never
+
+type Work = (transaction: object) => Promise<unknown>
+
+/** The members that we use, of all ORMs together. */
+interface Root {
+  transaction(): { execute(work: Work): Promise<unknown> }
+  transaction(work: Work): Promise<unknown>
+  begin(work: Work): Promise<unknown>
+  $transaction(work: Work, options?: object): Promise<unknown>
+}
+
+interface Opener {
+  open(root: Root, work: Work, limitMs: number | undefined): Promise<unknown>
+  /**
+   * Whether a finished transaction refuses statements. Otherwise they would run on a connection that is back
+   * in the pool, so an aborted transaction must keep its connection until the user's function returns.
+   */
+  readonly refusesLateUse?: true
+}
+
+export const openers: Partial<Record<SqlLibrary, Opener>> = {
+  Kysely: { open: (root, work) => root.transaction().execute(work) },
+  Drizzle: { open: (root, work) => root.transaction(work) },
+  'postgres.js': { open: (root, work) => root.begin(work) },
+  Knex: { open: (root, work) => root.transaction(work), refusesLateUse: true },
+  Prisma: {
+    open: (root, work, ms) => root.$transaction(work, ms === undefined ? {} : { timeout: ms, maxWait: ms }),
+    refusesLateUse: true,
+  },
+}
+
+const maxLimitMs = 2 ** 31 - 1
+/** Lets the signal, whose reason is clearer, come before the limits of the server and of Prisma. */
+const marginMs = 100
+
+/** `statement_timeout` ends the statement even if the pool has no connection left to cancel it from. */
+const identify = `select pg_backend_pid()::text as pid, extract(epoch from now())::text as began,
+set_config('statement_timeout', coalesce(least(
+  nullif(extract(epoch from current_setting('statement_timeout')::interval) * 1000, 0)::bigint, $1::text::bigint), 0)::text, true)`
+const cancel = `select pg_cancel_backend(pid) from pg_stat_activity
+where pid = $1::text::int and extract(epoch from xact_start)::text = $2::text`
+/** A failed transaction releases its locks at once, and refuses further statements. */
+const fail = "do 'begin raise ''the transaction timed out or was cancelled''; end'"
+
+export async function ormTransaction<T>(
+  root: object,
+  { open, refusesLateUse }: Opener,
+  work: (transaction: object) => T | Promise<T>,
+  { signal, isolation, signalWithinMs }: SqlTransactionSettings = {},
+): Promise<T> {
+  checkedIsolation(isolation)
+  const limitMs = signalWithinMs && Math.min(maxLimitMs, Math.ceil(signalWithinMs) + marginMs)
+  const run: Work = async (transaction) => {
+    const query = queryThrough(transaction)
+    if (isolation !== undefined) await query(`set transaction isolation level ${isolation}`)
+    const interrupt = signal && (await interrupter(root, query, limitMs))
+    signal?.throwIfAborted()
+    const working = Promise.resolve(work(transaction))
+    try {
+      const result = await untilAborted(working, signal, ({ reason }) => reason)
+      // Most ORMs report a commit that PostgreSQL turned into a rollback as a success.
+      await query('select 1')
+      signal?.throwIfAborted()
+      return { result }
+    } catch (error) {
+      if (signal?.aborted === true) await interrupt?.()
+      if (refusesLateUse !== true) await working.catch(() => {})
+      throw error
+    }
+  }
+  const outcome = (await open(root as Root, run, limitMs)) as { result: T } | undefined
+  if (outcome !== undefined && 'result' in Object(outcome)) return outcome.result
+  throw new Error('the function ended its own transaction; return to commit it, or throw to roll it back')
+}
+
+async function interrupter(root: object, query: SqlQuery, limitMs?: number): Promise<() => Promise<void>> {
+  const { rows } = await query<{ pid: string; began: string }>(identify, [limitMs?.toString() ?? null])
+  return async () => {
+    for (const { pid, began } of rows) queryThrough(root)(cancel, [pid, began]).catch(() => {})
+    await query(fail).catch(() => {})
+  }
+}

@@ -1,0 +1,155 @@
+import { drizzle } from 'drizzle-orm/node-postgres'
+import knex from 'knex'
+import { Kysely, PostgresDialect, sql } from 'kysely'
+import type pg from 'pg'
+import postgresJs from 'postgres'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import {
+  postgres,
+  type PostgresConnection,
+  reject,
+  type SqlTransaction,
+} from '../../src/blocks/transactions/index.ts'
+import { opened } from '../../src/blocks/transactions/sql/sql-cases.test-support.ts'
+import { bouncerUnavailable, PgBouncer } from '../engines/servers/pg-bouncer.ts'
+import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { type Connect, type Library, poolOn, tenantOn, testJoining, testSteps } from './sql/library-cases.ts'
+
+const isAbsent = postgresUnavailable() !== undefined
+let server: PostgresServer
+
+beforeAll(async () => {
+  if (!isAbsent) server = await PostgresServer.start({ max_prepared_transactions: '100' })
+})
+afterAll(() => server?.stop())
+
+/** Infers the transaction's type from `database`, so the other members check that type. */
+const library = <T extends SqlTransaction>(
+  database: Library<T>['database'],
+  rest: Library<NoInfer<T>>,
+): Library<T> => ({ ...rest, database })
+
+function describeLibrary<T extends SqlTransaction>(name: string, connect: Connect<T>): void {
+  describe.skipIf(isAbsent)(name, () => {
+    testJoining(() => server, connect)
+    testSteps(() => server, connect)
+  })
+}
+
+function onPg(url: string): Library<PostgresConnection> {
+  const root = poolOn(url)
+  return library(postgres(root), {
+    root,
+    transact: (work) => postgres(root).transaction(work),
+    run: (db, text) => db.query(text),
+    close: () => root.end(),
+  })
+}
+
+describeLibrary('pg', onPg)
+
+describeLibrary('postgres.js', (url) => {
+  const root = postgresJs(url, { max: 2 })
+  return library(postgres(root), {
+    root,
+    transact: (work) => root.begin(work),
+    run: (db, text) => db.unsafe(text),
+    close: () => root.end(),
+  })
+})
+
+describeLibrary('Kysely', (url) => {
+  const root = new Kysely<{ account: { balance: number } }>({
+    dialect: new PostgresDialect({ pool: poolOn(url) }),
+  })
+  return library(postgres(root), {
+    root,
+    transact: (work) => root.transaction().execute(work),
+    run: (db, text) => sql.raw(text).execute(db),
+    close: () => root.destroy(),
+  })
+})
+
+describeLibrary('Drizzle', (url) => {
+  const root = drizzle(poolOn(url))
+  return library(postgres(root), {
+    root,
+    transact: (work) => root.transaction(work),
+    run: (db, text) => db.execute(text),
+    close: () => root.$client.end(),
+  })
+})
+
+describeLibrary('Knex', (url) => {
+  const root = knex({ client: 'pg', connection: url, pool: { min: 0, max: 2 } })
+  return library(postgres(root), {
+    root,
+    transact: (work) => root.transaction(work),
+    run: (db, text) => db.raw(text),
+    close: () => root.destroy(),
+  })
+})
+
+describe.skipIf(isAbsent || bouncerUnavailable() !== undefined)(
+  'pg behind PgBouncer',
+  { tags: 'long' },
+  () => {
+    testSteps(
+      () => server,
+      async () => {
+        const bouncer = await PgBouncer.start(server, 'pool_mode = transaction')
+        onTestFinished(() => bouncer.stop())
+        return onPg(bouncer.url)
+      },
+    )
+  },
+)
+
+const nesting: Record<string, (db: pg.PoolClient, work: () => Promise<unknown>) => Promise<unknown>> = {
+  Drizzle: (db, work) => drizzle(db).transaction(work),
+  Kysely(db, work) {
+    const pool = { connect: async () => db, end: async () => {} }
+    return new Kysely({ dialect: new PostgresDialect({ pool }) })
+      .transaction()
+      .setIsolationLevel('read committed')
+      .execute(work)
+  },
+  Knex: (connection, work) => knex({ client: 'pg' }).transaction(work, { connection }),
+}
+
+describe.skipIf(isAbsent)('on a pg pool', () => {
+  test.each(Object.entries(nesting))(
+    'a transaction of %s inside a step ends with the step',
+    async (_, nest) => {
+      const { pool, add, balance } = await tenantOn(server)
+      const pay = (await opened()).transactions.saga('pay', (saga, fails: boolean) =>
+        saga.transaction('book', postgres(pool), async (connection) => {
+          const db = connection as pg.PoolClient
+          await nest(db, () => db.query(add))
+          await nest(db, () => db.query(add).then(() => db.query('select 1 / 0'))).catch(() => {})
+          if (fails) throw reject('declined')
+        }),
+      )
+      await expect(pay.run(true)).rejects.toThrow('declined')
+      expect(await balance()).toBe(0)
+      await pay.run(false)
+      expect(await balance()).toBe(1)
+    },
+  )
+
+  test('two-phase commits on the same rows take turns, in both directions and beyond the size of the pool', async () => {
+    const [east, west] = [await tenantOn(server), await tenantOn(server)]
+    const { transactions } = await opened()
+    const party = (add: string) =>
+      transactions.preparedParticipant(postgres(east.pool), (db) => db.query(add))
+    const transfer = transactions.coordinator(
+      'transfer',
+      { a: await party(east.add), b: await party(west.add) },
+      { timeout: '1m' },
+    )
+    await Promise.all(
+      Array.from({ length: 30 }, (_, i) => transfer.run(i % 2 ? { a: 1, b: 1 } : { b: 1, a: 1 })),
+    )
+    expect([await east.balance(), await west.balance()]).toEqual([30, 30])
+  })
+})
