@@ -71,9 +71,11 @@ export class LiveWriter {
       this.#aborted.release()
       return result
     } catch (error) {
-      if (renewals !== undefined && !this.#stopped.signal.aborted)
-        await settledWithin(world, this.#finish('interrupted'), interruptMs)
-      throw renewals === undefined && isAlthingError(error, 'lease-not-found') ? expired() : error
+      if (renewals === undefined) throw isAlthingError(error, 'lease-not-found') ? expired() : error
+      // Libraries replace the signal's reason with an error of their own.
+      this.#stopped.signal.throwIfAborted()
+      await settledWithin(world, this.#finish('interrupted'), interruptMs)
+      throw error
     } finally {
       renewals?.cancel()
       this.#stopped.abort(finished())
