@@ -43,6 +43,20 @@ const queuesAndBus = table(simulated, [
   limit('MiB that wait for a handler', { max: 64, isCostly: true }, 'cut', (app, n) =>
     buffered(app, n, text(MiB - KiB), 1),
   ),
+  limit('bytes of a live chunk', { max: 128 * KiB }, tooLarge('chunk'), ({ bus }, n) =>
+    bus.live('a').produce({}, ({ write }) => write(text(n - 2))),
+  ),
+  limit(
+    'full chunks of a live stream',
+    { max: 128, isCostly: true },
+    tooLarge('output'),
+    async ({ bus }, n) => {
+      await bus.live('a').produce({}, ({ write }) => {
+        for (let count = 0; count < n; count++) write(text(128 * KiB - 2))
+      })
+      expect((await bus.live('a').read())?.chunks.length).toBe(n)
+    },
+  ),
   limit('queues of an exchange', { max: 32 }, tooLarge('queues'), async ({ bus }, n) => {
     const all = bus.exchange('all', { kind: 'fanout' })
     await inTurn(n, (i) => all.bind(`q${i}`))

@@ -15,6 +15,7 @@ import { decodeJoinToken, encodeJoinToken } from '../../../src/cluster/members/j
 import { parseS3Url } from '../../../src/blocks/files/adapters/s3/s3-options.ts'
 import { parsePath } from '../../../src/blocks/files/file-path.ts'
 import { parseUuid } from '../../../src/blocks/ids/uuids.ts'
+import { cursorOf } from '../../../src/blocks/bus/live/live-records.ts'
 import { wordsOf } from '../../../src/blocks/bus/subject-tree.ts'
 import { parseClusterUrl } from '../../../src/engines/open/cluster-url.ts'
 import { parseAccessKeys } from '../../../src/compat/s3/access-keys.ts'
@@ -52,6 +53,7 @@ const parsers: Readonly<Record<string, readonly [read: (text: string) => unknown
   'json-mistake': [jsonMistake, json],
   'lab-link': [decodeScenario, 'raft_5_1_20000', 'pbft_4_7_9000_kill.1000.leader_split.2000.1-2'],
   'log-line': [(text) => writtenLine(text, { service: 's', instance: 'i' }, 1), json, 'plain words'],
+  'live-event-id': [cursorOf, '0123456789abcdef.17', 'end'],
   's3-url': [parseS3Url, 's3://bucket/a%20b/c?endpoint=http://127.0.0.1:9000&region=eu-west-1'],
   'seed-range': [parseSeeds, '1..2000', '17'],
   subject: [(text) => wordsOf('subject', text, true), 'parcels.*.lost', 'orders.#'],

@@ -38,7 +38,13 @@ class LiveWorkload extends Workload {
       if (user.random.chance(0.7)) this.#streams += 1
       const name = `s${this.#streams}`
       if (this.#browsers.size < 20) this.#browsers.add({ name, shown: [] })
-      await Promise.all([this.#produce(user, bus, name), this.#serve(user, bus), this.#serve(user, bus)])
+      const rival = user.random.chance(0.2) ? this.#produce(user, bus, name) : undefined
+      await Promise.all([
+        rival,
+        this.#produce(user, bus, name),
+        this.#serve(user, bus),
+        this.#serve(user, bus),
+      ])
       await pause(user.world, 100)
     })
   }
