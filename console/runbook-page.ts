@@ -10,7 +10,7 @@ const head = `<!doctype html>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
-<link rel="icon" href="/icon.svg">
+<link rel="icon" href="../../icon.svg">
 <title>Alert runbook | Althing</title>
 <style>
 body { max-width: 44em; margin: auto; padding: 1em; font: 16px/1.6 system-ui, sans-serif; overflow-wrap: anywhere }

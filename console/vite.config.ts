@@ -6,10 +6,10 @@ import { runbookPage } from './runbook-page.ts'
 
 const fromHere = (path: string) => fileURLToPath(new URL(path, import.meta.url))
 
-/** The console is plain files, served by every node from `dist/console`. Nothing in it comes from another host. */
+/** The console is plain files, served under any path from `dist/console`. Nothing in it comes from another host. */
 export default defineConfig({
   root: fromHere('.'),
-  base: '/',
+  base: './',
   plugins: [labAliases(), runbookPage()],
   define: { 'import.meta.env.OPERATIONS': JSON.stringify(await operationPlaces()) },
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },

@@ -7,6 +7,7 @@ const entryFolders = {
   cache: 'blocks/cache',
   client: 'blocks/sessions/client',
   compute: 'blocks/compute',
+  console: 'server/console',
   contracts: 'core/contracts',
   coordination: 'blocks/exports/coordination',
   engines: 'engines',

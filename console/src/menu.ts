@@ -42,6 +42,8 @@ import { TracesView } from './views/traces/traces-view.tsx'
 import { TrafficView } from './views/traffic/traffic-view.tsx'
 import { t as transactionText } from './views/transactions/text.ts'
 import { TransactionsView } from './views/transactions/transactions-view.tsx'
+import { isOnNode } from './site.ts'
+import { EngineOverview } from './views/engine-overview.tsx'
 
 interface MenuItem {
   readonly page: ComponentType
@@ -50,41 +52,55 @@ interface MenuItem {
   tally?(): number
   /** Default: always. */
   isShown?(): boolean
+  /** Only a cluster node can serve it. */
+  readonly needsNode?: boolean
 }
 
 const largest = (values: readonly (number | undefined)[] = []): number =>
   Math.max(0, ...values.map((value) => value ?? 0))
 const statuses = () => snapshot.value?.cluster.members.map(({ status }) => status)
 
+const ofNodes = { needsNode: true }
+const needing = (feature: 'hasLog' | 'hasBlobs') => ({
+  isShown: () => isOnNode || snapshot.value?.engine?.[feature] === true,
+})
+
 /** Every page, by its place in the address: `#/locks`. */
 export const menu = {
   overview: {
-    page: OverviewView,
+    page: isOnNode ? OverviewView : EngineOverview,
     title: () => t('nav.overview'),
     tally: () => health.value?.problems.length ?? 0,
   },
   health: {
+    ...ofNodes,
     page: HealthView,
     title: () => t('nav.health'),
     tally: () => snapshot.value?.findings.length ?? 0,
   },
-  members: { page: MembersView, title: () => t('nav.members'), tally: () => statuses()?.length ?? 0 },
+  members: {
+    ...ofNodes,
+    page: MembersView,
+    title: () => t('nav.members'),
+    tally: () => statuses()?.length ?? 0,
+  },
   groups: {
+    ...ofNodes,
     page: GroupsView,
     title: () => t('nav.groups'),
     tally: () => largest(statuses()?.map((status) => status?.groups.copies)),
   },
-  shards: { page: ShardsView, title: () => shardText('title') },
+  shards: { ...ofNodes, page: ShardsView, title: () => shardText('title') },
   keys: {
     page: KeysView,
     title: () => t('nav.keys'),
     tally: () => largest(statuses()?.map((status) => status?.keys)),
   },
-  files: { page: FilesView, title: () => fileText('title') },
+  files: { ...needing('hasBlobs'), page: FilesView, title: () => fileText('title') },
   locks: { page: LocksView, title: () => t('nav.locks'), tally: () => locks.value.length },
   queues: { page: QueuesView, title: () => queueText('title') },
-  topics: { page: TopicsView, title: () => topicText('title') },
-  streams: { page: StreamsView, title: () => streamText('title') },
+  topics: { ...needing('hasLog'), page: TopicsView, title: () => topicText('title') },
+  streams: { ...needing('hasLog'), page: StreamsView, title: () => streamText('title') },
   transactions: { page: TransactionsView, title: () => transactionText('title') },
   compute: { page: ComputeView, title: () => computeText('title') },
   actors: { page: ActorsView, title: () => actorText('title') },
@@ -102,9 +118,9 @@ export const menu = {
   traces: { page: TracesView, title: () => traceText('title') },
   latency: { page: LatencyView, title: () => latencyText('title') },
   logs: { page: LogsView, title: () => logText('title') },
-  lab: { page: LazyLab, title: () => t('nav.lab') },
+  lab: { ...ofNodes, page: LazyLab, title: () => t('nav.lab') },
   /** For clusters that a supervisor on this machine runs. */
-  faults: { page: FaultsView, title: () => t('nav.faults'), isShown: () => isSupervised.value },
+  faults: { ...ofNodes, page: FaultsView, title: () => t('nav.faults'), isShown: () => isSupervised.value },
 } satisfies Readonly<Record<View, MenuItem>>
 
 /** In the order of the manual's groups, after the cluster's own state. */
@@ -119,7 +135,11 @@ export const menuGroups = [
 
 export type View = (typeof menuGroups)[number][1][number]
 
+export function isServed(view: string): view is View {
+  return Object.hasOwn(menu, view) && (isOnNode || !('needsNode' in menu[view as View]))
+}
+
 /** Of an unknown place: the overview. */
 export function itemAt(view: string): MenuItem {
-  return Object.hasOwn(menu, view) ? menu[view as View] : menu.overview
+  return isServed(view) ? menu[view] : menu.overview
 }

@@ -5,6 +5,7 @@ import { inlineCode, paragraphs, table } from './markup.ts'
 const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Stores: {
     ALTHING_URL: 'The store that commands use without `--url`.',
+    ALTHING_CONSOLE_TOKEN: 'The token that callers of `althing console` must present.',
     ALTHING_LOG_URL: 'A separate server for `althing topics`, such as `kafka://HOST:PORT`.',
     ALTHING_BLOBS_URL:
       'Where `althing fs` and `althing s3` keep file contents, such as `s3://BUCKET/PREFIX`. Default: with the store.',

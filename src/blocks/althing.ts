@@ -33,6 +33,7 @@ import { NodeDisk } from '../world/disk.ts'
 import { NodeHttpClient } from '../world/http-client.ts'
 import { simulatedPlace } from '../world/simulated-place.ts'
 import { declaredAdapters } from './declared-adapters.ts'
+import { openedStores } from '../core/block/opened-store.ts'
 
 /** Options for {@link open}. */
 export interface OpenOptions extends EngineOptions {
@@ -149,7 +150,7 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
   try {
     pairedBlobs = await pairedBlobsOf(options)
     const { store, world } = await detached(() => kind.open(url, options, declaredAdapters()))
-    return new Althing(store, world, { ...options, ...observers, pairedLog, pairedBlobs })
+    return new Althing(store, world, { ...options, ...observers, pairedLog, pairedBlobs, url })
   } catch (error) {
     await Promise.all([pairedLog?.close(), pairedBlobs?.close()])
     throw error
@@ -225,6 +226,8 @@ export class Althing {
   readonly #parts: BlockParts
   /** The blocks used so far, in the order of their first use. */
   readonly #made = new Map<BlockName, { close(): Promise<void> }>()
+  /** Consoles, which close with the blocks. */
+  readonly #attached = new Set<{ close(): Promise<void> }>()
   #notices: AcceptanceNotices | undefined
   readonly #tracing: { close(): Promise<void> } | undefined
   readonly #overloadReports: { close(): Promise<void> }
@@ -247,7 +250,7 @@ export class Althing {
     raw: Store,
     given: World,
     options: Pick<OpenOptions, 'maxStall' | 'accept' | 'configKeys' | 'compatibility'> &
-      Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs } = {},
+      Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs; url?: string } = {},
   ) {
     const { pairedLog, pairedBlobs } = options
     this.raw = raw
@@ -279,6 +282,7 @@ export class Althing {
       openDisk: world.isSimulated === true ? undefined : (folder) => new NodeDisk(folder),
       resilience: () => this.#block('resilience') as Blocks['resilience'],
     }
+    openedStores.set(raw, { url: options.url, parts: this.#parts, attached: this.#attached })
     this.#overloadReports = reportPlaces(this.#parts, this.#parts.program)
     this.#tracing = options.startTracer?.(this.#parts)
   }
@@ -396,7 +400,7 @@ export class Althing {
   async #close(): Promise<void> {
     const made = [...this.#made.values()].reverse()
     await Promise.allSettled(
-      [...made, this.#notices, this.#overloadReports].map(async (each) => each?.close()),
+      [...this.#attached, ...made, this.#notices, this.#overloadReports].map(async (each) => each?.close()),
     )
     try {
       await this.#parts.keeper.close()

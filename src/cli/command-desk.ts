@@ -44,7 +44,7 @@ export function answerOf<Input extends Fields, Answer extends z.ZodType>(
 }
 
 /** Opens the store for operations, and closes it afterwards. */
-export function withDesk<T>(options: DeskOptions, work: (desk: Desk) => Promise<T>): Promise<T> {
+export function withDesk<T>(options: DeskOptions, work: (desk: Desk, url: string) => Promise<T>): Promise<T> {
   return withStore(options, async ({ raw: store, world }, url) => {
     const logUrl = process.env['ALTHING_LOG_URL'] || undefined
     const blobsUrl = options.blobs || process.env['ALTHING_BLOBS_URL'] || undefined
@@ -70,7 +70,7 @@ export function withDesk<T>(options: DeskOptions, work: (desk: Desk) => Promise<
         : {}),
     }
     try {
-      return await work(desk)
+      return await work(desk, url)
     } finally {
       for (const paired of [log, blobs]) await (await paired?.catch(() => undefined))?.close()
     }

@@ -27,6 +27,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   watch: async () => (await import('./store/watch-command.ts')).registerWatchCommand,
   txn: async () => (await import('./store/txn-command.ts')).registerTxnCommand,
   doctor: async () => (await import('./cluster/doctor-command.ts')).registerDoctorCommand,
+  console: async () => (await import('./console-command.ts')).registerConsoleCommand,
   quota: async () => (await import('./store/quota-command.ts')).registerQuotaCommand,
   backup: async () => (await import('./store/backup-command.ts')).registerBackupCommand,
   restore: async () => (await import('./store/restore-command.ts')).registerRestoreCommand,
@@ -57,7 +58,7 @@ const headings: Readonly<Record<string, readonly string[]>> = {
     'transfer-leader',
     'drain',
   ],
-  'See what happens:': ['status', 'doctor'],
+  'See what happens:': ['status', 'doctor', 'console'],
   'Read and write keys:': ['get', 'put', 'del', 'watch', 'txn'],
   'Test:': ['check', 'sim', 'lab'],
 }

@@ -7,7 +7,7 @@ import type { World } from '../core/contracts/world.ts'
 import type { Althing, OpenOptions } from '../blocks/althing.ts'
 import { tlsOf } from '../engines/open/client-security.ts'
 import { runningPlaces, urlOf } from '../server/cluster-note.ts'
-import { openCluster, quietWorld } from '../engines/open/open-engine.ts'
+import { folderOf, openCluster, quietWorld } from '../engines/open/open-engine.ts'
 import { isRefusal } from './refusal.ts'
 import { withSlowProgress } from './progress.ts'
 import type { Store } from '../core/contracts/store.ts'
@@ -32,6 +32,8 @@ interface Found {
 
 /** Where `up`, `demo`, `dev` and `node` keep their data when they are not told: the folders of a project in which a running store is looked for. */
 const dataFolders = ['data/up', 'data/demo', 'data/dev', 'data/node']
+/** Where the starter and the manual's examples keep a `file:` store. */
+const embeddedFolders = ['data/store', 'data']
 const usualAddress = '127.0.0.1:7400'
 
 /** These may read from a store that is not this project's. A block's command says so itself, with `onlyReads`. */
@@ -94,6 +96,13 @@ async function findTarget(world: World, options: TargetOptions): Promise<Found> 
     tell(options, `no store runs in this project, so this reads from ${url}`)
     return { url }
   }
+  for (const folder of dataFoldersFrom(process.cwd(), embeddedFolders)) {
+    const store = await throughOwner(`file:${folder}`, world)
+    if (store === undefined) continue
+    await store.close()
+    tell(options, `using file:${folder}, through the process that has it open`)
+    return { url: `file:${folder}` }
+  }
   throw refusal(
     'unavailable',
     isThere
@@ -103,7 +112,8 @@ async function findTarget(world: World, options: TargetOptions): Promise<Found> 
 }
 
 /** Of `folder` and those above it, up to the top of the project: the first with a `package.json` or a `.git`. Of `folder` alone where there is none. */
-function dataFoldersFrom(folder: string): readonly string[] {
+function dataFoldersFrom(folder: string, names = dataFolders): readonly string[] {
+  const dataFoldersIn = (project: string): string[] => names.map((name) => join(project, name))
   const projects = [folder]
   let last = folder
   while (!isTop(last)) {
@@ -113,10 +123,6 @@ function dataFoldersFrom(folder: string): readonly string[] {
     last = above
   }
   return projects.flatMap(dataFoldersIn)
-}
-
-function dataFoldersIn(project: string): string[] {
-  return dataFolders.map((name) => join(project, name))
 }
 
 function isTop(folder: string): boolean {
@@ -145,7 +151,11 @@ export function withStore<T>(
   work: (althing: Althing, url: string) => Promise<T>,
   openOptions: StoreOptions = {},
 ): Promise<T> {
-  return withOpened(options, (url, world, found) => openStore(url, world, { ...openOptions, ...found }), work)
+  return withOpened(
+    options,
+    (url, world, found) => openShared(url, world, { ...openOptions, ...found }),
+    work,
+  )
 }
 
 /** {@link withStore} for work on bare keys. On a cluster it loads only the client, and no block. */
@@ -180,10 +190,27 @@ async function openRaw(
   world: World,
   options: StoreOptions,
 ): Promise<Pick<Althing, 'raw' | 'close'>> {
+  const raw = await throughOwner(url, world)
+  if (raw !== undefined) return { raw, close: () => raw.close() }
   if (!url.startsWith('althing://') || parseClusterUrl(url).shards !== undefined)
     return await openStore(url, undefined, options)
   const { store } = await openCluster(url, { ...options, world }, {})
   return { raw: store, close: () => store.close() }
+}
+
+/** Like {@link openStore}, but reaches a folder that is in use through the process that owns it. */
+async function openShared(url: string, world: World, options: StoreOptions): Promise<Althing> {
+  const store = await throughOwner(url, world)
+  if (store === undefined) return await openStore(url, world, options)
+  const { Althing } = await import('../blocks/althing.ts')
+  return new Althing(store, world, { ...options, url })
+}
+
+/** `undefined` unless the URL names a folder that a process of this user has open. */
+async function throughOwner(url: string, world: World): Promise<Store | undefined> {
+  if (!url.startsWith('file:')) return undefined
+  const { connectToOwner } = await import('../engines/local/owner-client.ts')
+  return await connectToOwner(world, folderOf(url))
 }
 
 /** A folder is opened in a world of its own: that of the command is the current folder. */

@@ -142,7 +142,7 @@ function ask(socketPath: string): Promise<'dead' | 'claims' | 'holds' | 'silent'
 }
 
 /** Where the sockets are, by a path that is short enough. */
-async function openSocketFolder(
+export async function openSocketFolder(
   directory: string,
 ): Promise<{ readonly folder: string; readonly close: () => Promise<void> }> {
   const real = await fs.realpath(directory)

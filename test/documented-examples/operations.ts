@@ -2,5 +2,6 @@
 export const operations = {
   alerts: [[['rules', 'webhook']]],
   cluster: [['hello']],
+  console: [[200], [403], [200]],
   migrate: [[1, 3]],
 }

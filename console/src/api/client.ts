@@ -11,9 +11,11 @@ import type {
   NodeStatus,
   ProcessAction,
   ProcessStatus,
+  Snapshot,
 } from './types.ts'
+import { root } from '../site.ts'
 
-const base = '/api/v1'
+const base = `${root}api/v1`
 
 /** No call waits longer: a paused node accepts connections and never answers. */
 const callTimeoutMs = 8_000
@@ -92,6 +94,7 @@ export const api = {
 
   isolate: (node: number, isolated: boolean) => callJson('POST', '/local/partition', { node, isolated }),
 
+  snapshot: () => get<Snapshot>('/snapshot'),
   history: () => get<readonly Figures[]>('/live/history'),
   live: () => new EventSource(`${base}/live`),
   /** Why there are no live events. Resolves when there are. */

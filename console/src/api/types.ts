@@ -1,5 +1,6 @@
 // What a node answers under /api/v1. Types that the node itself has are imported from it; nothing of it is in the bundle.
 import type { LiveSnapshot } from '../../../src/server/http/live/live-snapshot.ts'
+import type { EngineView } from '../../../src/server/console/engine-monitor.ts'
 import type { KeyValueView } from '../../../src/server/http/store/key-value-view.ts'
 import type { GatewayServiceView } from '../../../src/blocks/gateway/gateway.ts'
 import type { GatewayMetrics } from '../../../src/blocks/gateway/gateway-metrics.ts'
@@ -107,4 +108,8 @@ export interface GatewayEntry {
 /** One event of `/api/v1/live`. */
 export type Snapshot = Omit<LiveSnapshot, 'gateway' | 'traffic'> & {
   readonly gateway: readonly GatewayEntry[] | null
+  /** These three come only from a console outside the nodes. */
+  readonly engine?: EngineView
+  readonly user?: string
+  readonly isReadOnly?: boolean
 }

@@ -14,7 +14,7 @@ export interface Problem {
 }
 
 export interface ClusterHealth {
-  readonly state: 'healthy' | 'degraded' | 'noLeader' | 'noQuorum'
+  readonly state: 'healthy' | 'degraded' | 'noLeader' | 'noQuorum' | 'unreachable'
   readonly level: HealthLevel
   /** In a few words. */
   readonly reason: Phrase
@@ -41,6 +41,25 @@ export function clusterHealth(cluster: ClusterReply, isSupervised: boolean): Clu
   const spare = ready - quorum
   const meaning: Phrase = { key: spare > 0 ? 'health.degradedSpare' : 'health.degradedLast', values }
   return { state: 'degraded', level: 'warn', reason: { key: 'health.degraded', values }, meaning, problems }
+}
+
+/** Of a store behind a console outside the nodes. */
+export function engineHealth({ revision }: { readonly revision: number | null }): ClusterHealth {
+  return revision === null
+    ? {
+        state: 'unreachable',
+        level: 'bad',
+        reason: { key: 'engine.down' },
+        meaning: { key: 'engine.downMeaning' },
+        problems: [],
+      }
+    : {
+        state: 'healthy',
+        level: 'ok',
+        reason: { key: 'engine.up' },
+        meaning: { key: 'engine.upMeaning' },
+        problems: [],
+      }
 }
 
 function without(

@@ -1,6 +1,6 @@
 import { computed, effect, signal } from '@preact/signals'
 import { ApiError, api } from '../api/client.ts'
-import { learnLogin, needsSignIn } from './login-state.ts'
+import { isReadOnly, learnLogin, needsSignIn, user } from './login-state.ts'
 import type {
   ElectionEntry,
   Figures,
@@ -11,17 +11,19 @@ import type {
   ServiceEntry,
   Snapshot,
 } from '../api/types.ts'
-import { clusterHealth } from './cluster-health.ts'
+import { clusterHealth, engineHealth } from './cluster-health.ts'
 import { record } from './event-log.ts'
 import { observedChanges } from './observed-changes.ts'
 import { overallState } from './overall-state.ts'
 import { joinFigures } from './rate-history.ts'
 import { staleness } from './staleness.ts'
+import { isOnNode, mode } from '../site.ts'
 
 /** `stale`: the connection stands, and nothing has come through it for longer than {@link staleMs}. */
 export type LinkState = 'connecting' | 'live' | 'stale' | 'lost'
 
-const staleMs = 4_000
+const staleMs = isOnNode ? 4_000 : 10_000
+const pollMs = 2_000
 const retryMs = 1_500
 
 export const snapshot = signal<Snapshot | undefined>(undefined)
@@ -40,9 +42,11 @@ export const refusal = signal<string | undefined>(undefined)
 /** HTTP addresses, kept after their members are gone. A link to one keeps the scheme of this page, which may be HTTPS. */
 export const httpAddresses = signal<ReadonlyMap<number, string>>(new Map())
 
-export const health = computed(() =>
-  snapshot.value === undefined ? undefined : clusterHealth(snapshot.value.cluster, isSupervised.value),
-)
+export const health = computed(() => {
+  const now = snapshot.value
+  if (now === undefined) return undefined
+  return now.engine === undefined ? clusterHealth(now.cluster, isSupervised.value) : engineHealth(now.engine)
+})
 
 export const overall = computed(() =>
   overallState({
@@ -96,13 +100,33 @@ export function startLive(): void {
   effect(() => {
     if (linkState.value !== 'live') return
     refusal.value = undefined
+    if (mode !== 'mounted') void learnLogin()
+    if (!isOnNode) return
     void learnSelf()
     void learnHistory()
-    void learnLogin()
   })
 }
 
+/** Unlike a stream, polling is authorized each time, passes any middleware, and never delays an application's shutdown. */
+async function poll(): Promise<void> {
+  try {
+    const next = await api.snapshot()
+    // An application may redirect to its sign-in page.
+    if (next.engine === undefined) throw new ApiError('unauthenticated', '')
+    take(next)
+    isReadOnly.value = next.isReadOnly === true
+    if (mode === 'mounted') user.value = next.user ?? ''
+  } catch (error) {
+    const { code, message } = error as ApiError
+    linkState.value = 'lost'
+    if (code === 'unauthenticated' && mode === 'standalone') return void (needsSignIn.value = true)
+    refusal.value = /^(permission-denied|unauthenticated|http-40[13])$/.test(code) ? message : undefined
+  }
+  setTimeout(connect, pollMs)
+}
+
 function connect(): void {
+  if (!isOnNode) return void poll()
   const source = api.live()
   source.addEventListener('snapshot', (event) => {
     take(JSON.parse((event as MessageEvent<string>).data) as Snapshot)

@@ -5,6 +5,8 @@ import { api } from '../api/client.ts'
 export const user = signal('')
 /** The node has asked who calls. Nothing else is shown until it knows. */
 export const needsSignIn = signal(false)
+/** The console refuses this user's changes. */
+export const isReadOnly = signal(false)
 
 export async function learnLogin(): Promise<void> {
   try {

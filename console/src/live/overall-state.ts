@@ -41,7 +41,7 @@ export function overallState({ link, isRefused, snapshot, health }: Known): Over
     name: 'attention',
     level: worst.level,
     reasons: [...reasons.values()],
-    meaning: { key: 'overall.attentionMeaning' },
+    meaning: snapshot.engine === undefined ? { key: 'overall.attentionMeaning' } : meaning,
     view: worst.view,
   }
 }

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { t } from '../text/language.ts'
+import { isReadOnly } from '../live/login-state.ts'
 
 interface DialogProps {
   readonly title: string
@@ -14,7 +15,8 @@ interface DialogProps {
 
 /** A question. Escape and Cancel leave things as they are; the browser keeps the focus inside and gives it back. */
 export function Dialog(props: DialogProps) {
-  const { title, children, confirmText, isDangerous = false, canConfirm = true, onConfirm, onClose } = props
+  const { title, children, confirmText, isDangerous = false, onConfirm, onClose } = props
+  const canConfirm = (props.canConfirm ?? true) && !isReadOnly.value
   const ref = useRef<HTMLDialogElement>(null)
   useEffect(() => {
     ref.current?.showModal()
@@ -27,6 +29,7 @@ export function Dialog(props: DialogProps) {
     <dialog ref={ref} aria-label={title} onClose={onClose}>
       <form class="dialog-body" onSubmit={submit}>
         <h2>{title}</h2>
+        {isReadOnly.value ? <p class="notice warn">{t('engine.readOnlyMeaning')}</p> : null}
         {children}
         <div class="button-row">
           <button class="button" type="button" onClick={onClose}>

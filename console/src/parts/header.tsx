@@ -1,8 +1,9 @@
 import { selfId, snapshot } from '../live/live-state.ts'
-import { signOut, user } from '../live/login-state.ts'
+import { isReadOnly, signOut, user } from '../live/login-state.ts'
 import { t } from '../text/language.ts'
 import { StateLink } from './state-link.tsx'
 import { LanguageSwitch, ThemeSwitch } from './switches.tsx'
+import { mode, root } from '../site.ts'
 
 /** Which cluster we look at, through which node, and how it is. */
 export function Header() {
@@ -10,12 +11,13 @@ export function Header() {
     <header class="head">
       <div class="head-row">
         <a class="brand" href="#/overview">
-          <img src="/icon.svg" alt="" />
+          <img src={`${root}icon.svg`} alt="" />
           <span>Althing</span>
         </a>
         <Facts />
         <StateLink />
         <div class="head-tools">
+          {isReadOnly.value ? <span class="badge warn">{t('engine.readOnly')}</span> : null}
           <SignedIn />
           <LanguageSwitch />
           <ThemeSwitch />
@@ -38,6 +40,7 @@ function Facts() {
 
 function SignedIn() {
   if (user.value === '') return null
+  if (mode === 'mounted') return <span class="optional dim">{user.value}</span>
   return (
     <>
       <span class="optional dim">{user.value}</span>

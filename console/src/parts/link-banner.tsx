@@ -12,6 +12,7 @@ import { user } from '../live/login-state.ts'
 import { view } from '../route.ts'
 import { formatDuration } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
+import { isOnNode } from '../site.ts'
 
 /** Says, above every view, that what is shown is old, or that the node behind this page is not ready; and where to go on. */
 export function LinkBanner() {
@@ -19,7 +20,9 @@ export function LinkBanner() {
   if (refusal.value !== undefined) {
     return (
       <div class="notice bad" role="alert">
-        <strong>{t('signIn.refused', { user: user.value === '' ? '–' : user.value })}</strong>
+        <strong>
+          {t(isOnNode ? 'signIn.refused' : 'engine.refused', { user: user.value === '' ? '–' : user.value })}
+        </strong>
         <span class="dim">{refusal.value}</span>
       </div>
     )

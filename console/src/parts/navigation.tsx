@@ -1,8 +1,9 @@
 import { useState } from 'preact/hooks'
-import { itemAt, menuGroups, type View } from '../menu.ts'
+import { isServed, itemAt, menuGroups, type View } from '../menu.ts'
 import { view } from '../route.ts'
 import { formatCount } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
+import { root } from '../site.ts'
 
 /** On a phone the list is folded, and its button says where you are. */
 export function Navigation() {
@@ -28,7 +29,7 @@ export function Navigation() {
           <Group key={title} title={t(title)} views={views} />
         ))}
         <p class="apart">
-          <a href="/docs">{t('nav.docs')}</a>
+          <a href={`${root}docs`}>{t('nav.docs')}</a>
         </p>
       </div>
     </nav>
@@ -39,7 +40,7 @@ function Group({ title, views }: { readonly title: string; readonly views: reado
   return (
     <ul aria-label={title}>
       {views
-        .filter((name) => itemAt(name).isShown?.() ?? true)
+        .filter((name) => isServed(name) && (itemAt(name).isShown?.() ?? true))
         .map((name) => (
           <li key={name}>
             <a href={`#/${name}`} aria-current={view.value === name ? 'page' : undefined}>

@@ -1,7 +1,7 @@
 import { api } from '../api/client.ts'
 import type { Finding } from '../api/types.ts'
 import { history, snapshot } from '../live/live-state.ts'
-import { usePolled } from '../live/polled.ts'
+import { type Polled, usePolled } from '../live/polled.ts'
 import { Badge, type Tone } from '../parts/badge.tsx'
 import { Command } from '../parts/command.tsx'
 import { Panel } from '../parts/panel.tsx'
@@ -9,6 +9,7 @@ import { RateChart } from '../parts/rate-chart.tsx'
 import { ViewHead } from '../parts/view-head.tsx'
 import { formatDuration } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
+import { isOnNode } from '../site.ts'
 
 const tones: Readonly<Record<Finding['severity'], Tone>> = { ok: 'ok', warning: 'warn', problem: 'bad' }
 /** What has just begun needs no age. */
@@ -16,13 +17,21 @@ const shownMs = 5_000
 
 /** What the doctor finds, from the node behind the page. */
 export function HealthView() {
-  const { value, problem } = usePolled(api.doctor)
+  const doctor = usePolled(api.doctor)
+  return (
+    <>
+      <ViewHead title={t('nav.health')} about={t('doctor.about')} problem={doctor.problem} />
+      <Findings {...doctor} />
+    </>
+  )
+}
+
+export function Findings({ value, problem }: Polled<{ readonly findings: readonly Finding[] }>) {
   const findings = value?.findings ?? snapshot.value?.findings ?? []
   const wrong = findings.filter(({ severity }) => severity !== 'ok')
   const well = findings.filter(({ severity }) => severity === 'ok')
   return (
     <>
-      <ViewHead title={t('nav.health')} about={t('doctor.about')} problem={problem} />
       <Panel title={t('doctor.wrong')} note={t('doctor.wrongCount', { count: wrong.length })}>
         {wrong.length === 0 ? (
           <p class="panel-body dim" data-test="all-well">
@@ -42,7 +51,7 @@ export function HealthView() {
           </ul>
         )}
       </Panel>
-      <HealthCharts />
+      {isOnNode ? <HealthCharts /> : null}
       {well.length === 0 ? null : (
         <Panel title={t('doctor.well')} note={t('doctor.wellNote')}>
           <ul class="findings" data-test="well">

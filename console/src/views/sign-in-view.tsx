@@ -5,12 +5,13 @@ import { Segments } from '../parts/segments.tsx'
 import { failurePhrase } from '../parts/toasts.tsx'
 import type { Phrase } from '../text/fill-in.ts'
 import { t } from '../text/language.ts'
+import { isOnNode, root } from '../site.ts'
 
 const ways = ['password', 'token'] as const
 
 /** All there is to see until the node knows who asks. */
 export function SignInView() {
-  const [way, setWay] = useState<(typeof ways)[number]>('password')
+  const [way, setWay] = useState<(typeof ways)[number]>(isOnNode ? 'password' : 'token')
   const [name, setName] = useState('')
   const [secret, setSecret] = useState('')
   const [failure, setFailure] = useState<Phrase>()
@@ -30,18 +31,17 @@ export function SignInView() {
   return (
     <main class="sign-in" id="main">
       <form class="panel sign-in-form" onSubmit={(event) => void submit(event)}>
-        <div class="brand">
-          <img src="/icon.svg" alt="" />
-          Althing
-        </div>
+        <Brand />
         <h1>{t('signIn.title')}</h1>
-        <Segments
-          label={t('signIn.way')}
-          values={ways}
-          current={way}
-          textOf={(each) => t(`signIn.${each}`)}
-          onChoose={setWay}
-        />
+        {isOnNode && (
+          <Segments
+            label={t('signIn.way')}
+            values={ways}
+            current={way}
+            textOf={(each) => t(`signIn.${each}`)}
+            onChoose={setWay}
+          />
+        )}
         {way === 'token' ? null : (
           <SecretField label={t('signIn.user')} kind="text" value={name} onInput={setName} hint="username" />
         )}
@@ -60,13 +60,22 @@ export function SignInView() {
         <button class="button primary" type="submit" disabled={!canSubmit}>
           {t('signIn.in')}
         </button>
-        <p class="dim">{t('signIn.about')}</p>
+        <p class="dim">{t(isOnNode ? 'signIn.about' : 'engine.signIn')}</p>
         <div class="button-row">
           <LanguageSwitch />
           <ThemeSwitch />
         </div>
       </form>
     </main>
+  )
+}
+
+function Brand() {
+  return (
+    <div class="brand">
+      <img src={`${root}icon.svg`} alt="" />
+      Althing
+    </div>
   )
 }
 

@@ -2,6 +2,7 @@ import type { Problem } from '../live/cluster-health.ts'
 import { health, linkState, overall } from '../live/live-state.ts'
 import { stateLine } from '../parts/state-link.tsx'
 import { t } from '../text/language.ts'
+import { isOnNode } from '../site.ts'
 
 /** The cluster's state in one sentence, what it means, and for each member in trouble what to do. */
 export function Verdict() {
@@ -13,7 +14,7 @@ export function Verdict() {
         <h1>{stateLine()}</h1>
         <p class="dim">
           {t(meaning.key, meaning.values)}{' '}
-          {name === 'attention' ? (
+          {name === 'attention' && (isOnNode || view !== 'health') ? (
             <a href={`#/${view}`}>{t('overall.see', { view: t(`nav.${view}`) })}</a>
           ) : null}
         </p>

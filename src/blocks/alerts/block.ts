@@ -3,7 +3,14 @@ import type { ServerModule } from '../late-parts.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 
 export const alerts = {
-  data: { alerts: (): BlockData => ({ keys: [{ prefix: '/althing/alerts/', lifetime: 'durable' }] }) },
+  data: {
+    alerts: (): BlockData => ({
+      keys: [
+        { prefix: '/althing/alerts/', lifetime: 'durable' },
+        { prefix: '/althing/alerts/evaluator', lifetime: 'process' },
+      ],
+    }),
+  },
   reserve: { alerts: { upkeep: ['alerts/'] } },
   operations: { alerts: () => import('./server/alert-operations.ts') },
   http: { alerts: (): ServerModule => import('./server/alerts-plugin.ts') },

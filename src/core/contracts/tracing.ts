@@ -64,7 +64,8 @@ export interface Sampler {
 type Method = (this: unknown, ...args: unknown[]) => unknown
 
 const published = channel(operationsChannel)
-const current = new Ambient<Operation | undefined>()
+/** `null` inside {@link untraced}. */
+const current = new Ambient<Operation | undefined | null>()
 /** Of the process, like the channel. The first one decides. */
 const samplers: Sampler[] = []
 const mark = Symbol('traced')
@@ -188,6 +189,7 @@ export function beginOperation(details: OperationDetails): Operation | undefined
   if (!published.hasSubscribers && samplers.length === 0) return undefined
   // Those that were asked from outside have their cause there.
   const isAsked = details.kind === 'server' || details.kind === 'consumer'
+  if (!isAsked && current.value === null) return undefined
   const cause = details.cause ?? (isAsked ? undefined : currentOperation())
   const sample = sampleOf(details, cause)
   return published.hasSubscribers || sample !== undefined ? new Operation(details, cause, sample) : undefined
@@ -238,8 +240,13 @@ export function annotate(attributes: Readonly<Record<string, AttributeValue>>): 
 }
 
 export function currentOperation(): Operation | undefined {
-  const operation = current.value
+  const operation = current.value ?? undefined
   return operation?.sample?.isOver === true ? undefined : operation
+}
+
+/** For monitoring, whose polling would crowd out the application's own traces. */
+export function untraced<T>(work: () => T): T {
+  return published.hasSubscribers ? current.run(null, work) : work()
 }
 
 /** Runs work as part of this operation, or of none. */

@@ -91,10 +91,11 @@ export interface LocalStoreOptions {
 
 const identity = { clusterId: 'local', nodeId: 1 }
 
-/** `openLocalStore` with the given adapters. */
+/** `openLocalStore` with the given adapters. What `share` starts is closed before the folder is unlocked. */
 export async function startLocalStore(
   given: LocalStoreOptions,
   { localLog, localBlobs, localJobs, reserveShare }: EngineAdapters,
+  share?: (store: Store) => Promise<{ close(): Promise<void> } | undefined>,
 ): Promise<LocalStore> {
   const options = withReserve(given, { reserveShare })
   const { world, directory, cacheBytes } = options
@@ -102,6 +103,7 @@ export async function startLocalStore(
   const node =
     directory === undefined ? createMemoryNodeStorage() : await openNodeStorage(world, directory, files)
   let store: LocalStore | undefined
+  let shared: { close(): Promise<void> } | undefined
   try {
     const opened = node.groups.get(1) ?? (await node.createGroup(1, { voters: [1] }))
     const ready = createDeferred<void>()
@@ -135,7 +137,7 @@ export async function startLocalStore(
       world,
       host,
       durability,
-      () => node.close(),
+      () => shared?.close().finally(() => node.close()) ?? node.close(),
       localLog && (() => localLog({ ...options, node, durability, failed })),
       localBlobs && (() => localBlobs(options)),
       localJobs,
@@ -143,6 +145,7 @@ export async function startLocalStore(
     await host.finishMoving()
     // Partitions that do not run would neither keep their retention nor let the write-ahead log be cut.
     if (node.groups.size > 1) await store.openLog()
+    shared = await share?.(store)
     return store
   } catch (error) {
     await (store ?? node).close()

@@ -208,7 +208,14 @@ async function openLocal(url: string, options: EngineOptions, adapters: EngineAd
   const cacheBytes = options.cacheBytes === undefined ? undefined : checkCacheBytes(options.cacheBytes)
   const { startLocalStore } = await lateModule(() => import('../local/local-store.ts'))
   const world = withCompatibility(place.world, options)
-  return { store: await startLocalStore({ ...place, world, cacheBytes }, adapters), world }
+  const share = async (store: Store) =>
+    await (await import('../local/share-store.ts')).shareStore(store, world, folderOf(url))
+  // Another world's disk need not be a folder of this machine.
+  const isShared = url !== 'memory:' && options.world === undefined
+  return {
+    store: await startLocalStore({ ...place, world, cacheBytes }, adapters, isShared ? share : undefined),
+    world,
+  }
 }
 
 export async function openCluster(

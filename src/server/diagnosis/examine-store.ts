@@ -13,22 +13,24 @@ const rounds = 9
 const slowMs = 500
 
 /**
- * What can be said of a store on any engine, most of it by asking it: how fast it answers, what it guarantees, its bounds, and what programs have accepted. Writes one key and deletes it. Never
+ * What can be said of a store on any engine, most of it by asking it: how fast it answers, what it guarantees, its bounds, and what programs have accepted. Unless `isReadOnly`, writes one key and deletes it. Never
  * rejects for what the store answers: that is a finding.
  */
-export async function examineStore(store: Store, world: World): Promise<Finding[]> {
+export async function examineStore(store: Store, world: World, isReadOnly = false): Promise<Finding[]> {
   const { capabilities } = store
   const findings = [...described(capabilities)]
   try {
     findings.push(
       answering('reads', await medianMs(world, () => store.range({ key: probeKey(world), countOnly: true }))),
     )
-    const key = probeKey(world)
-    const value = new Uint8Array(0)
-    findings.push(
-      answering('writes', await medianMs(world, () => store.txn({ then: [{ op: 'put', key, value }] }))),
-    )
-    await store.txn({ then: [{ op: 'delete', key }] })
+    if (!isReadOnly) {
+      const key = probeKey(world)
+      const value = new Uint8Array(0)
+      findings.push(
+        answering('writes', await medianMs(world, () => store.txn({ then: [{ op: 'put', key, value }] }))),
+      )
+      await store.txn({ then: [{ op: 'delete', key }] })
+    }
     findings.push(
       ...guaranteeFindings(capabilities, await acceptedWeaknesses(store), world.clock.wallMs(), store),
     )

@@ -29,26 +29,41 @@ export const contentSecurityPolicy =
   "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 const notBuilt = `The console is not built. In a checkout: npm run build
+In a bundled application: mark the package althing as external.
 The API is here all the same: /docs lists it.
 `
+
+export type ConsoleMode = 'standalone' | 'mounted'
 
 /** Serves the files of the console, and its page for every other path. */
 export class ConsoleFiles {
   readonly #folder: string
+  readonly #mode: ConsoleMode | undefined
 
-  constructor(folder = builtConsole) {
+  /** `mode` is absent on a node. */
+  constructor(folder = builtConsole, mode?: ConsoleMode) {
+    this.#mode = mode
     this.#folder = folder.endsWith(sep) ? folder : folder + sep
   }
 
   async serve(path: string, request: Request): Promise<Response> {
     const name = fileName(path)
-    const file = name === undefined ? undefined : await this.#read(name)
+    const file = name === undefined || name === 'index.html' ? undefined : await this.#read(name)
     if (file !== undefined && name !== undefined) return fileReply(name, file, request)
     // A missing script or picture must not turn into a page.
     const isPage = name === 'index.html' || extname(name ?? '') === ''
     if (name === undefined || !isPage) return textReply(404, `There is no ${path} here.\n`)
     const page = await this.#read('index.html')
-    return page === undefined ? textReply(404, notBuilt) : fileReply('index.html', page, request)
+    return page === undefined
+      ? textReply(404, notBuilt)
+      : fileReply('index.html', this.#placed(page, path), request)
+  }
+
+  /** The page's links are relative to the console's root, wherever that is mounted. */
+  #placed(page: Buffer, path: string): Buffer {
+    const root = '../'.repeat(Math.max(0, path.split('/').length - 2)) || './'
+    const mode = this.#mode === undefined ? '' : ` data-mode="${this.#mode}"`
+    return Buffer.from(page.toString().replaceAll('="./', `="${root}`).replace('<html', `<html${mode}`))
   }
 
   async #read(name: string): Promise<Buffer | undefined> {

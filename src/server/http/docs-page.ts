@@ -14,9 +14,9 @@ export function docsPage(document: OpenApiDocument): string {
   const { title, version, description } = document.info
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<link rel="icon" href="/icon.svg"><title>${escape(title)}</title><style>${css}</style></head><body>
+<link rel="icon" href="icon.svg"><title>${escape(title)}</title><style>${css}</style></head><body>
 <h1>${escape(title)} <small>${escape(version)}</small></h1>
-<p>${prose(description)} The same for programs: <a href="/openapi.json">openapi.json</a>. Back to the <a href="/">console</a>.</p>
+<p>${prose(description)} The same for programs: <a href="openapi.json">openapi.json</a>. Back to the <a href="./">console</a>.</p>
 ${sections.join('\n')}
 <h2>schemas</h2>
 ${Object.entries(document.components.schemas).map(schemaHtml).join('\n')}

@@ -7,6 +7,13 @@ import { httpStatusOf } from './http-status.ts'
 import { limitBodyTime } from './request-body.ts'
 import type { Route } from './route.ts'
 
+export const apiListenerLimits = {
+  // An escaped key of 4 KiB takes 12 KiB. The app bounds the time of a body by its route.
+  server: { maxHeaderSize: 32 * 1_024, headersTimeout: 10_000, requestTimeout: 0 },
+  // Leaves room for the requests that wait until shedding begins.
+  connectionsMax: 10_000,
+}
+
 const settings = { place: 'http-api', concurrency: 2_048, maxBurst: 2_048, restingLimit: 32 }
 const refusalHeaders = {
   'content-type': 'application/json',
@@ -24,7 +31,7 @@ export function admittedListener(
   world: World,
   routes: readonly Route[],
   fetch: Fetch,
-  hostname: string,
+  options: { readonly hostname: string; readonly overrideGlobalObjects?: boolean },
 ): RequestListener {
   const gate = new RequestGate(world, settings)
   const patterns = routes
@@ -37,17 +44,14 @@ export function admittedListener(
     passes.delete(outgoing)
     if (pass !== undefined) gate.leave(pass, outgoing.closed ? 'abandoned' : 'answered')
   }
-  const serve = getRequestListener(
-    async (request, bindings) => {
-      try {
-        return await fetch(request, bindings)
-      } finally {
-        // An event stream holds no place while it lasts.
-        leave(bindings.outgoing)
-      }
-    },
-    { hostname },
-  )
+  const serve = getRequestListener(async (request, bindings) => {
+    try {
+      return await fetch(request, bindings)
+    } finally {
+      // An event stream holds no place while it lasts.
+      leave(bindings.outgoing)
+    }
+  }, options)
   const admit = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
     const pass =
       gate.tryEnter(incoming.socket) ??

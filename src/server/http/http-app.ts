@@ -5,16 +5,16 @@ import { formatAddress, hostOf } from '../../core/contracts/address.ts'
 import { AlthingError, asAlthingError, withOutcome, refusal } from '../../core/contracts/errors.ts'
 import { beginServed, endHttp } from '../../core/contracts/http-tracing.ts'
 import { retryAfterMsOf } from '../../core/contracts/retry-after.ts'
-import { auditedOperation } from '../../cluster/operating/audited-operation.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { Plain } from '../../cluster/operating/operator-calls.ts'
 import { declaredOperations } from '../declared-operations.ts'
 import { currentCaller, runFor } from './access/caller-context.ts'
 import type { ConsoleFiles } from './console-files.ts'
 import { docsPage } from './docs-page.ts'
-import type { HttpContext } from './http-context.ts'
+import type { HttpContext, StoreContext } from './http-context.ts'
 import { type ErrorStatus, httpStatusOf } from './http-status.ts'
 import { type OpenApiDocument, openApiDocument } from './openapi.ts'
-import { assertOwnPage } from './access/origin-guard.ts'
+import type { RouteGuard } from './access/http-access.ts'
 import { operationRoutes } from './operation-routes.ts'
 import { readInput } from './route-input.ts'
 import { limitBodyTime } from './request-body.ts'
@@ -31,7 +31,7 @@ import { txnRoutes } from './store/txn-routes.ts'
 import { watchRoutes } from './store/watch-routes.ts'
 import { declared } from '../../blocks/declared.ts'
 import type { Desk } from '../../core/block/operation.ts'
-import { type HttpPlugin, loadHttpPlugins } from './http-plugin.ts'
+import { loadHttpPlugins } from './http-plugin.ts'
 
 export interface HttpAppOptions {
   readonly version: string
@@ -42,46 +42,61 @@ export interface HttpAppOptions {
 
 export type App = Hono<{ Variables: { route?: Route } }>
 
-/** Every operation of the API. */
+interface AppContext {
+  readonly world: World
+  readonly access: RouteGuard
+}
+
+/** Every route of a node's API. */
 export async function apiRoutes(http: HttpContext): Promise<readonly Route[]> {
-  const plugins = await loadHttpPlugins()
+  const callerName = (): string => http.access.control.principal(currentCaller().principal).name
   return [
     ...statusRoutes(http),
     ...clusterRoutes(http),
-    ...kvRoutes(http),
-    ...txnRoutes(http),
-    ...leaseRoutes(http),
-    ...watchRoutes(http),
+    ...storeRoutes(http),
     ...liveRoutes(http),
     ...localRoutes(http),
     ...systemRoutes(http),
-    ...loginRoutes(http),
-    ...plugins.flatMap((each) => each.routes?.(http) ?? []),
-    ...(await blockRoutes(http, plugins)),
+    ...loginRoutes(
+      () => http.access.logins,
+      () => ({ user: callerName(), accessControl: http.access.control.isEnabled }),
+    ),
+    ...(await blockRoutes(http, callerName, { secrets: declared('desk').secrets })),
   ]
 }
 
-async function blockRoutes(http: HttpContext, plugins: readonly HttpPlugin[]): Promise<readonly Route[]> {
-  const { store, world, access } = http
+export function storeRoutes(http: StoreContext): readonly Route[] {
+  return [...kvRoutes(http), ...txnRoutes(http), ...leaseRoutes(http), ...watchRoutes(http)]
+}
+
+/** `callerName` returns an empty string if nobody has signed in. */
+export async function blockRoutes(
+  http: StoreContext,
+  callerName: () => string,
+  parts: Pick<Desk, 'secrets' | 'openLog' | 'openBlobs'>,
+): Promise<readonly Route[]> {
+  const [plugins, blocks] = await Promise.all([loadHttpPlugins(), declaredOperations()])
   const desk: Desk = {
-    store,
-    world,
-    secrets: declared('desk').secrets,
+    ...parts,
+    store: http.store,
+    world: http.world,
     // Nobody can write in another's name: who has signed in is named too.
     signer: (given) => {
-      const { name } = access.control.principal(currentCaller().principal)
+      const name = callerName()
       if (name === '') return given
       return given === undefined || given === name ? name : `${given} (${name})`
     },
     ask: (call, argument) => http.node.operate(call, argument as Plain),
   }
   for (const each of plugins) Object.assign(desk, each.desk?.(http))
-  const blocks = await declaredOperations()
-  return blocks.flatMap(([block, operations]) => operationRoutes(block, operations, desk))
+  return [
+    ...plugins.flatMap((each) => each.routes?.(http) ?? []),
+    ...blocks.flatMap(([block, operations]) => operationRoutes(block, operations, desk)),
+  ]
 }
 
-/** The HTTP face of a node: the API, its description, and the console. */
-export function createHttpApp(http: HttpContext, routes: readonly Route[], options: HttpAppOptions): App {
+/** Serves the API, its description, and the console's pages. */
+export function createHttpApp(http: AppContext, routes: readonly Route[], options: HttpAppOptions): App {
   const app: App = new Hono()
   let document: OpenApiDocument | undefined
   // Made when it is first asked for: that takes longer than all else here.
@@ -115,12 +130,11 @@ export function createHttpApp(http: HttpContext, routes: readonly Route[], optio
   return app
 }
 
-function mount(app: App, route: Route, http: HttpContext): void {
+function mount(app: App, route: Route, http: AppContext): void {
   const changesState = route.method !== 'get' && route.isRead !== true
   app.on(route.method.toUpperCase(), honoPath(route.path), traced(route), async (context) => {
     context.set('route', route)
-    if (/^\/(api|v1)\//.test(route.path))
-      assertOwnPage(context.req.raw, changesState, http.access.isProtected)
+    if (/^\/(api|v1)\//.test(route.path)) http.access.checkOrigin(context.req.raw, changesState)
     try {
       const value = await serve(route, context, http, changesState)
       if (value instanceof Response) return value
@@ -149,7 +163,7 @@ function traced({ path, isQuiet = false }: Route): MiddlewareHandler {
 async function serve(
   route: Route,
   context: Context,
-  http: HttpContext,
+  http: AppContext,
   changesState: boolean,
 ): Promise<unknown> {
   const { access } = http
@@ -169,7 +183,7 @@ async function serve(
     const argument = { ...input.params, ...input.query, ...(input.body as object | undefined) }
     const who = { name: name === '' ? hostOf(remoteAddress) : name, remoteAddress }
     const operation = { name: `http.${route.id}`, argument, caller: who }
-    return await auditedOperation(access.control.audit, operation, work)
+    return await access.audited(operation, work)
   } finally {
     release()
   }

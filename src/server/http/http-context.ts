@@ -23,23 +23,28 @@ export interface ServedNode {
   operate(name: string, argument: Plain): Promise<Plain>
 }
 
-/** What the routes work with. */
-export interface HttpContext {
+/** What the routes of the store and the blocks work with, on any engine. */
+export interface StoreContext {
   readonly world: World
-  readonly node: ServedNode
-  /** The cluster, through this node first, as the caller of the request that is being served may use it. */
+  readonly node: Pick<ServedNode, 'rangeHere' | 'operate'>
+  /** The store, with the permissions of the current request's caller. */
   readonly store: Store
+  /** Bounds the event streams that are open. */
+  readonly streams: StreamSlots
+  /** The background services of the blocks. */
+  readonly services: readonly BackgroundService[] | undefined
+}
+
+/** What the routes of a cluster node work with. */
+export interface HttpContext extends StoreContext {
+  readonly node: ServedNode
   readonly members: MemberClients
   readonly access: HttpAccess
   readonly live: LiveFeed
   readonly health: HealthWatch
   readonly history: FiguresHistory
-  /** Bounds the event streams that are open. */
-  readonly streams: StreamSlots
   /** Absent unless the node runs under the supervisor of a local cluster. */
   readonly control: ControlClient | undefined
-  /** The background services of the blocks. */
-  readonly services: readonly BackgroundService[] | undefined
   /** See `HttpPlugin.watchMetrics`. */
   readonly metricWatches: readonly { close(): Promise<void> }[]
   /** Closes what was opened for the callers, and for the node itself. */

@@ -13,7 +13,7 @@ import { type BlockGauges, loadBlockMetrics, readGauges } from '../metrics/block
 import { answersOf, clusterView } from './cluster/cluster-view.ts'
 import { ConsoleFiles } from './console-files.ts'
 import { ControlClient } from './cluster/control-client.ts'
-import { admittedListener } from './http-admission.ts'
+import { admittedListener, apiListenerLimits } from './http-admission.ts'
 import { apiRoutes, createHttpApp, type HttpAppOptions } from './http-app.ts'
 import { HttpAccess, type HttpReach } from './access/http-access.ts'
 import { figuresOf } from './live/figures.ts'
@@ -57,10 +57,6 @@ const memberTimeoutMs = 800
 const blocksTimeoutMs = 900
 /** Event streams open at a time. */
 const streamsMax = 256
-/** Leaves room for the requests that wait until shedding begins. */
-const connectionsMax = 10_000
-/** A key of 4 KiB takes 12 KiB when each of its bytes is escaped. */
-const headerBytesMax = 32 * 1_024
 
 /** The HTTP face of a node, listening. */
 export class HttpServer {
@@ -76,16 +72,10 @@ export class HttpServer {
       console: new ConsoleFiles(options.consoleFolder),
       onRequest: options.onRequest,
     })
-    const listenerOptions = {
-      // The app bounds the time of a body by its route.
-      server: { maxHeaderSize: headerBytesMax, headersTimeout: 10_000, requestTimeout: 0 },
-      connectionsMax,
-      tls: options.tls,
-      logger: options.world.logger,
-    }
+    const listenerOptions = { ...apiListenerLimits, tls: options.tls, logger: options.world.logger }
     try {
       const { host } = parseAddress(options.listen, 'listen')
-      const listener = admittedListener(context.world, routes, app.fetch, host)
+      const listener = admittedListener(context.world, routes, app.fetch, { hostname: host })
       return new HttpServer(await HttpListener.serve(listener, options.listen, listenerOptions), context)
     } catch (error) {
       await closeContext(context)

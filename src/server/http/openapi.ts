@@ -8,6 +8,7 @@ export type Json = Readonly<Record<string, unknown>>
 export interface OpenApiDocument extends Json {
   readonly openapi: '3.1.0'
   readonly info: { readonly title: string; readonly version: string; readonly description: string }
+  readonly servers: readonly Json[]
   readonly paths: Readonly<Record<string, Readonly<Record<string, Json>>>>
   readonly components: {
     readonly schemas: Readonly<Record<string, Json>>
@@ -35,6 +36,8 @@ export function openApiDocument(routes: readonly Route[], version: string): Open
       description:
         'Every error follows the `Error` schema. Its `outcome` says whether a failed write took effect: `none` (it did not) or `unknown` (it may have, or still may).',
     },
+    // Relative to this document, which may be mounted under any path.
+    servers: [{ url: '.' }],
     paths,
     components: { schemas, securitySchemes },
     // The last: nobody needs to sign in while access control is off.

@@ -17,7 +17,7 @@ export async function readInput(
   const params = parseTexts('path', route.params, pathParams(route.path, url.pathname))
   const query = parseTexts('query', route.query, queryFields(url.searchParams))
   const body = takesStream(route)
-    ? streamedBody((context.env as HttpBindings).incoming)
+    ? bodyStream(context)
     : route.body === undefined
       ? undefined
       : await readBody(route.body, context.req.raw)
@@ -26,6 +26,12 @@ export async function readInput(
     Fields,
     unknown
   >
+}
+
+/** A mounted console has only the web request. */
+function bodyStream(context: Context): AsyncIterable<Uint8Array> {
+  const { incoming } = context.env as Partial<HttpBindings>
+  return incoming === undefined ? (context.req.raw.body ?? new Blob([]).stream()) : streamedBody(incoming)
 }
 
 /** The path as hono has matched it, decoded strictly: text that is not valid is refused, not passed on as it stands. */

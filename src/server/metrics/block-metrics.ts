@@ -7,7 +7,10 @@ import type { MetricTable } from '../../core/metrics/metric-table.ts'
 import { loadPlugins } from '../load-plugins.ts'
 
 export interface Scrape {
-  readonly node: ClusterNode
+  /** Absent in a console outside the nodes, which reports as a leader does. */
+  readonly node?: ClusterNode
+  /** Where topics are kept. Default: in the store's own log. */
+  readonly openLog?: Store['openLog']
   /** With the permissions of the node. */
   readonly store: Store
   readonly world: World
@@ -40,9 +43,9 @@ export function loadBlockMetrics(): Promise<BlockMetrics[]> {
 
 export async function readGauges(blocks: readonly BlockMetrics[], scrape: Scrape): Promise<BlockGauges> {
   const { node } = scrape
-  const isLeader = node.status().role === 'leader'
+  const isLeader = node === undefined || node.status().role === 'leader'
   const isUnused = (prefix: string) =>
-    node.host.model.range({ ...prefixRange(prefix), countOnly: true }).count === 0
+    node?.host.model.range({ ...prefixRange(prefix), countOnly: true }).count === 0
   const sourceOf = async ({ isOfEveryNode = false, prefix, read }: BlockMetrics) => {
     if (!(isLeader || isOfEveryNode) || (prefix !== undefined && isUnused(prefix))) return undefined
     return await read(scrape)

@@ -16,6 +16,19 @@ export interface ProcessGauges {
   loopDelay(): LoopDelay
 }
 
+export const findingMetrics: MetricTable<Pick<ProcessGauges, 'findings'>> = {
+  'findings{severity,check}': [
+    'Number of `althing doctor` findings that this node reports',
+    (gauges) => {
+      const found = gauges.findings().filter(({ severity }) => severity !== 'ok')
+      const same = grouped(found, ({ severity, check }) => `${severity} ${check}`)
+      return [...same.values()].flatMap((all) =>
+        all.map(({ severity, check }) => [severity, check, all.length] as const),
+      )
+    },
+  ],
+}
+
 const roles = ['follower', 'pre-candidate', 'candidate', 'leader']
 
 export const memberMetrics: MetricTable<NodeGauges> = {
@@ -151,16 +164,7 @@ function neverFalling(read: (now: OperationsStatus) => number): (now: Operations
 
 export const processMetrics: MetricTable<ProcessGauges> = {
   'info{version}': ['Always 1; the label holds the Althing version', ({ version }) => [[version, 1]]],
-  'findings{severity,check}': [
-    'Number of `althing doctor` findings that this node reports',
-    (gauges) => {
-      const found = gauges.findings().filter(({ severity }) => severity !== 'ok')
-      const same = grouped(found, ({ severity, check }) => `${severity} ${check}`)
-      return [...same.values()].flatMap((all) =>
-        all.map(({ severity, check }) => [severity, check, all.length] as const),
-      )
-    },
-  ],
+  ...findingMetrics,
   'event_loop_delay_seconds{stat}': [
     'Event loop delay',
     (gauges) => {

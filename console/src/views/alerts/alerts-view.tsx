@@ -11,6 +11,7 @@ import { formatDuration, formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { SilenceDialog } from './silence-dialog.tsx'
 import { t } from './text.ts'
+import { root } from '../../site.ts'
 
 type Overview = Awaited<ReturnType<typeof blocks.alerts.list>>
 type Alert = Overview['alerts'][number]
@@ -84,7 +85,7 @@ function Firing({ alert, onSilence }: { readonly alert: Alert; readonly onSilenc
         <strong class="break">{summary}</strong>
         <span class="dim nowrap">{t('since', { time })}</span>
         {runbook === undefined ? null : (
-          <a href={`/${runbook.replace('.md#', '.html#')}`} target="_blank" rel="noreferrer">
+          <a href={`${root}${runbook.replace('.md#', '.html#')}`} target="_blank" rel="noreferrer">
             {t('runbook')}
           </a>
         )}

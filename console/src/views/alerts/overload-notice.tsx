@@ -1,6 +1,7 @@
 import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { t } from './text.ts'
+import { root } from '../../site.ts'
 
 const runbook = 'docs/operations/runbook.md#althingoverloaded'
 
@@ -18,7 +19,7 @@ export function OverloadNotice() {
           <span class="mono">{place}</span> <span class="dim">({program})</span>
         </span>
       ))}
-      <a href={`/${runbook.replace('.md#', '.html#')}`} target="_blank" rel="noreferrer">
+      <a href={`${root}${runbook.replace('.md#', '.html#')}`} target="_blank" rel="noreferrer">
         {t('runbook')}
       </a>
     </div>

@@ -27,8 +27,10 @@ export const selectedKey = signal<string | undefined>(undefined)
 /** `null`: there is no such key now. */
 export const selectedItem = signal<KeyItem | null | undefined>(undefined)
 
-const revision = computed(() =>
-  Math.max(0, ...(snapshot.value?.cluster.members.map(({ status }) => status?.revision ?? 0) ?? [])),
+const revision = computed(
+  () =>
+    snapshot.value?.engine?.revision ??
+    Math.max(0, ...(snapshot.value?.cluster.members.map(({ status }) => status?.revision ?? 0) ?? [])),
 )
 
 let listing: AbortController | undefined

@@ -14,6 +14,8 @@ import { changeSearch, search, subject } from '../../route.ts'
 import { formatClock, formatCount } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { t } from './text.ts'
+import { setUpHint } from '../traces/set-up-hint.ts'
+import { isOnNode } from '../../site.ts'
 
 const levels = ['debug', 'info', 'warn', 'error'] as const
 const tones: Readonly<Record<LogLine['level'], Tone>> = {
@@ -57,7 +59,9 @@ export function LogsView() {
       </div>
       <PartProblem problem={problem} />
       <section class="panel">
-        {value?.length === 0 ? <Empty text={t('none')} /> : null}
+        {value?.length === 0 ? (
+          <Empty text={t('none')} {...(isOnNode ? {} : { command: setUpHint() })} />
+        ) : null}
         <ol class="log-lines" data-test="lines">
           {value?.map((line, i) => (
             <Line key={`${line.atMs} ${line.instance} ${i}`} line={line} />

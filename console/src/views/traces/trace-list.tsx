@@ -15,6 +15,7 @@ import { changeSearch, search, subject } from '../../route.ts'
 import { formatClock, formatCount, formatLatency } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { t } from './text.ts'
+import { setUpHint } from './set-up-hint.ts'
 
 /** Slower than other pages, so that a row stays long enough to be clicked. */
 const everyMs = 5_000
@@ -81,11 +82,7 @@ function Traces({ found, isSearch }: { readonly found: Found; readonly isSearch:
   if (traces.length === 0)
     return (
       <section class="panel">
-        {isSearch ? (
-          <Empty text={t('noneMatches')} />
-        ) : (
-          <Empty text={t('noneKept')} command="await open('althing://…', { traces: true })" />
-        )}
+        {isSearch ? <Empty text={t('noneMatches')} /> : <Empty text={t('noneKept')} command={setUpHint()} />}
       </section>
     )
   return (

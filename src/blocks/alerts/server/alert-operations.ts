@@ -5,7 +5,7 @@ import { textLines } from '../../../core/base/text-lines.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import { ConfigService } from '../../config/config.ts'
+import { configRequirements, ConfigService } from '../../config/config.ts'
 import { type Describes, type Desk, operationsOn, type Sent } from '../../../core/block/operation.ts'
 import { text } from '../../../core/block/operation-fields.ts'
 import type { Alert } from './alert-judge.ts'
@@ -94,7 +94,7 @@ class AlertDesk {
 
   async settings(call: CallOptions): Promise<AlertSettings> {
     const { store, world } = this.#desk
-    const config = new ConfigService({ store, world })
+    const config = new ConfigService({ store, world, accept: configRequirements.needs })
     try {
       return await readAlertSettings(config, call)
     } finally {

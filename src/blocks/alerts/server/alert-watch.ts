@@ -5,7 +5,7 @@ import { every } from '../../../core/contracts/every.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 import type { ConfigReader } from '../../config/config-types.ts'
-import { ConfigService } from '../../config/config.ts'
+import { configRequirements, ConfigService } from '../../config/config.ts'
 import { type Alert, AlertJudge } from './alert-judge.ts'
 import { AlertBook, isSilenced, type Silence, type StoredAlerts } from './alert-book.ts'
 import { alertsConfig, type AlertSettings, alertSettings, alertSettingsFrom } from './alert-settings.ts'
@@ -55,6 +55,7 @@ export class AlertWatch {
     this.#config = new ConfigService({
       store,
       world,
+      accept: configRequirements.needs,
       ...(secrets === undefined ? {} : { secrets: secrets() }),
     })
     this.#settings = this.#config.open(alertsConfig, { report: false })

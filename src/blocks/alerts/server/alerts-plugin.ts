@@ -2,8 +2,10 @@ import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { nodeSecrets } from '../../config/adapters/config-keys.ts'
 import { AlertWatch } from './alert-watch.ts'
 import { sampleCalls, samplesOfAll } from './cluster-samples.ts'
+import { startConsoleAlerts } from './console-alerts.ts'
 
 export const plugin: HttpPlugin = {
+  startInConsole: startConsoleAlerts,
   watchMetrics: (here, { store, members }, { world, node, clusterId, alertsEveryMs }) => {
     node.operators.register(sampleCalls(here))
     return new AlertWatch({

@@ -15,9 +15,9 @@ export interface ClusterSight {
   leader(): number
   /** The values of these metrics on all nodes, and `up` for each node. */
   samples(names: readonly string[]): Promise<readonly Sample[]>
+  /** Replaces `AlthingNoLeader`, on an engine that has no leader of ours. */
+  readonly outage?: Pick<Alert, 'rule' | 'labels' | 'summary'>
 }
-
-const rule = 'AlthingNoLeader'
 
 /**
  * Tells the webhook when there is no leader: nobody judges then, and nothing can be stored. Of the nodes that reach each other the one with the
@@ -33,7 +33,8 @@ export class LeaderlessNotice {
   }
 
   async look({ plans, webhook, secret }: AlertSettings, signal: AbortSignal): Promise<void> {
-    const { world, clusterId, node, leader } = this.#options
+    const { world, clusterId, node, leader, outage } = this.#options
+    const rule = outage?.rule ?? 'AlthingNoLeader'
     const nowMs = world.clock.wallMs()
     const plan = plans.find((each) => each.rule.name === rule)
     this.#sinceMs = leader() === 0 ? (this.#sinceMs ?? nowMs) : undefined
@@ -45,7 +46,16 @@ export class LeaderlessNotice {
       const summary = `node ${node} knows no leader: nothing can be written`
       const { severity } = plan
       const { advice } = plan.rule
-      news = { rule, labels: { node: String(node) }, severity, summary, advice, state: 'firing', sinceMs }
+      news = {
+        rule,
+        labels: { node: String(node) },
+        severity,
+        summary,
+        advice,
+        state: 'firing',
+        sinceMs,
+        ...outage,
+      }
       if (!(await this.#isFirst())) return
     }
     if (news === undefined) return

@@ -1,6 +1,6 @@
 import { isOutage } from '../../../core/block/last-known.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
-import type { HttpContext } from '../../../server/http/http-context.ts'
+import type { StoreContext } from '../../../server/http/http-context.ts'
 import { instancesIn, type Lookup, type LookupOptions, readRegistry } from '../service-view.ts'
 import { nodeServicesOf } from './node-services.ts'
 
@@ -9,7 +9,7 @@ import { nodeServicesOf } from './node-services.ts'
  * address is better than none.
  */
 export async function lookUp(
-  http: Pick<HttpContext, 'store' | 'node' | 'services'>,
+  http: Pick<StoreContext, 'store' | 'node' | 'services'>,
   range: { readonly key: string; readonly end: string },
   options: LookupOptions,
 ): Promise<Lookup> {
@@ -28,7 +28,7 @@ export async function lookUp(
 }
 
 async function readHere(
-  http: Pick<HttpContext, 'node'>,
+  http: Pick<StoreContext, 'node'>,
   range: { readonly key: string; readonly end: string },
 ): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
   const kvs: KeyValue[] = []

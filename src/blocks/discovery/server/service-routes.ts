@@ -5,7 +5,7 @@ import { serviceRange } from '../instance-entry.ts'
 import { filterFields } from '../service-operations.ts'
 import { matches, type ServiceFilter } from '../service-view.ts'
 import { type EventMessage, eventStream } from '../../../server/http/live/event-stream.ts'
-import type { HttpContext } from '../../../server/http/http-context.ts'
+import type { StoreContext } from '../../../server/http/http-context.ts'
 import { plainRoute, type Route } from '../../../server/http/route.ts'
 
 const staleAfterMs = 10_000
@@ -13,7 +13,7 @@ const staleAfterMs = 10_000
 const nameParam = z.object({ name: z.string().min(1).describe('URL-encoded') })
 
 /** A stream of events cannot be an operation. */
-export function watchRoute(http: HttpContext): Route {
+export function watchRoute(http: StoreContext): Route {
   return plainRoute({
     at: 'GET /api/v1/services/{name}/watch',
     id: 'watchService',
@@ -34,7 +34,7 @@ export function watchRoute(http: HttpContext): Route {
 }
 
 async function* states(
-  http: HttpContext,
+  http: StoreContext,
   service: string,
   filter: ServiceFilter,
   ended: AbortSignal,

@@ -58,7 +58,7 @@ export const blobMetrics: MetricTable<Source> = {
 
 export const plugin = blockMetrics<Source>({
   isOfEveryNode: true,
-  read: async ({ node }) => ({ blobs: node.blobGauges }),
+  read: async ({ node }) => ({ blobs: node?.blobGauges }),
   table: blobMetrics,
 })
 

@@ -7,14 +7,18 @@ import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics
 type Field = Exclude<keyof PlaceReport['places'][number], 'name'>
 
 /** Reads the local replica, so the scrape of an overloaded node waits in no queue. */
-async function read({ node, world }: Scrape): Promise<PlaceReport[]> {
-  const kvs =
-    node.status().role === 'leader' ? node.host.model.range(prefixRange(placeReportsPrefix)).kvs : []
-  const reports = kvs.map(({ value }) => {
+async function read({ node, store, world, timeoutMs }: Scrape): Promise<PlaceReport[]> {
+  const range = prefixRange(placeReportsPrefix)
+  if (node === undefined) return reportsIn((await store.range(range, { timeoutMs })).kvs)
+  const kvs = node.status().role === 'leader' ? node.host.model.range(range).kvs : []
+  return [placeReport(world.clock, `node ${node.id}`), ...reportsIn(kvs)]
+}
+
+function reportsIn(kvs: readonly { readonly value: Uint8Array }[]): PlaceReport[] {
+  return kvs.map(({ value }) => {
     const { program = '', places } = objectFromBytes<PlaceReport>(value) ?? {}
     return { program, places: Array.isArray(places) ? places.filter(Boolean) : [] }
   })
-  return [placeReport(world.clock, `node ${node.id}`), ...reports]
 }
 
 function byPlace(field: Field, unit = 1): (reports: readonly PlaceReport[]) => Series[] {

@@ -5,6 +5,7 @@ import type { TlsOptions } from '../../../world/tls-options.ts'
 import { ClusterReceiver } from './cluster-receiver.ts'
 import { backEndOf, HttpReceiver, type Receiver, type Signal } from './otlp-receiver.ts'
 import { Outbox, type OutboxStats } from './outbox.ts'
+import { openedStores } from '../../../core/block/opened-store.ts'
 
 export interface OutgoingOptions {
   /** Where it is a cluster's, its nodes take what is sent. */
@@ -23,6 +24,9 @@ export class Outgoing<T> {
   readonly nodes: Receiver | undefined
   readonly #receivers: readonly Receiver[]
   readonly #outboxes: readonly Outbox<T>[]
+  readonly #store: Store
+  /** For the consoles of this process, which start after the store has opened. */
+  readonly #toConsoles: Outbox<T>
 
   /** Throws `invalid-argument`. */
   constructor(
@@ -48,6 +52,11 @@ export class Outgoing<T> {
     this.#outboxes = this.#receivers.map(
       (receiver) => new Outbox<T>({ world, what: signal, send: sendTo(receiver) }),
     )
+    this.#store = store
+    const send = async (items: readonly T[]): Promise<void> => {
+      for (const take of openedStores.get(store)?.collectors ?? []) await take(signal, encode(items, true))
+    }
+    this.#toConsoles = new Outbox<T>({ world, what: signal, send })
   }
 
   /** Of the nodes first, then of the back end. */
@@ -58,11 +67,12 @@ export class Outgoing<T> {
   /** Returns at once. */
   add(items: readonly T[]): void {
     for (const outbox of this.#outboxes) outbox.add(items)
+    if (openedStores.get(this.#store)?.collectors !== undefined) this.#toConsoles.add(items)
   }
 
   /** Sends what still waits. */
   async close(): Promise<void> {
-    await Promise.all(this.#outboxes.map((outbox) => outbox.close()))
+    await Promise.all([...this.#outboxes, this.#toConsoles].map((outbox) => outbox.close()))
     await Promise.all(this.#receivers.map((receiver) => receiver.close()))
   }
 }

@@ -2,7 +2,6 @@ import { z } from 'zod'
 import { grouped } from '../../../core/base/grouped.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { checkedDocument } from '../../../core/block/checked-document.ts'
-import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
 import type { OperatorCall, Plain } from '../../../cluster/operating/operator-calls.ts'
 import { decodeSpans } from '../otlp/otlp-codec.ts'
 import { withDiskWaits } from '../analysis/disk-waits.ts'
@@ -16,14 +15,14 @@ import type { LogStore } from './logs/log-store.ts'
 import { registerFigureCalls } from './figures/node-figures.ts'
 import { registerLogCalls } from './logs/node-logs.ts'
 import { otlpBody } from './otlp-body.ts'
-import { OtherMembers } from './other-members.ts'
+import { OtherMembers, type TelemetryHost } from './other-members.ts'
 import { spanForm, traceQuestionForm, tracesMax } from './traces/span-form.ts'
 import { type TraceQuestion, TraceStore, type TraceStoreOptions } from './traces/trace-store.ts'
 import { mergedSummaries, type TraceSummary } from './traces/trace-summary.ts'
 
 export interface NodeTelemetryOptions {
   readonly world: World
-  readonly node: ClusterNode
+  readonly node: TelemetryHost
   readonly clusterId: string
   /** Lines of this node, and of the programs that send it theirs. */
   readonly logs: LogStore

@@ -4,9 +4,15 @@ import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import type { Member } from '../../../cluster/transport/peer-transport.ts'
 import { MemberClients } from '../../../server/http/cluster/member-clients.ts'
 
+/** A node, or a console outside the nodes, which has no members. */
+export interface TelemetryHost extends Pick<ClusterNode, 'id' | 'members' | 'operators'> {
+  readonly access?: ClusterNode['access']
+  status(): Pick<ReturnType<ClusterNode['status']>, 'members'>
+}
+
 export interface OtherMembersOptions {
   readonly world: World
-  readonly node: ClusterNode
+  readonly node: TelemetryHost
   readonly clusterId: string
 }
 
@@ -15,7 +21,7 @@ const timeoutMs = 2_000
 
 /** The other nodes of the cluster, as one node asks them for what each keeps in its memory. */
 export class OtherMembers {
-  readonly #node: ClusterNode
+  readonly #node: TelemetryHost
   readonly #clients: MemberClients
 
   constructor({ world, node, clusterId }: OtherMembersOptions) {
@@ -25,7 +31,7 @@ export class OtherMembers {
       clusterId,
       members: () => node.members,
       timeoutMs,
-      credentials: () => ({ nodeKey: node.access.nodeKey }),
+      credentials: () => ({ nodeKey: node.access?.nodeKey }),
     })
   }
 

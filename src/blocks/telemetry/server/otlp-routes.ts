@@ -5,9 +5,10 @@ import { errorText } from '../../../core/base/error-text.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { rejectedSpans } from '../otlp/otlp-messages.ts'
 import type { OtlpFormat } from '../otlp/otlp-codec.ts'
-import type { HttpContext } from '../../../server/http/http-context.ts'
+import type { StoreContext } from '../../../server/http/http-context.ts'
 import { bytesRoute, jsonRoute, type Route } from '../../../server/http/route.ts'
 import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
+import { startConsoleTelemetry } from './console-telemetry.ts'
 
 /** Of a body, unpacked too: reading it takes the node some tenths of a second. */
 const bytesMax = 2 * 1_024 * 1_024
@@ -19,7 +20,7 @@ const formats: Readonly<Record<string, OtlpFormat>> = {
 }
 
 /** What programs send of themselves, by OpenTelemetry's protocol (OTLP/HTTP). */
-function otlpRoutes({ node }: HttpContext): Route[] {
+function otlpRoutes({ node }: StoreContext): Route[] {
   return [
     otlpRoute(node, {
       at: 'POST /v1/traces',
@@ -73,7 +74,7 @@ interface OtlpRoute {
   readonly refused?: readonly [field: string, reason: string]
 }
 
-function otlpRoute(node: HttpContext['node'], { call, refused, ...route }: OtlpRoute): Route {
+function otlpRoute(node: StoreContext['node'], { call, refused, ...route }: OtlpRoute): Route {
   const [field, errorMessage] = refused ?? ['rejectedSpans', 'ids that are not valid']
   return bytesRoute({
     ...route,
@@ -126,4 +127,4 @@ async function sent<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-export const plugin: HttpPlugin = { routes: otlpRoutes }
+export const plugin: HttpPlugin = { routes: otlpRoutes, startInConsole: startConsoleTelemetry }

@@ -8,7 +8,7 @@ import { LogStore } from './logs/log-store.ts'
 import { NodeTelemetry } from './node-telemetry.ts'
 
 /** Figures of programs that are told apart, by their labels. */
-const figuresMax = 2_000
+export const figuresMax = 2_000
 
 export const plugin: BackgroundPlugin = ({ id, clusterId }, given, metrics) => {
   const origin = { service: 'althing', instance: `node-${id}` }

@@ -39,8 +39,8 @@ export const plugin = blockMetrics({
 
 type Topics = Awaited<ReturnType<typeof reportTopics>>
 
-async function readTopics({ store, world, timeoutMs }: Scrape): Promise<Topics> {
-  const log = await store.openLog?.()
+async function readTopics({ store, world, timeoutMs, openLog }: Scrape): Promise<Topics> {
+  const log = await (openLog?.() ?? store.openLog?.())
   if (log === undefined) return []
   // A silent partition uses up a whole call, and the others are still worth telling.
   const limit = sharedAbortController()

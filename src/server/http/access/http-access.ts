@@ -9,6 +9,8 @@ import type { HttpCaller } from './caller-context.ts'
 import type { CallerStores } from './caller-stores.ts'
 import type { LoginSessions } from './login-sessions.ts'
 import { type Route, type RouteAccess, takesStream } from '../route.ts'
+import { auditedOperation } from '../../../cluster/operating/audited-operation.ts'
+import { assertOwnPage } from './origin-guard.ts'
 
 export type HttpReach = 'local' | 'protected' | 'open'
 
@@ -23,7 +25,7 @@ export interface HttpAccessOptions {
 /** One request, as far as access is concerned. */
 export interface AskedRoute {
   readonly request: Request
-  readonly route: Pick<Route, 'access' | 'id' | 'body'>
+  readonly route: Pick<Route, 'access' | 'id' | 'body' | 'path'>
   readonly changesState: boolean
   /** `host:port` */
   readonly remoteAddress: string
@@ -38,11 +40,22 @@ export interface AdmittedRequest {
   release(): void
 }
 
+/** Decides who may call the routes. */
+export interface RouteGuard {
+  /** Throws `permission-denied` for a request that another site's page made. */
+  checkOrigin(request: Request, changesState: boolean): void
+  admit(asked: AskedRoute): Promise<AdmittedRequest>
+  /** Runs an operator's action, and records it. */
+  audited<T>(operation: AuditedCall, work: () => Promise<T>): Promise<T>
+}
+
+export type AuditedCall = Parameters<typeof auditedOperation>[1]
+
 /** A page's script can add it to its own requests. A form or a link cannot, and other sites' scripts would be asked for leave first. */
 export const pageHeader = 'x-althing-console'
 
 /** Who calls the HTTP face, and whether it may ask for a route at all; what it may do there is decided by the nodes, key by key. */
-export class HttpAccess {
+export class HttpAccess implements RouteGuard {
   readonly control: AccessControl
   readonly logins: LoginSessions
   readonly #stores: CallerStores
@@ -60,6 +73,14 @@ export class HttpAccess {
   /** Callers have to sign in, or somebody has said that they need not, although other machines can reach the address. */
   get isProtected(): boolean {
     return this.control.isEnabled || this.#isOpenToOthers
+  }
+
+  checkOrigin(request: Request, changesState: boolean): void {
+    assertOwnPage(request, changesState, this.isProtected)
+  }
+
+  audited<T>(operation: AuditedCall, work: () => Promise<T>): Promise<T> {
+    return auditedOperation(this.control.audit, operation, work)
   }
 
   /** Rejects with `unauthenticated`, `permission-denied`, `overloaded` or `unavailable`. The caller of this calls `release`. */
@@ -200,7 +221,7 @@ function once(work: () => void): () => void {
 }
 
 /** Throws `unauthenticated`. */
-function credentialsIn(header: string): Credentials {
+export function credentialsIn(header: string): Credentials {
   const [scheme = '', value = ''] = header.trim().split(/\s+/, 2)
   if (scheme.toLowerCase() === 'bearer') return { token: value }
   if (scheme.toLowerCase() === 'basic') {

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { currentCaller } from './caller-context.ts'
-import type { HttpContext } from '../http-context.ts'
+import type { LoginSessions } from './login-sessions.ts'
 import { plainRoute, type Route } from '../route.ts'
 
 const login = z.object({
@@ -10,11 +10,7 @@ const login = z.object({
 })
 
 /** For the console: a browser signs in once, and is known by a cookie from then on. Programs send `Authorization` with each request instead. */
-export function loginRoutes(http: HttpContext): Route[] {
-  const shown = (): { user: string; accessControl: boolean } => {
-    const { control } = http.access
-    return { user: control.principal(currentCaller().principal).name, accessControl: control.isEnabled }
-  }
+export function loginRoutes(logins: () => LoginSessions, shown: () => z.output<typeof login>): Route[] {
   return [
     plainRoute({
       at: 'GET /api/v1/login',
@@ -34,7 +30,7 @@ export function loginRoutes(http: HttpContext): Route[] {
       handle: async ({ context }) => {
         if (context.req.header('authorization') === undefined)
           throw refusal('unauthenticated', 'the Authorization header is missing')
-        context.header('Set-Cookie', http.access.logins.begin(currentCaller().principal))
+        context.header('Set-Cookie', logins().begin(currentCaller().principal))
         return shown()
       },
     }),
@@ -46,7 +42,7 @@ export function loginRoutes(http: HttpContext): Route[] {
       access: 'open',
       answer: { json: z.object({ ok: z.boolean() }) },
       handle: async ({ context }) => {
-        context.header('Set-Cookie', http.access.logins.end(context.req.raw))
+        context.header('Set-Cookie', logins().end(context.req.raw))
         return { ok: true }
       },
     }),

@@ -19,6 +19,21 @@ export function assertOwnPage(request: Request, changesState: boolean, isProtect
     throw refused('cross-site writes are not allowed')
 }
 
+/**
+ * Refuses what a page of any other origin requests, reads too: an application's CORS settings may expose the reply.
+ * Links may be followed. `Sec-Fetch-Site` decides if present, because a proxy may have rewritten `Host`.
+ */
+export function assertSameOrigin({ headers }: Request, changesState: boolean): void {
+  if (!changesState && headers.get('sec-fetch-mode') === 'navigate') return
+  const [site, origin] = [headers.get('sec-fetch-site'), headers.get('origin')]
+  if (site !== null && site !== 'same-origin' && site !== 'none')
+    throw refused('cross-origin requests are not allowed')
+  if (site === null && origin !== null && !isOriginOf(origin, headers.get('host') ?? ''))
+    throw refused(
+      `cross-origin requests from ${origin} are not allowed; a proxy must preserve the Host header`,
+    )
+}
+
 function isLoopbackOrigin(origin: string): boolean {
   const match = /^https?:\/\/(.+)$/.exec(origin)
   return match !== null && loopbackHost.test(match[1] ?? '')

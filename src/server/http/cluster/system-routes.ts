@@ -42,17 +42,21 @@ export function systemRoutes(http: HttpContext): Route[] {
         return context.json({ ready: false, problem, recovery: vitals?.recovery }, 503)
       },
     }),
-    plainRoute({
-      at: 'GET /metrics',
-      id: 'getMetrics',
-      isQuiet: true,
-      tag: 'system',
-      summary: 'Returns metrics in the Prometheus text format, or as OpenMetrics if `Accept` requests it',
-      answer: { media: 'text/plain' },
-      handle: async ({ context }) => {
-        const { text, contentType } = await http.metrics(context.req.header('accept'))
-        return new Response(text, { headers: { 'Content-Type': contentType } })
-      },
-    }),
+    metricsRoute(http),
   ]
+}
+
+export function metricsRoute(http: Pick<HttpContext, 'metrics'>): Route {
+  return plainRoute({
+    at: 'GET /metrics',
+    id: 'getMetrics',
+    isQuiet: true,
+    tag: 'system',
+    summary: 'Returns metrics in the Prometheus text format, or as OpenMetrics if `Accept` requests it',
+    answer: { media: 'text/plain' },
+    handle: async ({ context }) => {
+      const { text, contentType } = await http.metrics(context.req.header('accept'))
+      return new Response(text, { headers: { 'Content-Type': contentType } })
+    },
+  })
 }

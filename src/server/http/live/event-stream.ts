@@ -3,7 +3,7 @@ import { streamSSE } from 'hono/streaming'
 import { asAlthingError } from '../../../core/contracts/errors.ts'
 import { currentCaller } from '../access/caller-context.ts'
 import { heartbeats } from './heartbeats.ts'
-import type { HttpContext } from '../http-context.ts'
+import type { StoreContext } from '../http-context.ts'
 
 /** One event of a stream. */
 export interface EventMessage {
@@ -17,7 +17,7 @@ export interface EventMessage {
  * see them no more: what it was refused for is then the last event, `error`, as is what `messages` throws. Throws `overloaded`.
  */
 export function eventStream(
-  http: Pick<HttpContext, 'streams' | 'world'>,
+  http: Pick<StoreContext, 'streams' | 'world'>,
   context: Context,
   messages: (ended: AbortSignal) => AsyncIterable<EventMessage>,
 ): Response {

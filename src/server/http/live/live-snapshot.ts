@@ -42,15 +42,7 @@ export class LiveSnapshots {
 
   async take(): Promise<LiveSnapshot> {
     const { control, world, health, history } = this.#context
-    const problems: Record<string, string> = {}
-    const part: ReadPart = async (name, read) => {
-      try {
-        return await read({ timeoutMs: partTimeoutMs })
-      } catch (error) {
-        problems[name] = asAlthingError(error).message
-        return null
-      }
-    }
+    const { part, problems } = partReader(partTimeoutMs)
     const [cluster, read, processes] = await Promise.all([
       clusterView(this.#context),
       merged(this.#readers.map((reader) => reader(part))),
@@ -65,4 +57,18 @@ export class LiveSnapshots {
     const findings = health.judge(answersOf(cluster)).filter(({ severity }) => severity !== 'ok')
     return { cluster, ...parts, processes, traffic, figures, findings, problems }
   }
+}
+
+/** Reads the parts of one snapshot, and collects the reasons of those that fail. */
+export function partReader(timeoutMs: number): { part: ReadPart; problems: Record<string, string> } {
+  const problems: Record<string, string> = {}
+  const part: ReadPart = async (name, read) => {
+    try {
+      return await read({ timeoutMs })
+    } catch (error) {
+      problems[name] = asAlthingError(error).message
+      return null
+    }
+  }
+  return { part, problems }
 }

@@ -10,7 +10,7 @@ import { keyRange, prefixKeyRange } from './key-range.ts'
 import { keyValueView } from './key-value-view.ts'
 import * as answers from '../answers.ts'
 import { wholeField } from '../fields.ts'
-import type { HttpContext } from '../http-context.ts'
+import type { StoreContext } from '../http-context.ts'
 import { type KeySearchReply, searchKeys } from './key-search.ts'
 import { assertPrecondition, preconditionOf } from './precondition.ts'
 import { bytesRoute, plainRoute, type Route } from '../route.ts'
@@ -36,11 +36,11 @@ const ifRevisionField = wholeField
     'fail with `conflict` unless the key has this mod revision; 0 requires that the key does not exist',
   )
 
-export function kvRoutes(http: HttpContext): Route[] {
+export function kvRoutes(http: StoreContext): Route[] {
   return [listItems(http), getItem(http), putItem(http), deleteItem(http)]
 }
 
-function listItems(http: HttpContext): Route {
+function listItems(http: StoreContext): Route {
   return plainRoute({
     at: 'GET /api/v1/kv',
     id: 'listItems',
@@ -104,7 +104,7 @@ function listReply({ kvs, count, examined, more, last, revision }: KeySearchRepl
   return { items: kvs.map((kv) => keyValueView(kv, withValues)), count, examined, more, ...cursor, revision }
 }
 
-function getItem(http: HttpContext): Route {
+function getItem(http: StoreContext): Route {
   return plainRoute({
     at: 'GET /api/v1/kv/{key}',
     id: 'getItem',
@@ -129,7 +129,7 @@ function getItem(http: HttpContext): Route {
   })
 }
 
-function putItem(http: HttpContext): Route {
+function putItem(http: StoreContext): Route {
   return bytesRoute({
     at: 'PUT /api/v1/kv/{key}',
     id: 'putItem',
@@ -165,7 +165,7 @@ function putItem(http: HttpContext): Route {
   })
 }
 
-function deleteItem(http: HttpContext): Route {
+function deleteItem(http: StoreContext): Route {
   return plainRoute({
     at: 'DELETE /api/v1/kv/{key}',
     id: 'deleteItem',
@@ -191,7 +191,7 @@ function cursorAfter(key: ByteString): string {
 }
 
 /** A serializable read asks this node's own copy, and nobody else: it works when the rest of the cluster is gone. */
-function range(http: HttpContext, asked: StoreRequest, request: RangeRequest): Promise<RangeReply> {
+function range(http: StoreContext, asked: StoreRequest, request: RangeRequest): Promise<RangeReply> {
   return onChosenStore(http, asked, (store, options) =>
     store === http.store && readsOwnCopy(options)
       ? http.node.rangeHere(request)

@@ -3,13 +3,13 @@ import { durationField } from '../../../core/block/operation-fields.ts'
 import { keyView } from './key-value-view.ts'
 import * as answers from '../answers.ts'
 import { wholeField } from '../fields.ts'
-import { callOptions, type HttpContext } from '../http-context.ts'
+import { callOptions, type StoreContext } from '../http-context.ts'
 import { jsonRoute, plainRoute, type Route } from '../route.ts'
 
 const grant = z.object({ lease: z.number().int(), ttlMs: z.number() })
 const leaseParam = z.object({ id: wholeField.min(1) })
 
-export function leaseRoutes(http: HttpContext): Route[] {
+export function leaseRoutes(http: StoreContext): Route[] {
   return [
     jsonRoute({
       at: 'POST /api/v1/leases',

@@ -10,7 +10,7 @@ import {
 import { durationField, timeoutField } from '../../../core/block/operation-fields.ts'
 import { Session } from '../../../core/store/session.ts'
 import { currentCaller } from '../access/caller-context.ts'
-import { callOptions, type HttpContext } from '../http-context.ts'
+import { callOptions, type StoreContext } from '../http-context.ts'
 
 export const sessionHeader = 'Althing-Session'
 
@@ -51,7 +51,7 @@ export interface StoreRequest {
 
 /** Calls the store that the request names, as its caller. */
 export async function onChosenStore<T>(
-  http: HttpContext,
+  http: StoreContext,
   { query, signal, context }: StoreRequest,
   work: (store: Store, options: ReadOptions) => Promise<T>,
 ): Promise<T> {

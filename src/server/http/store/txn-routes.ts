@@ -3,7 +3,7 @@ import { storeLimits } from '../../../core/contracts/store.ts'
 import { onChosenStore, storeFields } from './store-choice.ts'
 import { txnDocument, txnRequestFrom, txnView } from './txn-document.ts'
 import * as answers from '../answers.ts'
-import type { HttpContext } from '../http-context.ts'
+import type { StoreContext } from '../http-context.ts'
 import { jsonRoute, type Route } from '../route.ts'
 
 /** Values may be base64, which takes a third more, in JSON, which escapes. */
@@ -24,7 +24,7 @@ const reply = z.discriminatedUnion('op', [
   }),
 ])
 
-export function txnRoutes(http: HttpContext): Route[] {
+export function txnRoutes(http: StoreContext): Route[] {
   return [
     jsonRoute({
       at: 'POST /api/v1/txn',

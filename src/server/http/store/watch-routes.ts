@@ -6,13 +6,13 @@ import { keyRange, prefixKeyRange } from './key-range.ts'
 import { watchBatchView } from './watch-batch-view.ts'
 import { wholeField } from '../fields.ts'
 import { type EventMessage, eventStream } from '../live/event-stream.ts'
-import type { HttpContext } from '../http-context.ts'
+import type { StoreContext } from '../http-context.ts'
 import { plainRoute, type Route } from '../route.ts'
 
 /** A listener that hears nothing else hears, this often, up to which revision nothing happened. */
 const progressMs = 10_000
 
-export function watchRoutes(http: HttpContext): Route[] {
+export function watchRoutes(http: StoreContext): Route[] {
   return [
     plainRoute({
       at: 'GET /api/v1/watch',

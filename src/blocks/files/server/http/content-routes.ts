@@ -13,7 +13,7 @@ import { contended } from '../../committer.ts'
 import type { FileInfo, WriteFileOptions } from '../../file-types.ts'
 import { fileInfo } from '../../operating/file-answers.ts'
 import { currentCaller } from '../../../../server/http/access/caller-context.ts'
-import type { HttpContext } from '../../../../server/http/http-context.ts'
+import type { StoreContext } from '../../../../server/http/http-context.ts'
 import {
   type Fields,
   plainRoute,
@@ -39,7 +39,7 @@ const params = z.object({
 })
 
 /** The bytes of files, streamed. */
-function contentRoutes({ world }: HttpContext): readonly Route[] {
+function contentRoutes({ world }: StoreContext): readonly Route[] {
   // A writer holds a block in memory, and a reader what it has fetched ahead.
   const uploads = new TransferRoom('uploads', 512 * mebibyte, 64 * mebibyte)
   const downloads = new TransferRoom('downloads', 512 * mebibyte, 4 * mebibyte)
@@ -138,7 +138,8 @@ async function sent(
   room: TransferRoom,
   { logger, timers }: World,
 ): Promise<ReadableStream<Uint8Array>> {
-  const { outgoing } = context.env as HttpBindings
+  // Absent if the console is mounted in a Hono app that does not run on `node:http`.
+  const { outgoing } = context.env as Partial<HttpBindings>
   const chunks = body[Symbol.asyncIterator]()
   const holds = [room.enter(length), currentCaller().hold()]
   let stall: Timer | undefined
@@ -147,28 +148,37 @@ async function sent(
     for (const release of holds.splice(0)) release()
     chunks.return?.().catch(() => {})
   }
-  if (outgoing.destroyed) end()
-  else outgoing.once('close', end)
-  let first: IteratorResult<Uint8Array> | undefined = await chunks.next()
+  if (outgoing?.destroyed === true) end()
+  else outgoing?.once('close', end)
+  let first: IteratorResult<Uint8Array> | undefined = await chunks.next().catch((error: unknown) => {
+    end()
+    throw error
+  })
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const cut = (): void => {
+      end()
+      if (outgoing === undefined) controller.error(new Error('the download was interrupted'))
+      else outgoing.destroy()
+    }
     stall?.cancel()
     try {
       const { done, value } = first ?? (await chunks.next())
       first = undefined
-      if (outgoing.destroyed) return
+      if (outgoing?.destroyed === true || holds.length === 0) return
       if (done === true) controller.close()
       else controller.enqueue(value)
-      stall = timers.after(stalledMs, () => outgoing.destroy())
+      if (done === true && outgoing === undefined) end()
+      else stall = timers.after(stalledMs, cut)
     } catch (error) {
       if (!signal.aborted)
         logger.log('warn', 'a file download was interrupted', {
           path: context.req.path,
           error: asAlthingError(error).message,
         })
-      outgoing.destroy()
+      cut()
     }
   }
-  return new ReadableStream({ pull }, { highWaterMark: 0 })
+  return new ReadableStream({ pull, cancel: end }, { highWaterMark: 0 })
 }
 
 function versionHeaders({ etag }: FileInfo): Record<string, string> {

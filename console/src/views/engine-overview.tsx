@@ -1,0 +1,46 @@
+import { blocks } from '../api/blocks.ts'
+import { api } from '../api/client.ts'
+import { usePolled } from '../live/polled.ts'
+import { formatCount, none } from '../text/format.ts'
+import { locale, t } from '../text/language.ts'
+import { Findings } from './health-view.tsx'
+import { Verdict } from './verdict.tsx'
+
+const everyMs = 5_000
+
+/** The first page of a console outside the nodes: work that needs an operator, and the findings of `doctor`. */
+export function EngineOverview() {
+  const queues = usePolled(blocks.queues.list, everyMs).value
+  const workflows = usePolled(blocks.transactions.list, everyMs).value?.counts
+  const alerts = usePolled(blocks.alerts.list, everyMs).value?.alerts
+  const doctor = usePolled(api.doctor, everyMs)
+  const tiles = [
+    ['engine.dead', 'queues', queues?.map(({ dead }) => dead)],
+    ['engine.waiting', 'queues', queues?.map(({ waiting }) => waiting)],
+    ['engine.parked', 'transactions', workflows?.map(({ parked }) => parked)],
+    ['engine.firing', 'alerts', alerts?.map(({ state }) => Number(state === 'firing'))],
+  ] as const
+  return (
+    <>
+      <Verdict />
+      <dl class="tiles">
+        {tiles.map(([key, view, counts]) => (
+          <div key={key} class="tile">
+            <dt>
+              <a href={`#/${view}`}>{t(key)}</a>
+            </dt>
+            <dd>
+              {counts === undefined
+                ? none
+                : formatCount(
+                    counts.reduce((sum, each) => sum + each, 0),
+                    locale.value,
+                  )}
+            </dd>
+          </div>
+        ))}
+      </dl>
+      <Findings {...doctor} />
+    </>
+  )
+}

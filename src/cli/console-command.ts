@@ -1,0 +1,70 @@
+import type { Command } from 'commander'
+import { isLoopback } from '../core/contracts/address.ts'
+import { isAlthingError } from '../core/contracts/errors.ts'
+import { LocalStore } from '../engines/local/local-store.ts'
+import { checkToken, listenAlone } from '../server/console/standalone-console.ts'
+import { NodeLogger } from '../world/logger.ts'
+import { secretIn } from './access/secret-input.ts'
+import { certificateFiles } from './arguments.ts'
+import { withDesk } from './command-desk.ts'
+import { addCommand, type Typed } from './command-form.ts'
+import { print } from './output.ts'
+import { untilStopped } from './until-stopped.ts'
+
+const takes = {
+  '--listen <address>': 'address to listen on (default: 127.0.0.1:7500, or a free port)',
+  '--token-file <file>':
+    'file with the token that callers must present (or $ALTHING_CONSOLE_TOKEN); required beyond loopback',
+  '--read-only': 'refuse every request that would change something',
+  '--skip-alerts': 'do not evaluate alert rules',
+  '--http-cert <file>': 'serve HTTPS with this certificate (PEM)',
+  '--http-key <file>': 'private key for --http-cert (PEM)',
+} as const
+
+/** `althing console` */
+export function registerConsoleCommand(program: Command): void {
+  addCommand(program, 'console', {
+    about: 'serve the web console, the HTTP API, /metrics and alerts for a store on any engine',
+    takes,
+    more: '\nIf topics or files are on another server, set ALTHING_LOG_URL or ALTHING_BLOBS_URL.',
+    run: serve,
+  })
+}
+
+async function serve(typed: Typed<typeof takes>): Promise<void> {
+  const { listen, tokenFile, readOnly } = typed
+  const token =
+    tokenFile === undefined ? process.env['ALTHING_CONSOLE_TOKEN'] || undefined : await secretIn(tokenFile)
+  checkToken(token, listen, 'set ALTHING_CONSOLE_TOKEN, or pass --token-file')
+  const tls = certificateFiles('--http-', typed.httpCert, typed.httpKey)
+  const options = { listen, token, tls, readOnly, alerts: typed.skipAlerts !== true }
+  await withDesk(typed, async (desk, url) => {
+    const stopped = untilStopped()
+    // Operators' actions are logged at the level `info`.
+    const parts = { ...desk, world: { ...desk.world, logger: new NodeLogger('info') } }
+    const opened = { url, parts, attached: new Set<never>() }
+    const server = await listenAlone(opened, options).catch((error: unknown) => {
+      if (listen !== undefined || !isAlthingError(error, 'unavailable')) throw error
+      return listenAlone(opened, { ...options, listen: '127.0.0.1:0' })
+    })
+    try {
+      if (url.startsWith('file:') && desk.store instanceof LocalStore)
+        warn(
+          'no application has this folder open, so the console has locked it. To run both, start the application first',
+        )
+      if (listen !== undefined && !isLoopback(listen) && tls === undefined)
+        warn(
+          'the token and the data are sent unencrypted. Pass --http-cert, or use a proxy that terminates TLS',
+        )
+      const text = `Console: ${server.url}\nAPI:     ${server.url}docs\nMetrics: ${server.url}metrics\nPress Ctrl-C to stop.\n`
+      await print(typed.json, { event: 'ready', url: server.url }, text)
+      await stopped
+    } finally {
+      await server.close()
+    }
+  })
+}
+
+function warn(text: string): void {
+  process.stderr.write(`althing: ${text}\n`)
+}

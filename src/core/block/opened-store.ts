@@ -1,0 +1,19 @@
+import type { Store } from '../contracts/store.ts'
+import type { Desk } from './operation.ts'
+
+/** Takes one OTLP request, encoded as protocol buffers. */
+export type Collector = (signal: 'traces' | 'logs' | 'metrics', body: Uint8Array) => Promise<unknown>
+
+/** What `open()` shares with a console in the same process. */
+export interface OpenedStore {
+  /** Includes the login. Absent if the application opened the engine itself. */
+  readonly url: string | undefined
+  readonly parts: Pick<Desk, 'store' | 'world' | 'secrets' | 'openLog' | 'openBlobs'>
+  /** These are closed before the store. */
+  readonly attached: Set<{ close(): Promise<void> }>
+  /** These receive the traces, logs and counters of this process. */
+  collectors?: Set<Collector>
+}
+
+/** Kept beside the stores, so that none of this is public, and logging a store prints no password. */
+export const openedStores = new WeakMap<Store, OpenedStore>()

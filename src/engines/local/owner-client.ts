@@ -1,0 +1,125 @@
+import { resolve } from 'node:path'
+import { anySignal } from '../../core/base/any-signal.ts'
+import type { BlobInfo, Blobs } from '../../core/contracts/blobs.ts'
+import { type ErrorJson, errorFromJson, refusal } from '../../core/contracts/errors.ts'
+import type { JobStepReply, JobStore } from '../../core/contracts/job-store.ts'
+import type {
+  Broadcast,
+  CallOptions,
+  Store,
+  Watch,
+  WatchBatch,
+  WatchRequest,
+} from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { dialOwner } from '../../world/owner-socket.ts'
+import { storeDirectory } from '../open/data-folder.ts'
+import { OwnerLink } from './owner-link.ts'
+import { type Contracts, type Description, plainMethods, type Target } from './owner-protocol.ts'
+import { chunksOf } from '../../core/contracts/blob-arguments.ts'
+
+/**
+ * Opens a `file:` store through the process that has it open, for the command. Returns `undefined` if none has.
+ * Watches end with `unavailable` when that process stops; later calls reach its successor.
+ */
+export async function connectToOwner(world: World, folder: string): Promise<Store | undefined> {
+  const directory = resolve(folder, storeDirectory)
+  const socket = await dialOwner(directory)
+  if (socket === undefined) return undefined
+  socket.close()
+  const links = new Set<OwnerLink>()
+  async function open<Each extends Target>(
+    target: Each,
+    more?: (link: OwnerLink) => Partial<Contracts[Each]>,
+  ): Promise<Contracts[Each]> {
+    const link = new OwnerLink(world, directory, target)
+    const { fields, methods } = await link.call<Description>('describe', [])
+    const plain = Object.entries(plainMethods[target] as Record<string, number>)
+      .filter(([name]) => methods.includes(name))
+      .map(([name, length]) => [
+        name,
+        (...args: unknown[]) =>
+          link.call(
+            name,
+            Array.from({ length }, (_, i) => args[i]),
+            args[length] as CallOptions,
+          ),
+      ])
+    links.add(link)
+    const close = async (): Promise<void> => {
+      for (const each of target === 'store' ? links : [link]) each.close()
+      links.delete(link)
+    }
+    return { ...fields, ...Object.fromEntries(plain), ...more?.(link), close } as Contracts[Each]
+  }
+  const broadcast = await open('broadcast', broadcastMethods)
+  return await open('store', (link) => ({
+    broadcast,
+    watch: (request) => watchThrough(link, request),
+    openJobs: () => open('jobs', jobMethods),
+    openLog: () => open('log'),
+    openBlobs: () => open('blobs', blobMethods),
+  }))
+}
+
+function watchThrough(link: OwnerLink, request: WatchRequest): Watch {
+  const closed = new AbortController()
+  const signal = anySignal([closed.signal, request.signal])
+  const batches = endingAt(signal, link.stream<WatchBatch>('watch', [], { ...request, signal }))
+  return Object.assign(batches, { close: () => closed.abort() })
+}
+
+/** A subscription that is cancelled ends without an error. */
+async function* endingAt<T>(signal: AbortSignal | undefined, items: AsyncIterable<T>): AsyncGenerator<T> {
+  try {
+    yield* items
+  } catch (error) {
+    if (signal?.aborted !== true) throw error
+  }
+}
+
+function broadcastMethods(link: OwnerLink): Partial<Broadcast> {
+  return {
+    listen: async (hear) => {
+      const { ready, stop } = link.listen([], hear)
+      await ready.catch((error: unknown) => {
+        stop()
+        throw error
+      })
+      return stop
+    },
+  }
+}
+
+function jobMethods(link: OwnerLink): Partial<JobStore> {
+  return {
+    run: async (steps, options) =>
+      (await link.call<JobStepReply[]>('run', [steps], options)).map((reply) =>
+        reply.refused === 'error'
+          ? { ...reply, error: errorFromJson(reply.error as unknown as ErrorJson) }
+          : reply,
+      ),
+    events: (queue, options) => endingAt(options.signal, link.stream('events', [queue], options)),
+    listen: (queue, hear) => {
+      // Jobs may have arrived while nobody listened.
+      const { ready, stop } = link.listen([queue], hear, () => hear('work'))
+      ready.catch(() => {})
+      return stop
+    },
+    isAbsent: () => {
+      throw refusal('internal', 'the queues build this condition themselves, since it needs no call')
+    },
+  }
+}
+
+function blobMethods(link: OwnerLink): Partial<Blobs> {
+  return {
+    put: async (key, body, options) => await link.call('put', [key], options, chunksOf(body)),
+    putPart: async (upload, number, body, options) =>
+      await link.call('putPart', [upload, number], options, chunksOf(body)),
+    get: async (key, options = {}) => {
+      const body = link.stream<Uint8Array>('get', [key], options)
+      return { info: (await body.next()).value as unknown as BlobInfo, body }
+    },
+  }
+}

@@ -1,0 +1,192 @@
+import { createDeferred } from '../../core/base/deferred.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { blobLimits } from '../../core/contracts/blobs.ts'
+import { AlthingError, isAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { abortedError, pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { dialOwner, type MessageSocket } from '../../world/owner-socket.ts'
+import { encode, ownerProtocol, receiveItems, sendItems, type Target } from './owner-protocol.ts'
+
+type Body = AsyncIterable<Uint8Array>
+
+/** More calls wait for their turn, so that a burst does not use up the owner's file descriptors. */
+const callsMax = 64
+/** The owner enforces timeouts. This much later, it is taken to be stopped. */
+const graceMs = 1_000
+const retryMs = 500
+const chunkBytes = 512 * 1_024
+const reads =
+  /^(describe|range|leases|watch|events|get|head|list.*|status|state|queues|topics|read|offsetAt)$/
+
+/** Makes calls on one contract of a folder's owner. It keeps no connection, so the owner may restart. */
+export class OwnerLink {
+  readonly #world: World
+  readonly #directory: string
+  readonly #target: Target
+  readonly #closing = sharedAbortController()
+  readonly #waiting: (() => void)[] = []
+  #calls = 0
+  #dialing: Promise<unknown> = Promise.resolve()
+
+  constructor(world: World, directory: string, target: Target) {
+    this.#world = world
+    this.#directory = directory
+    this.#target = target
+  }
+
+  async call<T>(
+    method: string,
+    args: readonly unknown[],
+    options: CallOptions = {},
+    body?: Body,
+  ): Promise<T> {
+    const items = this.stream<T>(method, args, options, body)
+    // Broadcasts must arrive in order, whatever their sizes.
+    const limit = this.#target === 'broadcast' ? 1 : callsMax
+    const isCounted = waitMsOf(args) === 0
+    if (isCounted && ++this.#calls > limit) await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    try {
+      return (await items.next()).value as T
+    } finally {
+      await items.return(undefined)
+      if (isCounted && this.#calls-- > limit) this.#waiting.shift()?.()
+    }
+  }
+
+  /** The timeout applies to the first item. */
+  stream<T>(
+    method: string,
+    args: readonly unknown[],
+    { signal, ...options }: CallOptions,
+    body?: Body,
+  ): AsyncGenerator<T, undefined> {
+    const { timeoutMs = this.#target === 'blobs' ? blobLimits.timeoutMsDefault : 5_000 } = options
+    const request = encode([ownerProtocol, this.#target, method, args, options])
+    const untilMs = this.#world.clock.monotonicMs() + timeoutMs + waitMsOf(args) + graceMs
+    // Writing a blob takes as long as its size demands.
+    const isTimed = body === undefined && method !== 'completeUpload'
+    return this.#exchange(request, {
+      signal,
+      body,
+      isRead: reads.test(method),
+      untilMs: isTimed ? untilMs : undefined,
+    })
+  }
+
+  /** Passes notices to `hear` until `stop`, and subscribes again after a break. `ready` tells of the first attempt. */
+  listen<T>(
+    args: readonly unknown[],
+    hear: (notice: T) => void,
+    subscribed?: () => void,
+  ): { readonly ready: Promise<void>; readonly stop: () => void } {
+    const stopped = new AbortController()
+    const { signal } = stopped
+    const ready = createDeferred<void>()
+    const follow = async (): Promise<void> => {
+      while (!signal.aborted && !this.#closing.signal.aborted) {
+        try {
+          const notices = this.stream<T>('listen', args, { signal })
+          await notices.next()
+          ready.resolve()
+          subscribed?.()
+          for await (const notice of notices) hear(notice)
+        } catch (error) {
+          ready.reject(error)
+        }
+        if (!this.#closing.signal.aborted) await pause(this.#world, retryMs, signal)
+      }
+      ready.reject(closedError())
+    }
+    void follow()
+    return { ready: ready.promise, stop: () => stopped.abort() }
+  }
+
+  /** Calls in flight fail with `closed`. */
+  close(): void {
+    this.#closing.abort()
+  }
+
+  async *#exchange<T>(
+    request: Uint8Array,
+    { signal, body, isRead, untilMs }: Exchange,
+  ): AsyncGenerator<T, undefined> {
+    const { timers, clock } = this.#world
+    let socket: MessageSocket | undefined
+    let failure: unknown
+    let isSent = false
+    const withEffect = (error: AlthingError) =>
+      isRead ? error : withOutcome(error, isSent ? 'unknown' : 'none')
+    const fail = (error: unknown): void => {
+      failure ??= error
+      socket?.close()
+    }
+    const abort = (): void =>
+      fail(withEffect(signal?.aborted === true ? abortedError(signal) : closedError()))
+    const expire = (): void => fail(withEffect(this.#error('timeout', 'did not answer in time')))
+    const timer =
+      untilMs === undefined ? undefined : timers.after(Math.max(0, untilMs - clock.monotonicMs()), expire)
+    const signals = [signal, this.#closing.signal]
+    for (const each of signals) each?.addEventListener('abort', abort)
+    try {
+      if (signals.some((each) => each?.aborted)) abort()
+      else socket = await this.#dial()
+      if (socket === undefined || failure !== undefined) throw new Error('it is not running')
+      isSent = body === undefined
+      await socket.send(request)
+      if (body !== undefined)
+        sendItems(
+          socket,
+          piecesOf(body, () => (isSent = true)),
+        ).catch(fail)
+      for await (const item of receiveItems(socket)) {
+        if (failure !== undefined) throw failure
+        timer?.cancel()
+        yield item as T
+      }
+    } catch (error) {
+      if (failure !== undefined) throw failure
+      // To this client, an owner that closes its store is an outage.
+      if (isAlthingError(error) && error.code !== 'closed') throw error
+      throw withEffect(this.#error('unavailable', `is unreachable: ${errorText(error)}`))
+    } finally {
+      timer?.cancel()
+      for (const each of signals) each?.removeEventListener('abort', abort)
+      socket?.close()
+    }
+  }
+
+  /** Calls connect in the order in which they were made. */
+  #dial(): Promise<MessageSocket | undefined> {
+    const dialing = this.#dialing.then(() => dialOwner(this.#directory))
+    this.#dialing = dialing.catch(() => {})
+    return dialing
+  }
+
+  #error(code: 'timeout' | 'unavailable', what: string): AlthingError {
+    return new AlthingError(code, `the process that owns ${this.#directory} ${what}`)
+  }
+}
+
+interface Exchange {
+  readonly signal: AbortSignal | undefined
+  readonly body: Body | undefined
+  readonly isRead: boolean
+  readonly untilMs: number | undefined
+}
+
+/** How long a read of a log may wait for records. */
+function waitMsOf([, request]: readonly unknown[]): number {
+  return Math.max(0, Number((request as { readonly waitMs?: number } | undefined)?.waitMs) || 0)
+}
+
+async function* piecesOf(body: Body, ended: () => void): AsyncGenerator<Uint8Array> {
+  for await (const chunk of body)
+    for (let at = 0; at < chunk.length; at += chunkBytes) yield chunk.subarray(at, at + chunkBytes)
+  ended()
+}
+
+function closedError(): AlthingError {
+  return refusal('closed', 'the store is closed')
+}

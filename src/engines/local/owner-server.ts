@@ -1,0 +1,145 @@
+import { Readable } from 'node:stream'
+import type { UploadName } from '../../core/contracts/blobs.ts'
+import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { JobStep } from '../../core/contracts/job-store.ts'
+import type { Store, WatchRequest } from '../../core/contracts/store.ts'
+import type { MessageSocket } from '../../world/owner-socket.ts'
+import {
+  type Contracts,
+  decode,
+  type Description,
+  encode,
+  ownerProtocol,
+  type OwnerRequest,
+  plainMethods,
+  receiveItems,
+  sendItems,
+  type Target,
+} from './owner-protocol.ts'
+
+interface Call {
+  readonly args: readonly unknown[]
+  readonly options: { readonly signal: AbortSignal }
+  readonly body: AsyncIterable<Uint8Array>
+}
+
+type Items = AsyncIterable<unknown> | Iterable<unknown>
+type Handler<Contract> = (contract: Contract, call: Call) => Items | Promise<Items>
+
+/** A listener that falls further behind is disconnected. */
+const noticesMax = 1_000
+
+/** The methods whose arguments or results are more than plain data. */
+const handlers: { readonly [Each in Target]: Readonly<Record<string, Handler<Contracts[Each]>>> } = {
+  store: { watch: (store, { options }) => store.watch(options as WatchRequest) },
+  broadcast: {
+    listen: (broadcast, { options }) => notices((hear) => broadcast.listen(hear), options.signal),
+  },
+  jobs: {
+    run: async (jobs, { args: [steps], options }) => [
+      (await jobs.run(steps as JobStep[], options)).map((reply) =>
+        reply.refused === 'error' ? { ...reply, error: asAlthingError(reply.error).toJSON() } : reply,
+      ),
+    ],
+    events: (jobs, { args: [queue], options }) => jobs.events(queue as string, options),
+    listen: (jobs, { args: [queue], options }) =>
+      notices(async (hear) => jobs.listen(queue as string, hear), options.signal),
+  },
+  log: {},
+  blobs: {
+    put: async (blobs, { args: [key], body, options }) => [await blobs.put(key as string, body, options)],
+    putPart: async (blobs, { args: [upload, number], body, options }) => [
+      await blobs.putPart(upload as UploadName, number as number, body, options),
+    ],
+    async *get(blobs, { args: [key], options }) {
+      const { info, body } = await blobs.get(key as string, options)
+      yield info
+      yield* body
+    },
+  },
+}
+
+/** Answers other processes' calls on a store that this process owns. */
+export class OwnerServer {
+  readonly #store: Store
+  readonly #clients = new Map<Target, Promise<{ close(): Promise<void> } | undefined>>()
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  /** Rejects if the connection breaks. */
+  async serve(socket: MessageSocket): Promise<void> {
+    const { value } = await socket.messages.next()
+    if (value === undefined) return
+    try {
+      await sendItems(socket, await this.#answer(decode(value) as OwnerRequest, socket))
+    } catch (error) {
+      await socket.send(encode(['error', asAlthingError(error).toJSON()]))
+    }
+    // The client closes first. If it is still sending a body, a reset would lose the answer.
+    while ((await socket.messages.next()).done !== true);
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled([...this.#clients.values()].map(async (client) => await (await client)?.close()))
+  }
+
+  async #answer([version, target, method, args, given]: OwnerRequest, socket: MessageSocket): Promise<Items> {
+    const contract =
+      version === ownerProtocol && Object.hasOwn(handlers, target) ? await this.#open(target) : undefined
+    if (contract === undefined) throw unsupported(target, method)
+    const options = { ...given, signal: socket.closed }
+    if (Object.hasOwn(handlers[target], method)) {
+      const body = receiveItems(socket) as AsyncIterable<Uint8Array>
+      return await (handlers[target][method] as Handler<object>)(contract, { args, options, body })
+    }
+    const methods = Object.keys(plainMethods[target]).filter((name) => name in contract)
+    if (methods.includes(method))
+      return [await Reflect.apply(Reflect.get(contract, method), contract, [...args, options])]
+    if (method !== 'describe') throw unsupported(target, method)
+    const { capabilities, atomicJobsMax, isBesideKeys } = contract as Record<string, unknown>
+    return [{ fields: { capabilities, atomicJobsMax, isBesideKeys }, methods } satisfies Description]
+  }
+
+  async #open(target: Target): Promise<object | undefined> {
+    const store = this.#store
+    if (target === 'store') return store
+    if (target === 'broadcast') return store.broadcast
+    const opener = ({ jobs: 'openJobs', log: 'openLog', blobs: 'openBlobs' } as const)[target]
+    const client = this.#clients.get(target) ?? Promise.resolve(store[opener]?.())
+    this.#clients.set(target, client)
+    return await client.catch((error: unknown) => {
+      this.#clients.delete(target)
+      throw error
+    })
+  }
+}
+
+/** What a listener hears, after a first item that confirms the subscription. */
+async function* notices(
+  listen: (hear: (notice: unknown) => void) => Promise<() => void>,
+  signal: AbortSignal,
+): AsyncGenerator<unknown> {
+  const heard = new Readable({ objectMode: true, highWaterMark: noticesMax, read: () => {}, signal }).on(
+    'error',
+    () => {},
+  )
+  const stop = await listen((notice) => {
+    if (!heard.push(notice))
+      heard.destroy(refusal('overloaded', `the listener is ${noticesMax} messages behind`))
+  })
+  try {
+    yield true
+    yield* heard
+  } finally {
+    stop()
+  }
+}
+
+function unsupported(target: string, method: string): Error {
+  return refusal(
+    'incompatible-peer',
+    `the process that owns the folder does not support ${target}.${method}: use the althing command of its version`,
+  )
+}

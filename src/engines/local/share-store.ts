@@ -1,0 +1,33 @@
+import { join } from 'node:path'
+import { errorText } from '../../core/base/error-text.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { listenAsOwner } from '../../world/owner-socket.ts'
+import { storeDirectory } from '../open/data-folder.ts'
+import type { OwnerServer } from './owner-server.ts'
+
+/** Lets the command reach a `file:` store while this process has it open. A failure leaves the store usable. */
+export async function shareStore(
+  store: Store,
+  { logger }: World,
+  folder: string,
+): Promise<{ close(): Promise<void> } | undefined> {
+  let server: Promise<OwnerServer> | undefined
+  try {
+    const listener = await listenAsOwner(join(folder, storeDirectory), (socket) => {
+      server ??= import('./owner-server.ts').then(({ OwnerServer }) => new OwnerServer(store))
+      server.then((each) => each.serve(socket)).catch(() => socket.close())
+    })
+    return {
+      close: async () => {
+        await listener.close()
+        await server?.then((each) => each.close()).catch(() => {})
+      },
+    }
+  } catch (error) {
+    logger.log('warn', 'the althing command cannot reach this store while it is open', {
+      error: errorText(error),
+    })
+    return undefined
+  }
+}

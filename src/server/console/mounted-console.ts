@@ -1,0 +1,131 @@
+import type { ServerResponse } from 'node:http'
+import { detached } from '../../core/base/async-context.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { lateModule } from '../../core/base/late-module.ts'
+import type { OpenedStore } from '../../core/block/opened-store.ts'
+import { type AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import type { AskedRoute } from '../http/access/http-access.ts'
+import { httpStatusOf } from '../http/http-status.ts'
+import type { Visitor } from './console-guard.ts'
+import type { MountConsoleOptions } from './console-options.ts'
+import { openedStoreOf, startConsole, type StoreConsole } from './store-console.ts'
+
+/** A request to the application, as any framework can describe it. */
+export interface MountedRequest {
+  readonly request: Pick<Request, 'method' | 'headers' | 'signal'>
+  /** The whole path and query, as received. */
+  readonly target: string
+  /** Where the console is mounted. Only the number of its segments counts, so it may be a pattern. */
+  readonly base: string
+  /** Called only for an authorized request. `parsed` is what the application's body parser left. */
+  body(): Promise<Uint8Array | AsyncIterable<Uint8Array> | { readonly parsed: unknown } | null>
+  readonly outgoing: ServerResponse | undefined
+}
+
+/** A console behind an application's own authorization. */
+export class MountedConsole<Native> {
+  readonly #options: MountConsoleOptions<Native>
+  readonly #opened: OpenedStore
+  readonly #admitted = new WeakMap<Request, { readonly visitor: Visitor; readonly isParsed: boolean }>()
+  #console: Promise<StoreConsole> | undefined
+  #closing: Promise<void> | undefined
+
+  /** Throws `invalid-argument`. */
+  constructor(options: MountConsoleOptions<Native>) {
+    this.#opened = openedStoreOf(options, ['authorize', 'user'])
+    const { authorize, user } = options
+    if (typeof authorize !== 'function')
+      throw invalidArgument(
+        'authorize',
+        authorize,
+        'a function that returns true for requests that may use the console',
+      )
+    if (user !== undefined && typeof user !== 'function') throw invalidArgument('user', user, 'a function')
+    this.#options = options
+    this.#opened.attached.add(this)
+    const { logger, isSimulated = false } = this.#opened.parts.world
+    // Alerts and traces cannot wait for the first visitor.
+    if (!isSimulated)
+      this.#started().catch((error: unknown) =>
+        logger.log('error', 'could not start the console', { error: errorText(error) }),
+      )
+  }
+
+  /** `undefined`: the application refuses the caller. Rejects with what its functions throw. */
+  async visitorOf(native: Native): Promise<Visitor | undefined> {
+    const { authorize, user, readOnly = false } = this.#options
+    const permission = await authorize(native)
+    if (permission !== true && permission !== 'read-only') return undefined
+    return {
+      name: String(user?.(native) ?? ''),
+      isReadOnly: readOnly || permission === 'read-only',
+      isAmbient: true,
+    }
+  }
+
+  async answer(visitor: Visitor | undefined, asked: MountedRequest): Promise<Response> {
+    if (visitor === undefined)
+      return errorReply(refusal('permission-denied', 'you are not authorized to use this console'))
+    if (this.#closing !== undefined) return errorReply(refusal('closed', 'the console is closed'))
+    const [, path = '', query = ''] = /^(?:\w+:\/\/[^/]*)?([^?]*)(.*)$/s.exec(asked.target) ?? []
+    const segments = path.split('/').slice(1)
+    const rest = segments.slice(asked.base.split('/').filter(Boolean).length)
+    // The page's links are relative. So is this redirect, because a proxy may have removed a prefix.
+    if (rest.length === 0)
+      return new Response(null, { status: 302, headers: { Location: `./${segments.at(-1)}/${query}` } })
+    const request = await this.#requestOf(`http://console/${rest.join('/')}${query}`, visitor, asked)
+    const { fetch } = await this.#started()
+    const response = await detached(() => fetch(request, { outgoing: asked.outgoing }))
+    // Shared caches must not bypass `authorize`, and compression middleware must not buffer event streams.
+    const caching = response.headers.get('cache-control')?.replace(/^(public|private), /, '') ?? 'no-store'
+    const isStream = response.headers.get('content-type') === 'text/event-stream'
+    response.headers.set('cache-control', `private, ${caching}${isStream ? ', no-transform' : ''}`)
+    return response
+  }
+
+  /** Idempotent. */
+  close(): Promise<void> {
+    const close = async (): Promise<void> => await (await this.#console?.catch(() => undefined))?.close()
+    return (this.#closing ??= close().finally(() => this.#opened.attached.delete(this)))
+  }
+
+  #started(): Promise<StoreConsole> {
+    const { readOnly, alerts } = this.#options
+    const access = { isOpen: false, identify: (asked: AskedRoute) => this.#identify(asked) }
+    const start = () => startConsole(this.#opened, { mode: 'mounted', access, readOnly, alerts })
+    return (this.#console ??= detached(() => lateModule(start)))
+  }
+
+  async #requestOf(url: string, visitor: Visitor, asked: MountedRequest): Promise<Request> {
+    const { method, signal } = asked.request
+    const headers = new Headers([...asked.request.headers])
+    const given = method === 'GET' || method === 'HEAD' ? null : await asked.body()
+    const isParsed = given !== null && 'parsed' in given
+    const body = isParsed ? JSON.stringify(given.parsed) : given
+    if (isParsed) for (const name of ['content-length', 'content-encoding']) headers.delete(name)
+    const request = new Request(url, { method, headers, signal, body, duplex: 'half' } as RequestInit)
+    this.#admitted.set(request, { visitor, isParsed })
+    return request
+  }
+
+  #identify({ request, route }: AskedRoute): Visitor {
+    const admitted = this.#admitted.get(request)
+    if (admitted === undefined) throw refusal('permission-denied', 'this request was not authorized')
+    const { visitor, isParsed } = admitted
+    const storesBytes = route.body !== undefined && !('json' in route.body) && route.path.startsWith('/api/')
+    if (isParsed && storesBytes && !visitor.isReadOnly)
+      throw invalidArgument(
+        'Content-Type',
+        request.headers.get('content-type'),
+        "application/octet-stream: the application's body parser has consumed the original bytes",
+      )
+    return visitor
+  }
+}
+
+function errorReply(error: AlthingError): Response {
+  return Response.json(
+    { error },
+    { status: httpStatusOf[error.code], headers: { 'Cache-Control': 'no-store' } },
+  )
+}

@@ -1,0 +1,29 @@
+import { detached } from '../../core/base/async-context.ts'
+import type { ServeConsoleOptions } from './console-options.ts'
+import { listenAlone } from './standalone-console.ts'
+import { openedStoreOf } from './store-console.ts'
+
+/** A console that listens on its own port. */
+export interface ConsoleServer extends AsyncDisposable {
+  /** The console's address, such as `http://127.0.0.1:7500/`. */
+  readonly url: string
+  /** Stops listening, and closes its connections. The store stays open. Idempotent. */
+  close(): Promise<void>
+}
+
+/**
+ * Serves the console, the HTTP API and `/metrics` on a port of their own, as `althing console` does.
+ * @throws `invalid-argument` if an option is invalid or a required token is missing, or `unavailable` if the port
+ * is in use.
+ *
+ * @example
+ * ```ts
+ * import { serveConsole } from 'althing/console'
+ * const { url } = await serveConsole({ althing, listen: '127.0.0.1:0' })
+ * console.log(url)
+ * ```
+ */
+export async function serveConsole(options: ServeConsoleOptions): Promise<ConsoleServer> {
+  const opened = openedStoreOf(options, ['listen', 'token', 'tls'])
+  return await detached(() => listenAlone(opened, options))
+}

@@ -1,0 +1,183 @@
+import { request } from 'node:http'
+import { type Althing, open } from 'althing'
+import { expressConsole, honoConsole, serveConsole } from 'althing/console'
+import { Hono } from 'hono'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { openedStoreOf, startConsole } from '../../src/server/console/store-console.ts'
+import type { Route } from '../../src/server/http/route.ts'
+import { type MountedApp, mountedApps } from './mounted-apps.ts'
+
+type Headers = Readonly<Record<string, string>>
+type Place = Pick<Route, 'method' | 'path'>
+
+const token = 'a-token-for-the-tests'
+const ownPage = { 'x-althing-console': '1' }
+const admin = { ...ownPage, cookie: 'role=admin' }
+const json = { 'content-type': 'application/json' }
+const pages = ['/', '/icon.svg', '/docs', '/openapi.json', '/nothing'].map(
+  (path): Place => ({ method: 'get', path }),
+)
+let althing: Althing
+let routes: readonly Route[]
+let changes: readonly Route[]
+
+beforeAll(async () => {
+  althing = await open('memory:')
+  const access = { isOpen: true, identify: () => expect.unreachable() }
+  const table = await startConsole(openedStoreOf({ althing }, []), { mode: 'mounted', access, alerts: false })
+  await table.close()
+  routes = table.routes
+  changes = routes.filter(({ method, isRead }) => method !== 'get' && isRead !== true)
+  expect(Math.min(changes.length, routes.length - changes.length)).toBeGreaterThan(50)
+})
+afterAll(() => althing.close())
+
+/** Unlike `fetch`, it sends any header. */
+function statusOf(url: string, { method, path }: Place, headers: Headers): Promise<number | undefined> {
+  return new Promise((resolve, reject) => {
+    request(url + path.slice(1).replaceAll(/\{\w+\}/g, '1'), { method, headers }, (reply) =>
+      resolve(reply.resume().on('error', () => {}).statusCode),
+    )
+      .on('error', reject)
+      .end()
+  })
+}
+
+/** The places that answer with another status. */
+async function exceptions(
+  url: string,
+  places: readonly Place[],
+  headers: Headers,
+  status = 403,
+): Promise<string[]> {
+  const found: string[] = []
+  for (const place of places)
+    if ((await statusOf(url, place, headers)) !== status) found.push(`${place.method} ${place.path}`)
+  return found
+}
+
+describe.each(Object.entries(mountedApps))('mounted in %s', (name, start) => {
+  let app: MountedApp
+  beforeAll(async () => {
+    app = await start({ althing, alerts: false })
+  })
+  afterAll(() => app[Symbol.asyncDispose]())
+  const call = (method: string, path: string, body?: string | Uint8Array, headers: Headers = {}) =>
+    fetch(`${app.url}api/v1/${path}`, { method, body, headers: { ...admin, ...headers } })
+
+  test('every route and page refuses a caller without permission', async () => {
+    expect(await exceptions(app.url, [...routes, ...pages], ownPage)).toEqual([])
+    expect(await exceptions(app.url, pages, { cookie: 'role=customer' })).toEqual([])
+    expect(await exceptions(app.url, pages, { cookie: 'role=broken' }, 500)).toEqual([])
+  })
+
+  test('a read-only caller can read, and is refused every change', async () => {
+    const viewer = { ...ownPage, cookie: 'role=viewer' }
+    expect(await exceptions(app.url, changes, viewer)).toEqual([])
+    expect(await (await call('GET', 'snapshot', undefined, viewer)).json()).toMatchObject({
+      user: 'ada',
+      isReadOnly: true,
+    })
+  })
+
+  test("another site's page cannot use the cookie", async () => {
+    expect(await exceptions(app.url, changes, { cookie: admin.cookie })).toEqual([])
+    const some = routes.filter(({ path }) => ['/api/v1/kv/{key}', '/metrics'].includes(path))
+    const foreign: Headers[] = [
+      { 'sec-fetch-site': 'cross-site' },
+      { 'sec-fetch-site': 'same-site' },
+      { origin: 'http://127.0.0.1:1' },
+      { origin: 'null' },
+    ]
+    for (const headers of foreign)
+      expect(await exceptions(app.url, some, { ...admin, ...headers })).toEqual([])
+    const behindProxy = { ...admin, origin: 'https://shop.test', 'sec-fetch-site': 'same-origin' }
+    expect(await statusOf(app.url, { method: 'put', path: '/api/v1/kv/1' }, behindProxy)).toBe(200)
+  })
+
+  test("bodies arrive intact after the application's parsers, or are refused", async () => {
+    const added = await call('POST', `queues/a%2Fb/jobs`, JSON.stringify({ data: '"é"', id: name }), json)
+    expect(added.status, await added.text()).toBe(200)
+    expect(await (await call('GET', `queues/a%2Fb/jobs/${name}`)).text()).toContain('é')
+    await call('PUT', 'kv/text', `é ${name}`)
+    expect(await (await call('GET', 'kv/text?raw=true')).text()).toBe(`é ${name}`)
+    const { status } = await call('PUT', `kv/${name}`, '{ "a": 1.0 }', json)
+    if (name === 'Express') expect(status).toBe(400)
+    else expect(await (await call('GET', `kv/${name}?raw=true`)).text()).toBe('{ "a": 1.0 }')
+    const bytes = Buffer.alloc(2_000_000, `\xff${name}`, 'latin1')
+    await call('PUT', 'files/content/big', bytes, { 'content-type': 'application/octet-stream' })
+    expect(bytes.equals(Buffer.from(await (await call('GET', 'files/content/big')).arrayBuffer()))).toBe(true)
+  })
+
+  test('the path without its slash redirects, and events stream', async () => {
+    const reply = await fetch(`${app.url.slice(0, -1)}?a=1`, { headers: admin })
+    expect(reply.url).toBe(`${app.url}?a=1`)
+    const reader = (await call('GET', 'watch?key=a')).body?.getReader()
+    expect(Buffer.from((await reader?.read())?.value).toString()).toContain('event: created')
+    await reader?.cancel()
+  })
+})
+
+test('readOnly overrides authorize, and no route that it allows writes', async () => {
+  await using fresh = await open('memory:')
+  await using app = await mountedApps.Express({ althing: fresh, readOnly: true, alerts: false })
+  const revision = async () => (await fresh.raw.range({ key: 'a' })).revision
+  const before = await revision()
+  expect(await exceptions(app.url, changes, admin)).toEqual([])
+  for (const route of routes.filter((each) => !changes.includes(each)))
+    expect([401, 403, 500], route.path).not.toContain(await statusOf(app.url, route, admin))
+  expect(await revision()).toBe(before)
+})
+
+test('Hono serves files without a Node.js server', async () => {
+  const app = new Hono().use(honoConsole({ althing, alerts: false, authorize: () => true }))
+  await app.request('/api/v1/files/content/plain', { method: 'PUT', body: 'text', headers: ownPage })
+  expect(await (await app.request('/api/v1/files/content/plain')).text()).toBe('text')
+})
+
+test('no console is open by default', async () => {
+  expect(() => expressConsole({ althing } as never)).toThrow('authorize')
+  expect(() => expressConsole({ althing, authorize: () => true, readonly: true } as never)).toThrow(
+    'readOnly',
+  )
+  for (const options of [{ listen: '0.0.0.0:0' }, { listen: '127.0.0.1:0', token: '' }])
+    await expect(serveConsole({ althing, ...options })).rejects.toMatchObject({ details: { field: 'token' } })
+})
+
+describe('on its own port', () => {
+  const listen = '127.0.0.1:0'
+
+  test('every route but the probe needs the token', async () => {
+    await using server = await serveConsole({ althing, listen, token })
+    const all: Place[] = [
+      ...routes,
+      { method: 'get', path: '/api/v1/login' },
+      { method: 'post', path: '/api/v1/login' },
+    ]
+    for (const headers of [ownPage, { authorization: `Bearer ${token}x` }])
+      expect(await exceptions(server.url, all, headers, 401)).toEqual(['get /health'])
+    const login = await fetch(`${server.url}api/v1/login`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${token}` },
+    })
+    const cookie = login.headers.get('set-cookie')?.split(';')[0] ?? ''
+    expect(await exceptions(server.url, changes, { cookie })).toEqual([])
+    expect(await statusOf(server.url, { method: 'put', path: '/api/v1/kv/1' }, { cookie, ...ownPage })).toBe(
+      200,
+    )
+  })
+
+  test('read-only allows signing in, and no change', async () => {
+    await using server = await serveConsole({ althing, listen, token, readOnly: true })
+    const all: Place[] = [...changes, { method: 'post', path: '/api/v1/login' }]
+    expect(await exceptions(server.url, all, { authorization: `Bearer ${token}` })).toEqual([
+      'post /api/v1/login',
+    ])
+  })
+
+  test('without a token, it refuses other host names and other origins', async () => {
+    await using server = await serveConsole({ althing, listen })
+    expect(await exceptions(server.url, routes, { host: 'rebound.test' })).toEqual(['get /health'])
+    expect(await exceptions(server.url, routes, { origin: 'http://127.0.0.1:1' })).toEqual(['get /health'])
+  })
+})
