@@ -2,6 +2,8 @@ import type { Althing } from 'althing'
 import type { Saga, SqlDatabase } from 'althing/transactions'
 import { expect } from 'vitest'
 import { fileSplits } from '../../src/blocks/compute/map-reduce/job-input.ts'
+import { AlthingError } from '../../src/core/contracts/errors.ts'
+import { pause } from '../../src/core/contracts/waiting.ts'
 import { clientIn, inMemory, simulated } from './fixtures.test-support.ts'
 import {
   atOnce,
@@ -120,11 +122,21 @@ const actorKinds = table(simulated, [
   ),
 ])
 
-const runSaga = (
-  { transactions }: Althing,
+/** A saga is parked at its limits. This turns the reason into an error. */
+const runSaga = async (
+  { transactions, world }: Althing,
   count: number,
   each: (saga: Saga, name: string) => Promise<unknown>,
-) => transactions.saga('a', async (saga) => void (await atOnce(count, (i) => each(saga, `n${i}`)))).run(null)
+) => {
+  const flow = transactions.saga('a', async (saga) => void (await atOnce(count, (i) => each(saga, `n${i}`))))
+  const { id } = await flow.start(null)
+  for (;;) {
+    const [{ endMs, parked } = {}] = (await transactions.search()).transactions
+    if (parked !== undefined) throw new AlthingError('failed', `parked: ${parked}`)
+    if (endMs !== undefined) return await flow.result(id)
+    await pause(world, 50)
+  }
+}
 const runSteps = (app: Althing, count: number, result: unknown) =>
   runSaga(app, count, (saga, name) => saga.step(name, () => result))
 
@@ -146,14 +158,17 @@ const transactions = table(simulated, [
   limit('locks of a saga', { max: 64 }, refused('failed', 'at most 64 locks'), (app, n) =>
     runSaga(app, n, (saga, name) => saga.lock(name)),
   ),
-  limit("bytes of a saga's input", { max: 64 * KiB }, tooLarge('at most 65536'), ({ transactions }, n) =>
+  limit("bytes of a saga's input", { max: 2_048 * KiB }, tooLarge('at most 2097152'), ({ transactions }, n) =>
     transactions.saga('a').start(json(n)),
   ),
-  limit("bytes of a step's result", { max: 64 * KiB }, refused('failed', 'at most 65536'), (app, n) =>
+  limit("bytes of a step's result", { max: 2_048 * KiB }, refused('failed', 'at most 2097152'), (app, n) =>
     runSteps(app, 1, json(n)),
   ),
-  limit('MiB of all results', { max: 32, isCostly: true }, refused('failed', 'its result has'), (app, n) =>
-    runSteps(app, 16 * n, json(64 * KiB)),
+  limit(
+    'MiB of all results',
+    { max: 32, isCostly: true },
+    refused('failed', 'parked: the step results'),
+    (app, n) => runSteps(app, 16 * n, json(64 * KiB)),
   ),
   limit('patches of a saga', { max: 100 }, refused('failed', 'at most 100 patches'), (app, n) =>
     runSaga(app, n, async (saga, name) => saga.patched(name)),

@@ -92,7 +92,15 @@ function tableOf(transactions: readonly SagaStatus[]): string {
 
 function headOf(shown: SagaStatus, more: Readonly<Record<string, string | undefined>> = {}): string {
   const { name, id, kind, decision = 'none yet', error, parked } = shown
-  const facts = { decision, because: error, 'parked at': parked, 'safe actions': actionsText(shown), ...more }
+  const unresolved = shown.unresolved?.map((effect) => `${effect.name} (${effect.reason})`).join(', ')
+  const facts = {
+    decision,
+    because: error,
+    'parked at': parked,
+    unresolved,
+    'safe actions': actionsText(shown),
+    ...more,
+  }
   return textLines([
     `${name} ${id} (${kind}) is ${stateText(shown)}`,
     ...Object.entries(facts).flatMap(([label, value]) => (value === undefined ? [] : [`${label}: ${value}`])),

@@ -117,12 +117,16 @@ test.each([
 )
 
 // temporalio/sdk-typescript#797
-test('a loop that forgets to await its sleep fails only its saga', () =>
+test('a loop that forgets to await its sleep parks only its saga', () =>
   simulate(async (app) => {
     const loop = new TransactionService(app).saga('loop', async (saga) => {
       for (;;) void saga.sleep('year', '365d')
     })
-    await expect(loop.run(null)).rejects.toThrow('at most 20000 steps')
+    const { id } = await loop.start(null)
+    await sleep(app.world, 500)
+    await eventually(app.world, async () =>
+      expect((await loop.status(id)).parked).toContain('at most 20000 steps'),
+    )
   }))
 
 test("options under another product's names are refused", () =>

@@ -17,7 +17,7 @@ import {
   stateText,
 } from './format-transactions.ts'
 import type { SagaHandle } from './sagas/saga-handle.ts'
-import { sagaKinds, sagaStates, stepKinds } from './sagas/saga-record.ts'
+import { sagaKinds, sagaStates, stepKinds, unresolvedReasons } from './sagas/saga-record.ts'
 import { sagaActions, type SagaStatus, stepStates } from './sagas/saga-status.ts'
 import { searchStates } from './sagas/search.ts'
 import type { SagaHistory } from './sagas/timeline.ts'
@@ -46,6 +46,10 @@ const status = z
         dueMs: z.number().optional(),
       }),
     ),
+    unresolved: z
+      .array(z.object({ name: words, reason: z.enum(unresolvedReasons) }))
+      .optional()
+      .describe('possible effects that are neither part of the result nor safely compensated'),
     openSteps: z.array(words),
     actions: z.array(z.enum(sagaActions)).describe('the actions that are currently safe'),
   })
@@ -76,6 +80,7 @@ const history = z
         order: whole.optional(),
         result: z.unknown().optional(),
         failure: words.optional(),
+        cause: z.record(words, z.unknown()).optional(),
         stack: words.optional(),
         progress: z.unknown().optional(),
         child: place,

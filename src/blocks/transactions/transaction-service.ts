@@ -1,12 +1,12 @@
 import { handlerContext } from '../../core/block/handler-context.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import { withAnySignal } from '../../core/base/any-signal.ts'
+import { anySignal, withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import type { CallOptions, Compare } from '../../core/contracts/store.ts'
+import type { CallOptions, Compare, KeyValue } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
 import { EndWatch } from '../../core/block/end-watch.ts'
 import type { Expiry } from '../../core/block/expiry.ts'
@@ -44,9 +44,11 @@ import {
   type SagaRecord,
   sentSignals,
   transactionsPrefix,
+  updateReplies,
 } from './sagas/saga-record.ts'
 import type { SagaDefinition } from './sagas/saga-run.ts'
 import { type SagaPage, type SagaQuery, searchSagas } from './sagas/search.ts'
+import { indexUpkeep } from './sagas/state-index.ts'
 import type { TypedSaga, TypedSagaHandle } from './sagas/typed-signals.ts'
 import { readUnfinished, type Unfinished } from './sagas/unfinished.ts'
 import type { Inbox, InboxOptions } from './sql/inbox.ts'
@@ -103,14 +105,28 @@ export class TransactionService extends Service {
       const record = firstPass && (await untilAborted(firstPass, signal))
       return record ?? (await ends.of(path, signal).then((kv) => kv && recordIn<SagaRecord>(kv)))
     }
+    const replies = new EndWatch(store, world, { open: keys.sent, ended: [keys.replies] })
+    const replied = (path: string, id: string, signal: AbortSignal): Promise<KeyValue | undefined> => {
+      const over = new AbortController()
+      const either = anySignal([signal, over.signal])
+      const end = ends.of(path, either).then(() => undefined)
+      return Promise.race([replies.of(id, either), end]).finally(() => over.abort())
+    }
     this.#parts = {
       ...this.#driver.parts,
       assertOpen: () => this.assertOpen(),
       start: (path, record) => driver.start(path, record),
-      ended: (path, signal) => {
-        const end = this.whileOpen(signal, (either) => ended(path, either))
-        return jobs?.awaiting?.(path, end) ?? end
-      },
+      ended: (path, signal) =>
+        driver.awaiting(
+          path,
+          this.whileOpen(signal, (either) => ended(path, either)),
+        ),
+      replied: (path, id, signal) =>
+        driver.awaiting(
+          path,
+          this.whileOpen(signal, (either) => replied(path, id, either)),
+          keys.replies + id,
+        ),
     }
   }
 
@@ -396,7 +412,10 @@ export class TransactionService extends Service {
     return await searchSagas(this.#parts, query)
   }
 
-  /** Stops taking sagas, and resolves once those running in this process have ended or are waiting. */
+  /**
+   * Stops taking sagas, waits for their running steps, and leaves the rest to other workers. A saga whose
+   * result this process awaits continues until it ends or has to wait.
+   */
   async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     await untilAborted(this.#driver.drain(), signal)
   }
@@ -404,7 +423,8 @@ export class TransactionService extends Service {
   #drive(place: SagaPlace, body: SagaDefinition['body'], options: SagaOptions, isChecked = false): void {
     assertKnownOptions(options, ['concurrency', 'parkAfter'])
     this.#driver.drive(place, { body, isChecked }, options)
-    for (const expiry of [endedSagas, endedHistories, sentSignals]) this.#keepSwept(expiry)
+    for (const expiry of [endedSagas, endedHistories, sentSignals, updateReplies, indexUpkeep])
+      this.#keepSwept(expiry)
   }
 
   #table<Connection>(

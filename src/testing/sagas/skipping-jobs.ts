@@ -20,6 +20,7 @@ interface Job extends Wake {
 
 interface Caller {
   readonly path: string
+  readonly replyKey: string | undefined
   /** Otherwise it is background work, such as the handler of a job. */
   readonly isTest: boolean
   reject(error: Error): void
@@ -122,9 +123,9 @@ export class SkippingJobs implements SagaJobs {
     this.#look()
   }
 
-  awaiting<End>(path: string, end: Promise<End>): Promise<End> {
+  awaiting<End>(path: string, end: Promise<End>, replyKey?: string): Promise<End> {
     const stuck = createDeferred<never>()
-    const caller = { path, isTest: inTest.getStore() === true, reject: stuck.reject }
+    const caller = { path, replyKey, isTest: inTest.getStore() === true, reject: stuck.reject }
     this.#callers.add(caller)
     this.#skips = 0
     this.#look()
@@ -243,7 +244,9 @@ export class SkippingJobs implements SagaJobs {
     const records = await Promise.all(
       paths.map(async (path) => (await readKeys(this.#raw, [keys.open + path]))[0]),
     )
-    // A caller whose saga has ended is about to go on.
+    for (const { replyKey } of this.#callers)
+      if (replyKey !== undefined && (await readKeys(this.#raw, [replyKey]))[0] !== undefined) return
+    // A caller that has its reply, or whose saga has ended, is about to go on.
     if (!isIdle() || records.slice(0, this.#callers.size).includes(undefined)) return
     if (sleeper !== undefined && sleeper.dueMs < (next?.dueMs ?? Infinity)) {
       this.#sleepers.delete(sleeper)

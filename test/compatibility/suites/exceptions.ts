@@ -24,6 +24,25 @@ export const exceptions: readonly Exception[] = [
     corrects: 'A live load counted as hung after five seconds, so slow loads were repeated many times.',
   },
   {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'sagas/saga.test.ts',
+    tests: ['it is undone with "may have at most"'],
+    accepts: 'Step results of up to 2 MiB.',
+  },
+  {
+    releases: ['e6541b5'],
+    file: 'sagas/saga.test.ts',
+    tests: ['suspends the saga until the code is fixed'],
+    wording: 'The log message of a parked workflow.',
+  },
+  {
+    releases: ['e6541b5'],
+    file: 'transactions/peer-reports.test.ts',
+    tests: ['a loop that forgets to await'],
+    isSkipped: true,
+    corrects: 'A limit of Althing rolled back steps that had succeeded. It now parks the workflow.',
+  },
+  {
     releases: ['9de544b'],
     file: 'streams/streams.test.ts',
     tests: ['tumbling windows include their start'],

@@ -17,6 +17,21 @@ const languageErrors: readonly unknown[] = [
 export function isBug(error: unknown, stage: Stage): boolean {
   if (stage === 'before-steps' || wishOf(error).reason === 'rejected') return false
   if (stage === 'replaying') return true
-  if (isAlthingError(error)) return stage === 'resumed' && error.code === 'invalid-argument'
+  if (isAlthingError(error, 'invalid-argument') && stage === 'resumed') return true
+  // Althing has refused a call. Failed steps have other codes.
+  if (isAlthingError(error))
+    return error.outcome === 'none' && ['invalid-argument', 'too-large'].includes(error.code)
   return languageErrors.includes((error as Partial<Error> | undefined)?.name)
+}
+
+const limitErrors = new WeakSet<object>()
+
+/** Marks an error inside a step as a limit or misuse of Althing. It parks the saga where another would fail the step. */
+export function limitError(error: unknown): Error {
+  limitErrors.add(error as Error)
+  return error as Error
+}
+
+export function isLimitError(error: unknown): boolean {
+  return limitErrors.has(error as object)
 }

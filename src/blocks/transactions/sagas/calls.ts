@@ -1,9 +1,11 @@
 import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import { reject } from '../../queues/job-errors.ts'
 import type { Call } from './call.ts'
 import type { Pass } from './pass.ts'
 import type { Replay } from './replay.ts'
 import { newEffort, type StepRecord, valueIn } from './saga-record.ts'
+import { revivedError } from './stored-error.ts'
 
 export interface CallPlan {
   readonly kind: StepRecord['kind']
@@ -13,6 +15,8 @@ export interface CallPlan {
   begin(call: Call): unknown
   /** Runs in every pass in which it has lost a race. */
   lose?(step: StepRecord): unknown
+  /** Turns the stored result into the value that the function gets. */
+  present?(result: unknown): unknown
   /** It cannot be stopped safely, so it may not join a race. */
   readonly isCertain?: boolean
 }
@@ -22,6 +26,8 @@ interface Pending {
   readonly plan: CallPlan
   readonly outcome: Deferred<unknown>
   call?: Call
+  step?: StepRecord | undefined
+  hasWon?: boolean
   isLost?: boolean
 }
 
@@ -54,6 +60,7 @@ export class Calls {
     promise.catch(() => {})
     this.#pending.set(promise, pending)
     const known = journal.history.get(name)
+    pending.step = known
     if (known !== undefined && !replay.fits(known, plan.kind)) return branches.halt()
     if (known !== undefined) plan.reach?.(known)
     if (known !== undefined && known.state !== 'open') this.#deliver(pending, known, false)
@@ -79,10 +86,15 @@ export class Calls {
       throw invalidArgument(
         `members.${name}`,
         typeof promise,
-        'a call of step, sleep, waitFor or child, not awaited',
+        'the promise that saga.step, sleep, waitFor, waitForUpdate or child returned, without await, then or catch',
       )
     })
     const first = Promise.race(entries.map(([name, promise]) => promise.then((value) => ({ name, value }))))
+    const won = ({ name }: { readonly name: string }): void => {
+      const winner = this.#pending.get(members[name] as Promise<unknown>) as Pending
+      winner.hasWon = true
+    }
+    first.then(won, () => {})
     const outcome = first.finally(() => all.forEach((pending) => this.#lose(pending)))
     outcome.catch(() => {})
     return outcome
@@ -92,7 +104,9 @@ export class Calls {
     const pass = this.#pass
     const { record, journal, world } = pass
     const { name, plan } = pending
-    if (!pass.goesOn()) return void pass.branches.halt()
+    const goesOn = pass.goesOn()
+    // A first step may have run without a stored start, and must then be in the history.
+    if (!goesOn && !(plan.kind === 'step' && pass.mayHaveBegun)) return void pass.branches.halt()
     const step =
       known ??
       journal.history.add({
@@ -109,16 +123,19 @@ export class Calls {
       isFinished = true
     }
     pending.call = { step, finish }
+    pending.step = step
     if (known === undefined) plan.reach?.(step)
-    if (pending.isLost === true) this.#lose(pending)
+    if (!goesOn) void pass.branches.halt()
+    else if (pending.isLost === true) this.#lose(pending)
     else plan.begin(pending.call)
   }
 
   #lose(pending: Pending): void {
-    const { call } = pending
+    const { call, step } = pending
     pending.isLost = true
-    if (call?.step.state !== 'open') return
-    const { step } = call
+    const isTied = step?.state === 'done' && pending.hasWon !== true
+    if (isTied && step.isUnused !== true) this.#pass.change(step, { isUnused: true })
+    if (call === undefined || step?.state !== 'open') return
     const undo = step.attempts === 0 ? undefined : step.undo
     this.#pass.settle(step, 'failed', { isLost: true, error: 'it lost a race', dueMs: undefined, undo })
     call.stop?.()
@@ -131,10 +148,13 @@ export class Calls {
       if (step.order === undefined) pass.change(step, { order: this.#nextOrder++ })
       this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)
       this.hasAdvanced ||= isNew
-      if (step.state === 'done') return outcome.resolve(valueIn(step.result))
+      if (step.state === 'done')
+        return outcome.resolve(plan.present?.(valueIn(step.result)) ?? valueIn(step.result))
       if (step.isLost === true && !pass.isDry) plan.lose?.(step)
       const code = step.isLost === true ? 'aborted' : step.kind === 'wait' ? 'timeout' : 'failed'
-      outcome.reject(new AlthingError(code, `${name}: ${step.error}`, { details: { step: name } }))
+      // The function may rethrow the cause. That is a failed step, and no bug, even if it is a TypeError.
+      const cause = step.cause && reject(revivedError(step.cause))
+      outcome.reject(new AlthingError(code, `${name}: ${step.error}`, { cause, details: { step: name } }))
     })
   }
 }

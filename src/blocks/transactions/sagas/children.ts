@@ -16,8 +16,9 @@ import {
   type StepRecord,
   stepKeyOf,
 } from './saga-record.ts'
-import { newRecord, type SagaForm, startWrite } from './saga-start.ts'
+import { newRecord, recordWrite, type SagaForm, startWrite } from './saga-start.ts'
 import { cancelChild } from './steering.ts'
+import { storedError } from './stored-error.ts'
 
 export interface ChildStart {
   readonly name: string
@@ -49,10 +50,10 @@ export class Children {
       await starting
     }
     if (step.state !== 'open') return call.finish()
-    call.stop = pass.mail.wait((step.child as Child).mail, (mail) => {
+    if (step.child === undefined || step.child.state === 'new') return await pass.branches.halt()
+    call.stop = pass.mail.wait(step.child.mail, (mail) => {
       this.#ended(step, mail)
-      if (step.state !== 'open') call.finish()
-      else void pass.branches.halt()
+      call.finish()
     })
   }
 
@@ -63,8 +64,13 @@ export class Children {
     if (child === undefined || child.state === 'cancelled' || child.state === 'ended') return
     const cancelling = async (): Promise<void> => {
       await this.#starting.get(step)
-      const isRunning = await cancelChild(journal.parts, child)
+      // Otherwise a replay would not know the reason, and take the child's rollback for a failure.
+      await journal.save()
+      const rollsBack = await cancelChild(journal.parts, child)
+      const isRunning = rollsBack !== undefined
       const [mail] = isRunning ? [] : await journal.parts.reads.read([mailKey(journal.path, child.mail)])
+      if (child.state !== 'ended')
+        child.rollsBack = rollsBack ?? (mail === undefined || recordIn<Mail>(mail).error !== undefined)
       if (child.state !== 'ended') child.state = isRunning || mail !== undefined ? 'cancelled' : 'ended'
       this.#pass.change(step)
     }
@@ -95,12 +101,15 @@ export class Children {
       })
       if (step.child === undefined) this.#link(step, start)
     } catch (error) {
-      return pass.settle(step, 'failed', pass.failureOf(error))
+      return pass.refuse(step, error)
     }
     const child = step.child as Child
     await pass.branches.save()
     if (step.state !== 'open' || pass.record.state !== 'running') return
-    const { compare, then } = startWrite(child.path, { ...record, parent: { path, mail: child.mail } })
+    const { compare, then } = startWrite(
+      child.path,
+      await recordWrite(parts, child.path, { ...record, parent: { path, mail: child.mail } }),
+    )
     // The child may have run and been forgotten since a crash, and then only its mail is left.
     const mail = mailKey(path, child.mail)
     const write = { compare: [...compare, isAbsent(mail), fenceCompare(job.fence)], then }
@@ -122,7 +131,12 @@ export class Children {
           'conflict',
           `the id ${placeOf(child.path).id} is taken by another ${start.name}`,
         )
-        return pass.settle(step, 'failed', { ...pass.failureOf(taken), child: undefined, undo: undefined })
+        return pass.settle(step, 'failed', {
+          ...pass.failureOf(taken),
+          cause: storedError(taken),
+          child: undefined,
+          undo: undefined,
+        })
       }
     }
     child.state = 'started'
@@ -140,7 +154,7 @@ export class Children {
     pass.mail.expect(`child-${digest}`)
   }
 
-  #ended(step: StepRecord, { value = '', error }: Mail): void {
+  #ended(step: StepRecord, { value = '', error, cause }: Mail): void {
     const child = step.child as Child
     child.state = 'ended'
     if (error === undefined) this.#efforts.keepText(step, value)
@@ -148,6 +162,7 @@ export class Children {
       const { name, id } = placeOf(child.path)
       this.#pass.settle(step, 'failed', {
         ...this.#pass.failureOf(`${name} ${id} ${error}`),
+        cause,
         undo: undefined,
       })
     }

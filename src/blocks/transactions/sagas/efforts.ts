@@ -6,26 +6,28 @@ import type { Timer } from '../../../core/contracts/world.ts'
 import { reject, wishOf } from '../../queues/job-errors.ts'
 import { StoreChanges } from '../commit/store-ledger.ts'
 import { jsonText } from '../json-text.ts'
-import { Attempt } from './attempt.ts'
+import { Attempt, type AttemptLimits } from './attempt.ts'
+import { isLimitError, limitError } from './bugs.ts'
 import type { Call } from './call.ts'
 import type { Pass } from './pass.ts'
 import type { RunningStep } from './saga.ts'
 import {
   type Effort,
+  isCommit,
   keyOf,
+  payloadBytesMax,
   sagaKeeps,
   type StepRecord,
   stepKeyOf,
   valueBytesMax,
   valueIn,
 } from './saga-record.ts'
+import { storedError } from './stored-error.ts'
 
 /** A step, or its compensation. */
-export interface Work {
+export interface Work extends AttemptLimits {
   /** Gets `data` if the work is atomic. */
   readonly run: (context: RunningStep, data: StoreChanges) => unknown
-  readonly timeoutMs: number
-  readonly heartbeatMs?: number | undefined
   /** Whether it has failed for good. */
   readonly isSpent?: (step: StepRecord) => boolean
   readonly pauseMsMax?: number
@@ -72,32 +74,19 @@ export class Efforts {
     return this.#persist({ step, effort, work })
   }
 
-  /** As {@link keepResult}, for a result that has come by mail. */
-  keepText(step: StepRecord, text: string): void {
-    this.keepResult(step, (bytesMax) => {
-      if (Buffer.byteLength(text) <= bytesMax) return text
-      throw refusal('too-large', `the results of a saga may have at most ${resultsBytesMax} bytes together`)
-    })
-  }
-
-  /** Ends a step with its result as JSON. If that cannot be kept, the step fails or is parked. */
-  keepResult(step: StepRecord, text: (bytesMax: number) => string): void {
+  /** Ends a step with its result as JSON text. Past the limit on all results it is still kept, since it has happened. */
+  keepText(step: StepRecord, result: string): void {
     const pass = this.#pass
-    const { history, record } = pass.journal
-    try {
-      const result = text(this.#room)
-      history.resultBytes += Buffer.byteLength(result)
-      pass.settle(step, 'done', { result, progress: undefined, dueMs: undefined })
-    } catch (error) {
-      // It has happened, so another attempt would do harm and no good.
-      pass.change(step, pass.failureOf(error))
-      if (record.isFinal === true) record.parked ??= `${step.name}: ${step.error}`
-      else pass.settle(step, 'failed')
-    }
+    pass.settle(step, 'done', { result, progress: undefined, dueMs: undefined, isUncertain: undefined })
+    this.#count(result)
   }
 
-  get #room(): number {
-    return Math.max(0, Math.min(valueBytesMax, resultsBytesMax - this.#pass.journal.history.resultBytes))
+  #count(result: string): void {
+    const { history, record } = this.#pass.journal
+    history.resultBytes += Buffer.byteLength(result)
+    if (result === '' || history.resultBytes <= resultsBytesMax || record.state !== 'running') return
+    record.parked ??= `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
+    this.#pass.log('error', 'a workflow is parked', record.parked)
   }
 
   async #persist(task: Task): Promise<void> {
@@ -113,6 +102,12 @@ export class Efforts {
           if (call !== undefined) call.stop = stop
         })
       if (!mayStart()) await branches.halt()
+      if (pass.mustYield) {
+        pass.hasYielded = true
+        await branches.halt()
+      }
+      const { attempts, unended, isUncertain } = step
+      if (effort === step) step.isUncertain = task.work.isAtomic !== true
       if (effort !== step && effort.attempts === 0 && step.isBranch !== true) this.#useUndoKeys()
       Object.assign(effort, {
         attempts: effort.attempts + 1,
@@ -123,12 +118,12 @@ export class Efforts {
       if (this.#mustStoreStart(task)) await branches.save()
       // A suspended saga goes on later, so a step whose start is stored must keep its compensation.
       if (!isOpen() || (!mayStart() && !pass.isSuspended)) {
-        if (effort.attempts === 1) pass.change(step, { undo: undefined })
+        pass.change(step, { attempts, unended, isUncertain, undo: attempts === 0 ? undefined : step.undo })
         if (isOpen()) await branches.halt()
         return
       }
       await branches.busy(this.#attempt(task))
-      if (record.parked !== undefined) await branches.halt()
+      if (record.parked !== undefined && isOpen()) await branches.halt()
     }
   }
 
@@ -173,6 +168,9 @@ export class Efforts {
       if (effort.state === 'open') await this.#fail(task, error)
     } finally {
       if (effort.unended !== undefined) {
+        // A success settles an interrupted attempt too, since both have one idempotency key.
+        if (effort === step && effort.unended > 1 && step.state !== 'done' && work.isRepeatable === true)
+          step.isAbandoned = true
         effort.unended = undefined
         pass.change(step)
         pass.branches.hasNews = true
@@ -181,8 +179,24 @@ export class Efforts {
   }
 
   #succeed({ step, effort }: Task, result: unknown): void {
-    if (effort === step) this.keepResult(step, (bytesMax) => jsonText('its result', result, bytesMax))
-    else effort.state = 'done'
+    if (effort !== step) return void (effort.state = 'done')
+    try {
+      this.keepText(step, jsonText('its result', result, payloadBytesMax))
+    } catch (error) {
+      // It has happened, so another attempt would do harm and no good.
+      this.#pass.refuse(step, error)
+    }
+  }
+
+  /** Notes what the compensation needs to know of an attempt that has timed out or lost a race. */
+  #keepLateOutcome(step: StepRecord, { hasStopped, returned }: Attempt): void {
+    if (!hasStopped) step.isAbandoned = true
+    if (returned === undefined || step.undo === undefined) return
+    try {
+      step.result = jsonText('its result', returned, payloadBytesMax)
+    } catch {
+      // The compensation gets `undefined`, as after any failure.
+    }
   }
 
   async #commitAtomically(task: Task): Promise<void> {
@@ -192,7 +206,7 @@ export class Efforts {
     for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
       const data = new StoreChanges(journal.parts.store)
       const value = await this.#call(task, (context) => work.run(context, data))
-      const result = effort === step ? resultOfTransaction(value, this.#room) : undefined
+      const result = effort === step ? resultOfTransaction(value) : undefined
       const change = (): (() => void) => {
         const { unended } = effort
         Object.assign(effort, { state: 'done', unended: undefined })
@@ -203,20 +217,23 @@ export class Efforts {
         }
       }
       const outcome = await branches.busy(journal.saveWith(data.request, change))
-      if (outcome instanceof Error) throw reject(outcome)
-      if (outcome) journal.history.resultBytes += Buffer.byteLength(result ?? '')
+      if (outcome instanceof Error) throw reject(limitError(outcome))
+      if (outcome) this.#count(result ?? '')
       if (outcome || (effort === step && record.state !== 'running')) return
       await pause(world, backoffMs(world.random, { minMs: 2, maxMs: 200 }, conflicts), branches.over.signal)
       branches.throwIfOver()
     }
-    throw refusal('overloaded', `the keys that it read were changed by others ${conflictsMax} times in a row`)
+    throw limitError(
+      refusal('overloaded', `the transaction conflicted with other writers ${conflictsMax} times in a row`),
+    )
   }
 
   async #call(task: Task, run: (context: RunningStep) => unknown): Promise<unknown> {
-    const { world, branches, record, journal, deadlineMs } = this.#pass
+    const { world, branches, record, journal, attempts } = this.#pass
     const { step, effort, work, call } = task
-    const timeoutMs = Math.max(0, Math.min(work.timeoutMs, deadlineMs - world.clock.wallMs()))
-    const attempt = new Attempt(world, timeoutMs, work.heartbeatMs)
+    // The participants of a commit refuse late calls, so nothing waits for those.
+    const attempt = new Attempt(world, isCommit(record) ? { timeoutMs: work.timeoutMs } : work)
+    const deadline = this.#stopAtDeadline(task, attempt)
     const heart = this.#heart(task, attempt)
     const context: RunningStep = {
       key:
@@ -231,17 +248,41 @@ export class Efforts {
         return attempt.stopping.signal
       },
     }
-    if (call !== undefined) call.stop = () => attempt.end(new AlthingError('aborted', 'it lost a race'))
+    if (call !== undefined)
+      call.stop = () => {
+        const reason = new AlthingError('aborted', 'it lost a race')
+        if (step.undo === undefined) attempt.abandon(reason)
+        else attempt.stopping.abort(reason)
+      }
     const name = effort === step ? 'althing.transactions.step' : 'althing.transactions.compensate'
     branches.onOver.add(attempt.end)
     branches.runningSteps += 1
+    attempts.set(attempt, step)
     try {
       return await traceOperation({ name, subject: step.name }, () => attempt.run(() => run(context)))
     } finally {
+      if (work.isRepeatable === true && attempt.stopping.fired !== undefined)
+        this.#keepLateOutcome(step, attempt)
+      attempts.delete(attempt)
+      deadline?.cancel()
       heart.stop()
       branches.runningSteps -= 1
       branches.onOver.delete(attempt.end)
     }
+  }
+
+  /** The saga's timeout asks a step to stop. The rollback waits for it, within the step's own timeout. */
+  #stopAtDeadline({ work }: Task, attempt: Attempt): Timer | undefined {
+    const pass = this.#pass
+    const leftMs = pass.deadlineMs - pass.world.clock.wallMs()
+    if (leftMs >= work.timeoutMs) return undefined
+    return pass.world.timers.after(Math.max(0, leftMs), () => {
+      if (pass.record.isFinal === true) return
+      const reason = new AlthingError('timeout', 'the workflow timed out', { retryable: false })
+      pass.timeOut()
+      if (work.isRepeatable === true && !isCommit(pass.record)) attempt.stopping.abort(reason)
+      else attempt.end(reason)
+    })
   }
 
   /** Stores the first heartbeat at once, and then at most one each second. That write also finds a cancellation. */
@@ -261,12 +302,14 @@ export class Efforts {
       pass.change(step)
       await pass.branches.save()
       if (effort === step && pass.record.state !== 'running' && !attempt.isOver)
-        attempt.stopping.abort(new AlthingError('aborted', `its saga is rolled back: ${pass.record.error}`))
+        attempt.stopping.abort(
+          new AlthingError('aborted', `the workflow is rolling back: ${pass.record.error}`),
+        )
     }
     const beat = (progress?: unknown): void => {
       if (attempt.isOver) return
       attempt.beat()
-      if (progress !== undefined) effort.progress = jsonText('progress', progress, valueBytesMax)
+      if (progress !== undefined) effort.progress = textWithin('progress', progress, valueBytesMax)
       isDue = true
       if (resting === undefined) void save()
     }
@@ -281,9 +324,10 @@ export class Efforts {
     const { reason, delayMs = backoffMs(world.random, range, effort.failures) } = wishOf(error)
     const isRejected = reason === 'rejected'
     // An earlier attempt may have got through; a first one that says no has not.
-    const isClean = isRejected && step.attempts === 1 && step.isBranch !== true
+    const isClean = isRejected && !isLimitError(error) && step.attempts === 1 && step.isBranch !== true
     Object.assign(effort, pass.failureOf(error), { failures: effort.failures + 1 })
-    let mustSucceed = effort !== step || record.isFinal === true
+    let mustSucceed =
+      effort !== step || record.isFinal === true || (isLimitError(error) && pass.parksAtLimits)
     let isOver =
       isRejected || (mustSucceed ? effort.failures >= this.#parkAfter : work.isSpent?.(step) === true)
     if (isOver && !mustSucceed && !isClean && work.shutOut !== undefined) {
@@ -291,6 +335,7 @@ export class Efforts {
       pass.branches.throwIfOver()
       if (typeof found === 'object') return this.#succeed(task, (found as { result: unknown }).result)
       if (found === 'unknown') [mustSucceed, isOver] = [true, effort.failures >= this.#parkAfter]
+      else step.isUncertain = false
     }
     const isStopped = effort === step && record.state !== 'running'
     if (
@@ -298,20 +343,28 @@ export class Efforts {
       !(isStopped && isAlthingError(error, 'aborted')) &&
       (mustSucceed || !isRejected)
     ) {
-      const message = effort === step ? 'a step of a saga failed' : 'a compensation of a saga failed'
+      const message = effort === step ? 'a workflow step failed' : 'a workflow compensation failed'
       pass.log(isOver ? 'error' : 'warn', message, error, { step: step.name, attempt: effort.attempts })
     }
     if (!isOver) effort.dueMs = world.clock.wallMs() + delayMs
-    else if (!mustSucceed) pass.settle(step, 'failed', isClean ? { undo: undefined } : {})
+    else if (!mustSucceed)
+      pass.settle(step, 'failed', {
+        cause: storedError(error),
+        ...(isClean && { undo: undefined, isUncertain: false }),
+      })
     else if (!isStopped) record.parked ??= `${step.name}: ${effort.error}`
   }
 }
 
 /** Nothing has committed yet, and another attempt could not help. */
-export function resultOfTransaction(value: unknown, bytesMax = valueBytesMax): string {
+export function resultOfTransaction(value: unknown): string {
+  return textWithin('its result', value, payloadBytesMax)
+}
+
+function textWithin(field: string, value: unknown, bytesMax: number): string {
   try {
-    return jsonText('its result', value, bytesMax)
+    return jsonText(field, value, bytesMax)
   } catch (error) {
-    throw reject(error as Error)
+    throw reject(limitError(error))
   }
 }

@@ -1,7 +1,7 @@
 import { deleteKey, isPresent, readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import type { CallOptions, Compare, Operation } from '../../../core/contracts/store.ts'
 import { expireHistory } from './history.ts'
-import { deleteMailbox, jobOfMail, putMail } from './mailbox.ts'
+import { deleteMailbox, jobOfMail, packMail, putMail } from './mailbox.ts'
 import type { Wake, Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { endedSagas, keys, type SagaRecord } from './saga-record.ts'
@@ -26,11 +26,13 @@ export async function prepareEnd(
   parts: SagaParts,
   path: string,
   record: SagaRecord,
+  result: string | undefined,
   options?: CallOptions,
 ): Promise<(ended: SagaRecord, hasMailbox: boolean) => Commit> {
   const { parent } = record
   const releases = await lockReleases(parts, path, record, options)
   const [parentKv] = parent === undefined ? [] : await parts.reads.read([keys.open + parent.path])
+  const success = parent && parentKv && (await packMail(parts, parent.path, { value: result }))
   return (ended, hasMailbox) => {
     const untilMs = parts.world.clock.wallMs() + ended.keepMs
     const compare: Compare[] = []
@@ -42,11 +44,11 @@ export async function prepareEnd(
       ...endedSagas.put(path, ended, untilMs),
       ...expireHistory(ended, untilMs),
     ]
-    if (parent === undefined || parentKv === undefined) return { compare, then }
-    const mail = ended.state === 'completed' ? { value: ended.result } : { error: endText(ended) }
+    if (parent === undefined || parentKv === undefined || success === undefined) return { compare, then }
+    const mail = ended.state === 'completed' ? success.mail : { error: endText(ended), cause: ended.cause }
     const id = jobOfMail(parent.mail, parts.jobs.newId())
     return {
-      compare: [isPresent(parentKv.key)],
+      compare: [isPresent(parentKv.key), ...success.compare],
       then: [...then, ...putMail(parent.path, parent.mail, mail)],
       wake: { queue: recordIn<SagaRecord>(parentKv).queue, path: parent.path, id },
     }

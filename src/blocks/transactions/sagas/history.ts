@@ -8,6 +8,7 @@ import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, Operation, Store } from '../../../core/contracts/store.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
+import { isLarge, joinParts, putParts, referencedPages, referenceTo } from './large-values.ts'
 import {
   type Effort,
   endedSagas,
@@ -16,11 +17,14 @@ import {
   type StepRecord,
   stepNonceOf,
   transactionsPrefix,
+  unknownSaga,
 } from './saga-record.ts'
 
 export interface Page {
   readonly input?: string
-  readonly steps: readonly StepRecord[]
+  readonly steps?: readonly StepRecord[]
+  /** A part of a large value. Such a page has no `steps`, so a worker of version 0.2 fails on it and leaves the job to another. */
+  readonly text?: string
 }
 
 /** Sizes are estimates in characters. */
@@ -39,6 +43,8 @@ export class History {
   resultBytes = 0
   readonly #byName = new Map<string, StepRecord>()
   readonly #tail = new Set<StepRecord>()
+  /** Of the large values that are in pages. */
+  readonly #references = new Map<string, string>()
   #isInputPaged = false
 
   /** `undefined`: its pages are gone, since the record has been replaced or has expired. */
@@ -55,7 +61,7 @@ export class History {
     for (const page of pages) {
       this.#isInputPaged ||= page.input !== undefined
       input = page.input ?? input
-      for (const step of page.steps) this.#byName.set(step.name, step)
+      for (const step of page.steps ?? []) this.#byName.set(step.name, step)
     }
     for (const step of head.steps) {
       // Version 0.1.0 kept all steps in the record, without an index.
@@ -64,8 +70,12 @@ export class History {
       this.#tail.add(step)
     }
     const steps = [...this.#byName.values()].sort((a, b) => a.index - b.index)
-    for (const { result = '' } of steps) this.resultBytes += Buffer.byteLength(result)
-    this.record = { ...head, input, steps }
+    for (const step of steps) {
+      step.result &&= this.#loaded(step.result, pages)
+      this.resultBytes += Buffer.byteLength(step.result ?? '')
+    }
+    this.record = { ...head, input: this.#loaded(input, pages), steps }
+    this.record.result &&= this.#loaded(this.record.result, pages)
     if (head.checkedFrom === undefined && steps.length > 0) this.record.rules = '0.1'
   }
 
@@ -85,6 +95,34 @@ export class History {
     return step
   }
 
+  /** A value as it is to be stored. A large one moves to pages. */
+  stored(text: string): string {
+    if (!isLarge(text)) return text
+    const { record } = this
+    if (!this.#references.has(text)) {
+      const { pages: from = 0 } = record
+      const parts = putParts(text, (part) => pageKey(record, from + part))
+      this.unwritten.push(...parts)
+      record.pages = from + parts.length
+      this.#references.set(text, referenceTo(from, record.pages))
+    }
+    return this.#references.get(text) as string
+  }
+
+  #loaded(stored: string, pages: readonly Page[]): string {
+    const range = referencedPages(stored)
+    if (range === undefined) return stored
+    const text = pages
+      .slice(...range)
+      .map((page) => page.text)
+      .join('')
+    this.#references.set(text, stored)
+    return text
+  }
+
+  readonly #storedStep = (step: StepRecord): StepRecord =>
+    step.result !== undefined && isLarge(step.result) ? { ...step, result: this.stored(step.result) } : step
+
   /** The record as it is to be stored, after or together with {@link unwritten}. */
   head(): SagaRecord {
     const { record } = this
@@ -92,13 +130,14 @@ export class History {
     if (record.checkedFrom === undefined) return record
     if (!this.#isInputPaged && record.input.length > settledMax) {
       this.#isInputPaged = true
-      this.#addPage({ input: record.input, steps: [] })
+      this.#addPage({ input: this.stored(record.input), steps: [] })
     }
     const settled = (step: StepRecord): boolean => effortInFlight(step) === undefined
     this.#seal(settled, settledMax)
     this.#seal((step) => effortInFlight(step)?.error === undefined, unsettledMax)
     this.#seal(() => true, pageMax)
-    return { ...record, input: this.#isInputPaged ? '' : record.input, steps: [...this.#tail] }
+    const steps = [...this.#tail].map(this.#storedStep)
+    return { ...record, input: this.#isInputPaged ? '' : record.input, steps }
   }
 
   #seal(isChosen: (step: StepRecord) => boolean, sizeMax: number): void {
@@ -106,7 +145,8 @@ export class History {
     for (const step of this.#tail) if (isChosen(step)) size += sizeOf(step)
     if (size <= sizeMax) return
     const chosen = [...this.#tail].filter(isChosen)
-    for (const steps of inChunks(chosen, sizeOf, { bytesMax: pageMax })) this.#addPage({ steps })
+    for (const steps of inChunks(chosen, sizeOf, { bytesMax: pageMax }))
+      this.#addPage({ steps: steps.map(this.#storedStep) })
     for (const step of chosen) this.#tail.delete(step)
   }
 
@@ -146,8 +186,22 @@ export async function readSaga(
   }
 }
 
+/** The result of an ended saga, as JSON text. */
+export async function readResult(
+  store: Store,
+  path: string,
+  head: SagaRecord,
+  options: CallOptions,
+): Promise<string | undefined> {
+  const [from, end] = referencedPages(head.result) ?? []
+  if (from === undefined || end === undefined) return head.result
+  const { kvs } = await readWholeRange(store, { key: pageKey(head, from), end: pageKey(head, end) }, options)
+  if (kvs.length < end - from) throw unknownSaga(path)
+  return joinParts(kvs)
+}
+
 export function lostPages(path: string): Error {
-  return refusal('corrupt', `a part of the history of ${decodeURIComponent(path)} was deleted from the store`)
+  return refusal('corrupt', `part of the history of ${decodeURIComponent(path)} was deleted from the store`)
 }
 
 export function deleteHistory(record: SagaRecord): Operation[] {
@@ -198,6 +252,7 @@ function sizeOf(step: StepRecord): number {
     step.name.length +
     (step.result?.length ?? 0) +
     textOf(step) +
+    (step.cause === undefined ? 0 : JSON.stringify(step.cause).length) +
     (step.undo ? textOf(step.undo) : 0) +
     child
   )

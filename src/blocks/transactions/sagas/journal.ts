@@ -1,6 +1,7 @@
 import { type Fence, fenceCompare, fencedTxn, staleToken } from '../../../core/block/fencing.ts'
 import { untilRoom } from '../../../core/block/insist.ts'
 import {
+  deleteKey,
   isAbsent,
   isPresent,
   putJson,
@@ -14,15 +15,26 @@ import type { Compare, KeyValue, Operation } from '../../../core/contracts/store
 import { type Commit, lockReleases, prepareEnd } from './ending.ts'
 import { deleteHistory, type History } from './history.ts'
 import { Mailbox } from './mailbox.ts'
+import { mailOfEndingRun, startNextRun } from './next-run.ts'
 import type { SagaJob, Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
-import { keys, type SagaRecord } from './saga-record.ts'
+import { keys, placeOf, type SagaRecord, type UnresolvedEffect } from './saga-record.ts'
+import { recordWrite } from './saga-start.ts'
+import { type IndexedState, indexedStatesOf, reindex } from './state-index.ts'
+import { alarmingOf } from './unresolved.ts'
 
 /** What a job has read of its saga. */
 export interface Found {
   readonly head: Pick<KeyValue, 'value'> & Partial<KeyValue>
   readonly cancel?: KeyValue | undefined
   readonly mailbox?: KeyValue | undefined
+}
+
+interface RecordCommit extends Commit {
+  /** The record that takes the place of this one. */
+  readonly next?: SagaRecord
+  readonly dropsMail?: boolean
+  readonly dropsPages?: boolean
 }
 
 /** `refused`: one of the commit's own conditions did not hold. */
@@ -48,6 +60,7 @@ export class Journal {
   /** No worker has written the record. */
   isUntouched: boolean
   #isUnchanged!: Compare
+  #indexed: readonly IndexedState[]
   /** The store has it as running, so a cancellation may come. */
   #isRunning = false
   #writing: Promise<unknown> = Promise.resolve()
@@ -59,6 +72,7 @@ export class Journal {
     this.history = history
     this.record = history.record
     this.isUntouched = this.record.checkedFrom === undefined && this.record.steps.length === 0
+    this.#indexed = indexedStatesOf(this.record)
     this.mailbox = new Mailbox(parts, path, history.record)
   }
 
@@ -141,27 +155,69 @@ export class Journal {
     })
   }
 
-  async end(state: 'completed' | 'aborted', result?: string): Promise<void> {
+  end(state: 'completed' | 'aborted', result?: string): Promise<void> {
     const { parts, path, record, mailbox } = this
-    await this.#inTurn(async () => {
-      for (;;) {
-        const commitOf = await prepareEnd(parts, path, record)
+    return this.#inTurn(async () => {
+      for (let mustRead = mailbox.hasUnseenMail; ; mustRead = true) {
+        if (mustRead) await mailbox.read()
+        // The function has decided to end because no such signal was there. A replay takes it.
+        if (mustRead && state === 'completed' && this.timeouts.some((name) => mailbox.hasSignal(name)))
+          throw refusal('conflict', 'a signal arrived as the workflow was ending')
+        const hasNextRun = await this.#sortMail()
+        if (state === 'completed' && record.state !== 'running') return
+        const commitOf = await prepareEnd(parts, path, record, result)
+        const alarming = alarmingOf(record, state)
+        const fields = {
+          state,
+          result: result && this.history.stored(result),
+          hasUnresolved: alarming.length > 0 || undefined,
+        }
         let ended: SagaRecord | undefined
         const outcome = await this.#write((head) => {
-          ended = { ...head, state, result, endMs: parts.world.clock.wallMs(), job: undefined }
-          const commit = commitOf(ended, mailbox.exists)
-          return { ...commit, compare: [...commit.compare, ...mailbox.isUnchanged], isLast: true }
+          ended = { ...head, ...fields, endMs: parts.world.clock.wallMs(), job: undefined }
+          const { compare, then, wake } = commitOf(ended, mailbox.exists && !hasNextRun)
+          return {
+            compare: [...compare, ...mailbox.isUnchanged],
+            then: hasNextRun ? [...then, deleteKey(keys.signals + path)] : then,
+            wake,
+            next: ended,
+            dropsMail: !hasNextRun,
+          }
         })
         if (outcome === 'cancelled') return await this.#store()
-        if (outcome === 'written') {
-          this.ended = ended
-          return this.#removeTimer()
-        }
-        await mailbox.read()
-        // The function has decided to end because no such signal was there. A replay takes it.
-        if (state === 'completed' && this.timeouts.some((name) => mailbox.hasSignal(name)))
-          throw refusal('conflict', 'a signal came as the saga was ending')
+        if (outcome === 'refused') continue
+        this.ended = ended
+        this.#removeTimer()
+        this.#warnOf(alarming)
+        return hasNextRun ? await startNextRun(parts, path) : undefined
       }
+    })
+  }
+
+  /** Disposes of the mail that an ending run has not read. True: the rest of it starts another run. */
+  async #sortMail(): Promise<boolean> {
+    const { mailbox, record } = this
+    for (const [id, mail] of mailbox) {
+      if (mail.hasStarted !== true) continue
+      record.unresolved = [...(record.unresolved ?? []), { name: mail.signal ?? '', reason: 'unread-signal' }]
+      mailbox.take(id, mail)
+    }
+    const dropped = mailOfEndingRun(mailbox)
+    for (const [id, mail] of dropped ?? []) {
+      if (mailbox.isFull) await this.#store()
+      mailbox.take(id, mail)
+    }
+    return dropped !== undefined
+  }
+
+  #warnOf(effects: readonly UnresolvedEffect[]): void {
+    if (effects.length === 0) return
+    const { name: saga, id } = placeOf(this.path)
+    const unresolved = effects.map(({ name, reason }) => `${name} (${reason})`).join(', ')
+    this.parts.world.logger.log('warn', 'a workflow ended with effects that may need a manual check', {
+      saga,
+      id,
+      unresolved,
     })
   }
 
@@ -174,18 +230,24 @@ export class Journal {
     const nonce = randomId(parts.world, 16)
     const next: SagaRecord = { ...kept, nonce, input, run, checkedFrom: 0, state: 'running', steps: [] }
     await this.#inTurn(async () => {
+      const alarming = alarmingOf(record, 'completed')
+      if (alarming.length > 0) next.unresolved = alarming
       const releases = await lockReleases(parts, path, record)
       await mailbox.read()
       // Signals of the old form stay, and the new run must know which of them were taken.
       if (mailbox.hasOldSignals) next.takenSignals = record.takenSignals
+      const { compare, then } = await recordWrite(parts, path, next)
       const outcome = await this.#write((head) => ({
-        compare: [],
-        then: [putJson(keys.open + path, next), ...releases, ...deleteHistory(head)],
+        compare,
+        next,
+        then: [...then, ...releases, ...deleteHistory(head)],
         wake: { queue, path, id: parts.jobs.newId() },
         dropsPages: true,
       }))
-      if (outcome === 'cancelled') await this.#store()
-      else this.#removeTimer()
+      if (outcome === 'refused') throw staleToken(this.job.fence)
+      if (outcome === 'cancelled') return await this.#store()
+      this.#removeTimer()
+      this.#warnOf(alarming.filter((effect) => record.unresolved?.includes(effect) !== true))
     })
   }
 
@@ -200,7 +262,7 @@ export class Journal {
     if (replies[0]?.op !== 'range') return { key, token: revision }
     const [kv] = replies[0].kvs
     if (kv !== undefined && recordIn(kv) === this.path) return { key, token: kv.createRevision }
-    throw new Error(`it is held by ${decodeURIComponent(kv === undefined ? 'nobody' : recordIn(kv))}`)
+    throw new Error(`the lock is held by ${decodeURIComponent(kv === undefined ? 'nobody' : recordIn(kv))}`)
   }
 
   /** A timer that survives only makes a worker look at the record once more. */
@@ -229,14 +291,14 @@ export class Journal {
   }
 
   /** `isAlone`: it names the user's keys, so it must not share a transaction, whose conditions are all judged first. */
-  async #write(
-    commitOf: (head: SagaRecord) => Commit & { readonly isLast?: boolean; readonly dropsPages?: boolean },
-    isAlone = false,
-  ): Promise<Outcome> {
+  async #write(commitOf: (head: SagaRecord) => RecordCommit, isAlone = false): Promise<Outcome> {
     const { history, mailbox, timeouts } = this
     const [key, cancelKey] = [keys.open + this.path, keys.cancels + this.path]
     const staysRunning = this.record.state === 'running'
-    const commit = commitOf(history.head())
+    const head = history.head()
+    const commit = commitOf(head)
+    const { next = head } = commit
+    const [entries, indexed] = [reindex(this.path, this.#indexed, next), indexedStatesOf(next)]
     const [taken, timedOut] = [[...mailbox.taken], timeouts.length]
     const guards = [this.#isUnchanged]
     for (let pages = history.takeOverflow(); pages.length > 0; pages = history.takeOverflow()) {
@@ -248,10 +310,11 @@ export class Journal {
     const compare = [...guards, ...(this.#isRunning ? [isAbsent(cancelKey)] : []), ...commit.compare]
     // A transaction writes a key once, and these commits delete whole ranges.
     const pages = commit.dropsPages === true ? [] : history.unwritten
-    const then = [...commit.then, ...pages, ...(commit.isLast === true ? [] : taken)]
+    const then = [...commit.then, ...pages, ...entries, ...(commit.dropsMail === true ? [] : taken)]
     const revision = await this.#send({ compare, then, wake: commit.wake }, isAlone)
     if (revision === undefined) return await this.#whyRefused(guards, commit.compare.length > 0)
     this.#isUnchanged = writtenAt(key, revision)
+    this.#indexed = indexed
     this.#isRunning = staysRunning
     history.unwritten.length = 0
     mailbox.taken.splice(0, taken.length)

@@ -9,15 +9,14 @@ const fences = new RegExp(`\\{"key":"(${keys.locks}[^"]+)","token":\\d+\\}`, 'g'
 /** A saga replays the fences of its locks from its steps. They get the tokens that the locks have in the new store. Takes a record or a page. */
 export async function movedSaga(kv: KeyValue, move: Move): Promise<Rewrite | undefined> {
   const record = recordIn<Page>(kv)
+  const { steps = [] } = record
   const locks = new Set(
-    record.steps.flatMap(({ result = '' }) =>
-      [...result.matchAll(fences)].map((found) => found[1] as string),
-    ),
+    steps.flatMap(({ result = '' }) => [...result.matchAll(fences)].map((found) => found[1] as string)),
   )
   if (locks.size === 0) return undefined
   for (const [key, copy] of await move.copies([...locks]))
     for await (const old of move.keys({ key, end: `${key}\0` }))
-      for (const step of record.steps) step.result &&= step.result.replaceAll(fenceText(old), fenceText(copy))
+      for (const step of steps) step.result &&= step.result.replaceAll(fenceText(old), fenceText(copy))
   return { key: kv.key, record }
 }
 

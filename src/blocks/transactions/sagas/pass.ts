@@ -2,10 +2,18 @@ import { stackOf } from '../../../core/base/error-text.ts'
 import { failureText } from '../../../core/base/failure-text.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import type { Attempt } from './attempt.ts'
 import { Branches } from './branches.ts'
 import type { Journal } from './journal.ts'
 import { MailWaits } from './mail-waits.ts'
-import { mayBeCancelled, placeOf, type SagaRecord, type StepRecord } from './saga-record.ts'
+import {
+  isCommit,
+  mayBeCancelled,
+  placeOf,
+  sagaKeeps,
+  type SagaRecord,
+  type StepRecord,
+} from './saga-record.ts'
 
 const errorCharsMax = 300
 const stackCharsMax = 2_000
@@ -19,6 +27,10 @@ export class Pass {
   readonly mail: MailWaits
   /** It only replays, and starts nothing. */
   isDry = false
+  /** The worker is draining, and has left a step to another. */
+  hasYielded = false
+  /** The user's functions that are running. */
+  readonly attempts = new Map<Attempt, StepRecord>()
 
   constructor(journal: Journal) {
     this.world = journal.parts.world
@@ -38,16 +50,43 @@ export class Pass {
 
   /** The job was delivered before, and that pass has stored nothing. Its first steps may have run all the same. */
   get mayHaveBegun(): boolean {
-    return this.journal.job.attempt > 1 && this.journal.isUntouched
+    return !this.isDry && this.journal.job.attempt > 1 && this.journal.isUntouched
   }
 
   get isSuspended(): boolean {
     return this.record.bug !== undefined && this.record.state === 'running'
   }
 
+  /** A drain stops between steps, unless a caller in this process, or a prepared participant, would be left waiting. */
+  get mustYield(): boolean {
+    const { record } = this
+    const { parts, path } = this.journal
+    if (parts.jobs.isDraining?.(record.queue) !== true) return false
+    return !isCommit(record) && !parts.awaited.has(path) && parts.store.capabilities.durability !== 'memory'
+  }
+
+  /** Whether a limit of Althing parks the saga. In version 0.1 it failed the step. */
+  get parksAtLimits(): boolean {
+    return this.record.isFinal === true || !sagaKeeps(this.record, 'saga-errors')
+  }
+
+  timeOut(): void {
+    this.journal.turnBack('its time was up')
+  }
+
+  /** Stops at a step that has hit a limit of Althing, or has misused it. */
+  refuse(step: StepRecord, error: unknown): void {
+    this.change(step, this.failureOf(error))
+    if (!this.parksAtLimits || this.record.state !== 'running') return this.settle(step, 'failed')
+    this.record.parked ??= `${step.name}: ${step.error}`
+    this.log('error', 'a workflow is parked; fix the cause, then retry, skip or cancel it', error, {
+      step: step.name,
+    })
+  }
+
   /** Whether another step may start. */
   goesOn(): boolean {
-    if (this.world.clock.wallMs() >= this.deadlineMs) this.journal.turnBack('its time was up')
+    if (this.world.clock.wallMs() >= this.deadlineMs) this.timeOut()
     const { state, parked, bug } = this.record
     return state === 'running' && (parked ?? bug) === undefined && !this.isDry && !this.branches.over.fired
   }

@@ -52,10 +52,7 @@ export class Replay {
 
   /** The unique name of a call. Throws `invalid-argument` or `too-large`. */
   reach(name: string): string {
-    let uses = this.#uses.get(checkedName('step', name)) ?? 0
-    let unique: string
-    do unique = ++uses === 1 ? name : `${name}#${uses}`
-    while (this.#reached.has(unique))
+    const [unique, uses] = this.#nextName(name)
     if (this.#reached.size === stepsMax)
       throw refusal(
         'too-large',
@@ -64,6 +61,19 @@ export class Replay {
     this.#uses.set(name, uses)
     this.#reached.add(unique)
     return unique
+  }
+
+  /** Whether an earlier pass got past this call without adding its step. */
+  wasPassedOver(name: string): boolean {
+    return !this.isOver && this.#history.get(this.#nextName(name)[0]) === undefined
+  }
+
+  #nextName(name: string): readonly [unique: string, uses: number] {
+    let uses = this.#uses.get(checkedName('step', name)) ?? 0
+    let unique: string
+    do unique = ++uses === 1 ? name : `${name}#${uses}`
+    while (this.#reached.has(unique))
+    return [unique, uses]
   }
 
   /** False: the history has something else under this name. */

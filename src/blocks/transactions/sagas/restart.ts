@@ -14,6 +14,7 @@ import {
   stepNonceOf,
   unknownSaga,
 } from './saga-record.ts'
+import { indexedStatesOf, reindex } from './state-index.ts'
 import { cancelChild, runningChildren, stopPass, unknownStep } from './steering.ts'
 
 /** Forgets the steps from this one on, and runs them again under new idempotency keys. Their effects are not undone. */
@@ -43,6 +44,7 @@ export async function restart(
         ...next.unwritten,
         ...[keys.ended + path, keys.cancels + path].map(deleteKey),
         ...deleteHistory(record),
+        ...reindex(path, indexedStatesOf(record), next.record),
       ],
     }
     if (await jobs.write(write, { queue: record.queue, path, id: jobs.newId(), isNewWork }, options)) {
@@ -59,7 +61,7 @@ function keptSteps(path: string, history: History, from: string | undefined): nu
   const { name, id } = placeOf(path)
   const refuse = (why: string): Error => refusal('conflict', `cannot restart ${name} ${id}: ${why}`)
   if (record.kind !== 'saga' || record.steps.some(({ isBranch }) => isBranch === true))
-    throw refuse('only sagas with a function of their own can be restarted')
+    throw refuse('choreographies and distributed transactions cannot be restarted')
   let count = from === undefined ? 0 : history.get(from)?.index
   if (count === undefined) throw unknownStep(record, from ?? '')
   // A race is run again as a whole: its losers have their outcome only because of its winner.
@@ -80,7 +82,7 @@ function keptSteps(path: string, history: History, from: string | undefined): nu
 function whyVoid({ name, undo, child, state }: StepRecord, record: SagaRecord): string | undefined {
   if (undo !== undefined && (undo.attempts > 0 || undo.state === 'done')) return 'was compensated'
   if (state === 'open' && child !== undefined && (hasEnded(record) || record.state === 'compensating'))
-    return 'has lost its child'
+    return 'was waiting for a child that is no longer attached'
   const isLock = name.startsWith('lock ') && record.locks !== undefined
   return isLock && hasEnded(record) ? 'has released its lock' : undefined
 }

@@ -6,12 +6,13 @@ import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { inputText } from '../json-text.ts'
+import { inputText, jsonText } from '../json-text.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 import { checkedIsolation } from '../sql/transaction-options.ts'
 import { Calls } from './calls.ts'
 import { Children } from './children.ts'
 import { Efforts, pauses, type Work } from './efforts.ts'
+import { updatePrefix } from './mailbox.ts'
 import type { Pass } from './pass.ts'
 import type { Replay } from './replay.ts'
 import type {
@@ -22,21 +23,27 @@ import type {
   SagaStepOptions,
   StepContext,
   TransactionOptions,
+  Update,
   Winner,
 } from './saga.ts'
 import {
   keys,
   newEffort,
+  payloadBytesMax,
   placeOf,
   type SagaRecord,
   type StepRecord,
   stepKeyOf,
   stepNonceOf,
+  updateReplies,
   valueBytesMax,
   valueIn,
 } from './saga-record.ts'
 import { sagaForms } from './saga-start.ts'
 import { SqlSteps } from './sql-steps.ts'
+import { storedError } from './stored-error.ts'
+import { mayHaveEffect } from './unresolved.ts'
+import type { ReceivedUpdate, Reply } from './updates.ts'
 
 /** Gives the compensation of a step when it is due; `undefined` if there turns out to be nothing to undo. */
 type Undo = (step: StepRecord) => Work | undefined
@@ -44,6 +51,7 @@ type Transact = (data: never, context: StepContext) => unknown
 type AnyTransaction = TransactionOptions<never, never>
 
 const stepTimeoutMs = 300_000
+const stopTimeouts = { minMs: 10_000, maxMs: 60_000 }
 const locksMax = 64
 
 /** What the function of a saga calls. It checks the arguments, and hands the work to its parts. */
@@ -85,9 +93,15 @@ export class SagaContext implements Saga {
       'attempts',
       'timeout',
       'heartbeatTimeout',
+      'stopTimeout',
     ])
     const limits = limitsOf(options)
+    const stopMs = durationArgument(
+      'stopTimeout',
+      options.stopTimeout ?? Math.min(stopTimeouts.maxMs, Math.max(stopTimeouts.minMs, limits.timeoutMs)),
+    )
     const undo: Undo = (step) => ({
+      stopMs,
       timeoutMs: limits.timeoutMs === Infinity ? stepTimeoutMs : limits.timeoutMs,
       run: (context) =>
         options.compensate?.(valueIn(step.result) as Result, {
@@ -95,7 +109,7 @@ export class SagaContext implements Saga {
           stepKey: stepKeyOf(this.record, step),
         }),
     })
-    const work = { ...limits, isRepeatable: true, run: (context: RunningStep) => run(context) }
+    const work = { ...limits, stopMs, isRepeatable: true, run: (context: RunningStep) => run(context) }
     return this.#work(name, work, options.compensate && undo, options)
   }
 
@@ -129,6 +143,7 @@ export class SagaContext implements Saga {
         ? undefined
         : {
             timeoutMs: stepTimeoutMs,
+            stopMs: stopTimeouts.maxMs,
             run: (context) =>
               options.compensate?.(valueIn(step.result) as Result, {
                 ...context,
@@ -144,7 +159,7 @@ export class SagaContext implements Saga {
   }
 
   sleep(name: string, duration: Duration): Promise<void> {
-    const forMs = durationArgument('duration', duration)
+    const forMs = this.#waitMs(name, 'duration', duration)
     const pass = this.#pass
     return this.calls.make(name, {
       kind: 'sleep',
@@ -160,21 +175,63 @@ export class SagaContext implements Saga {
   }
 
   waitFor<Value>(name: string, options: { readonly timeout?: Duration } = {}): Promise<Value> {
+    return this.#receive(name, name, options)
+  }
+
+  waitForUpdate<Value, Result>(
+    name: string,
+    options: { readonly timeout?: Duration } = {},
+  ): Promise<Update<Value, Result>> {
+    return this.#receive(name, updatePrefix + name, options, (received): Update<Value, Result> => {
+      // An operator who skips the wait may give any result.
+      const { id, value } = (received ?? {}) as Partial<ReceivedUpdate>
+      let replied: Promise<void> | undefined
+      const send = (reply: Reply): Promise<void> => (replied ??= this.#reply(name, id, reply))
+      return {
+        value: value as Value,
+        reply: (result) => send({ value: jsonText('the reply', result, valueBytesMax) }),
+        reject: (error) => send({ error: storedError(error) }),
+      }
+    })
+  }
+
+  #reply(name: string, id: string | undefined, reply: Reply): Promise<void> {
+    const run: Work['run'] = (_, data) => {
+      const untilMs = this.#pass.world.clock.wallMs() + this.record.keepMs
+      if (id !== undefined) data.add({ then: updateReplies.put(id, reply, untilMs) })
+    }
+    const work = { run, timeoutMs: stepTimeoutMs, isAtomic: true }
+    return this.#work(`reply to ${name}`, work, undefined, { isCertain: true, isInternal: true })
+  }
+
+  /** A time that has passed is due at once. Earlier versions threw, and a saga that has caught that error must replay. */
+  #waitMs(name: string, field: string, duration: Duration): number {
+    const isPast = typeof duration === 'number' && duration < 0
+    const hasThrown = isPast && this.#replay.wasPassedOver(name)
+    return isPast && !hasThrown ? 0 : durationArgument(field, duration)
+  }
+
+  #receive<Value>(
+    name: string,
+    signal: string,
+    options: { readonly timeout?: Duration },
+    present?: (received: unknown) => unknown,
+  ): Promise<Value> {
     assertKnownOptions(options, ['timeout'])
-    const forMs = options.timeout === undefined ? undefined : durationArgument('timeout', options.timeout)
+    const forMs = options.timeout === undefined ? undefined : this.#waitMs(name, 'timeout', options.timeout)
     const pass = this.#pass
     return this.calls.make(name, {
       kind: 'wait',
+      present,
       begin: (call) => {
         const { step } = call
         if (step.dueMs === undefined) this.#beginWait(step, forMs)
         const onSignal = ({ value = '' }): void => {
           this.efforts.keepText(step, value)
-          if (step.state !== 'open') call.finish()
-          else void pass.branches.halt()
+          call.finish()
         }
-        call.stop = pass.mail.wait(`signal ${name}`, onSignal, step.dueMs, () => {
-          pass.journal.timeouts.push(name)
+        call.stop = pass.mail.wait(`signal ${signal}`, onSignal, step.dueMs, () => {
+          pass.journal.timeouts.push(signal)
           pass.settle(step, 'failed', { error: 'no signal came in time' })
           call.finish()
         })
@@ -203,7 +260,7 @@ export class SagaContext implements Saga {
   lock(name: string, options: { readonly waitTimeout?: Duration } = {}): Promise<Fence> {
     assertKnownOptions(options, ['waitTimeout'])
     const key = keys.locks + keySegment('name', name)
-    const waitMs = durationArgument('waitTimeout', options.waitTimeout ?? '30s')
+    const waitMs = this.#waitMs(`lock ${name}`, 'waitTimeout', options.waitTimeout ?? '30s')
     const { world, journal, record } = this.#pass
     const locks = new Set(record.locks).add(key)
     if (locks.size > locksMax)
@@ -220,7 +277,7 @@ export class SagaContext implements Saga {
   }
 
   continueAsNew(input?: unknown): Promise<never> {
-    this.nextInput = inputText('input', input, valueBytesMax)
+    this.nextInput = inputText('input', input, payloadBytesMax)
     return this.#pass.branches.halt()
   }
 
@@ -289,13 +346,18 @@ export class SagaContext implements Saga {
     name: string,
     work: Work,
     undo: Undo | undefined,
-    { isBranch, isCertain }: { readonly isBranch?: boolean; readonly isCertain?: boolean },
+    {
+      isBranch,
+      isCertain,
+      isInternal,
+    }: { readonly isInternal?: boolean; readonly isBranch?: boolean; readonly isCertain?: boolean },
   ): Promise<Result> {
     return this.calls.make(name, {
       kind: 'step',
       isCertain,
       reach: (step) => {
         if (isBranch === true) step.isBranch = true
+        if (isInternal === true) step.isInternal = true
         // The process that started the saga may have run this step without storing its start.
         if (
           undo === undefined &&
@@ -303,9 +365,12 @@ export class SagaContext implements Saga {
           work.isRepeatable === true &&
           this.#pass.mayHaveBegun
         )
-          step.attempts = 1
+          Object.assign(step, { attempts: 1, unended: 1, isUncertain: true })
         if (undo === undefined) return
-        if (step.attempts === 0 && step.state === 'open') step.undo = newEffort()
+        // A deploy may have added the compensation after the step ran.
+        const mayRun = step.state === 'open' && this.record.state === 'running'
+        if (step.undo === undefined && (mayRun || mayHaveEffect(step)))
+          this.#pass.change(step, { undo: newEffort() })
         this.undos.set(step, () => undo(step))
       },
       begin: (call) => this.efforts.run(call, work),

@@ -17,12 +17,14 @@ import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 import { History, lostPages } from './history.ts'
 import { type Found, Journal } from './journal.ts'
+import { isLarge } from './large-values.ts'
 import { mailKey, mailOfJob } from './mailbox.ts'
+import { startNextRun } from './next-run.ts'
 import type { SagaJob, SagaJobs } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
-import { keys, queueOf, type SagaRecord } from './saga-record.ts'
+import { keys, mayBeCancelled, queueOf, type SagaRecord } from './saga-record.ts'
 import { type SagaDefinition, SagaRun } from './saga-run.ts'
-import { startWrite } from './saga-start.ts'
+import { recordWrite, startWrite } from './saga-start.ts'
 
 /** Options for a saga's worker. */
 export interface SagaOptions {
@@ -72,6 +74,7 @@ export class SagaDriver {
       store,
       world,
       jobs,
+      awaited: new Map(),
       reads: new SharedReads(store, world),
       writes: new SharedWrites(store, () => false),
     }
@@ -86,7 +89,10 @@ export class SagaDriver {
     const ownPaths = `${keySegment('name', name)}/`
     if (typeof body !== 'function') throw invalidArgument('body', body, 'an async function')
     if (this.#queues.has(queue))
-      throw refusal('conflict', `${queue} is defined already; define it once, when the program starts`)
+      throw refusal(
+        'conflict',
+        `the workflow "${name}" is already defined in this process; define it once at startup, and omit the function to get another handle`,
+      )
     const definition = {
       body,
       isChecked,
@@ -105,10 +111,11 @@ export class SagaDriver {
   /** False: its id is known. */
   async start(path: string, record: SagaRecord): Promise<boolean> {
     const { jobs, world } = this.parts
-    const write = startWrite(path, record)
+    const write = startWrite(path, await recordWrite(this.parts, path, record))
     const wake = { queue: record.queue, path, id: jobs.newId(), isNewWork: true }
     const [put] = write.then
-    if (!this.#queues.has(record.queue) || put?.op !== 'put') return await jobs.write(write, wake)
+    if (!this.#queues.has(record.queue) || put?.op !== 'put' || isLarge(record.input))
+      return await jobs.write(write, wake)
     const fresh: Fresh = { record, head: { value: put.value }, end: createDeferred(), isOver: false }
     this.#fresh.set(wake.id, fresh)
     let isNew = false
@@ -125,6 +132,19 @@ export class SagaDriver {
   /** Of a saga that this process has just started. Resolves with its end, or with `undefined` if the store must be asked. */
   firstPass(path: string): Promise<SagaRecord | undefined> | undefined {
     return this.#firstPasses.get(path)?.end.promise
+  }
+
+  /** Wraps a caller's wait for the end of a saga, or for the reply under `replyKey`. */
+  async awaiting<End>(path: string, end: Promise<End>, replyKey?: string): Promise<End> {
+    const { awaited, jobs } = this.parts
+    awaited.set(path, (awaited.get(path) ?? 0) + 1)
+    try {
+      return await (jobs.awaiting?.(path, end, replyKey) ?? end)
+    } finally {
+      const callers = (awaited.get(path) ?? 1) - 1
+      if (callers === 0) awaited.delete(path)
+      else awaited.set(path, callers)
+    }
   }
 
   drain(): Promise<void> {
@@ -164,12 +184,16 @@ export class SagaDriver {
     const [head, cancel, mailbox, sent] = await this.parts.reads.read(
       mail === undefined ? wanted : [...wanted, mailKey(path, mail)],
     )
+    if (head === undefined && mailbox !== undefined) return await startNextRun(this.parts, path)
     if (head === undefined || (mail !== undefined && sent === undefined && isAtRest(head))) return
     const run = this.#takeWarm(path)
     const isWarm = run?.journal.written !== undefined && Buffer.compare(run.journal.written, head.value) === 0
     const journal = isWarm ? run.journal : await this.#read(path, head)
     journal.attach(job, { head, cancel, mailbox })
-    if (journal.record.queue === queue && journal.record.parked === undefined)
+    const { record } = journal
+    // A parked saga still times out. If the job is early, the pass sets the timer again.
+    const mayTimeOut = record.deadlineMs !== undefined && mayBeCancelled(record)
+    if (record.queue === queue && (record.parked === undefined || mayTimeOut))
       await this.#pass(isWarm ? run : new SagaRun(journal, definition))
   }
 

@@ -7,15 +7,16 @@ import type { CallOptions, WriteOptions } from '../../../core/contracts/store.ts
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import { inputText } from '../json-text.ts'
 import { endText } from './ending.ts'
-import { readSaga } from './history.ts'
+import { readResult, readSaga } from './history.ts'
 import { restart } from './restart.ts'
-import type { SagaParts } from './saga-parts.ts'
 import { keys, pathOf, type SagaRecord, unknownSaga, valueBytesMax, valueIn } from './saga-record.ts'
 import { newRecord, type SagaForm, sagaForms } from './saga-start.ts'
 import { type SagaStatus, statusOf } from './saga-status.ts'
 import { sendSignal, type Signal } from './signals.ts'
 import { cancel, retry, skip, terminate } from './steering.ts'
+import { revivedError } from './stored-error.ts'
 import { historyOf, type SagaHistory } from './timeline.ts'
+import { sendUpdate, type UpdateParts } from './updates.ts'
 
 /** Options for starting a saga. */
 export interface StartOptions {
@@ -35,12 +36,13 @@ export interface StartOptions {
   readonly signal?: AbortSignal
 }
 
+/** Options for sending a signal or an update. */
 export interface SignalOptions extends CallOptions {
   /** An idempotency key. Further signals with the same name and key are dropped for the saga's `keepFor`. */
   readonly key?: string
 }
 
-export interface HandleParts extends SagaParts {
+export interface HandleParts extends UpdateParts {
   assertOpen(): void
   /** False: its id is known. */
   start(path: string, record: SagaRecord): Promise<boolean>
@@ -92,7 +94,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
 
   /**
    * Starts a saga and waits for its result.
-   * @throws `failed` if the saga is rolled back or terminated.
+   * @throws `failed` if the saga is rolled back or terminated. Its `cause` is a copy of the original error.
    *
    * @example
    * ```ts
@@ -107,14 +109,16 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   /**
    * Waits for a saga to end, and returns its result. It keeps waiting while the saga is parked for an
    * operator.
-   * @throws `failed` if the saga was rolled back or terminated.
+   * @throws `failed` if the saga was rolled back or terminated. Its `cause` is a copy of the original error.
    */
   async result(id: string, { signal }: Pick<CallOptions, 'signal'> = {}): Promise<Result> {
     const path = this.#pathOf(id)
     const record = await this.#parts.ended(path, signal)
     if (record === undefined) throw unknownSaga(path)
-    if (record.state === 'completed') return valueIn(record.result) as Result
+    if (record.state === 'completed')
+      return valueIn(await readResult(this.#parts.store, path, record, { signal })) as Result
     throw new AlthingError('failed', `${this.name} ${id} ${endText(record)}`, {
+      cause: record.cause && revivedError(record.cause),
       details: { id, reason: record.error },
     })
   }
@@ -164,7 +168,8 @@ export class SagaHandle<Input = unknown, Result = unknown> {
 
   /**
    * Sends a signal. If no saga with this id is running, it atomically starts one with `input`, replacing any
-   * that has ended.
+   * that has ended. If the running saga ends without reading the signal, the signal starts the next run.
+   * @throws `conflict` while the saga is rolling back. You can retry the call.
    */
   async signalWithStart(
     id: string,
@@ -179,6 +184,33 @@ export class SagaHandle<Input = unknown, Result = unknown> {
       id,
       isNew: (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'started',
     }
+  }
+
+  /**
+   * Sends an update, and waits for the saga to reply. The saga receives it with `waitForUpdate(name)`. Calls
+   * with the same `key` send one update, and all get its reply. `timeoutMs` defaults to 30 seconds.
+   * @throws `failed` if the saga rejects the update, `conflict` if it ends without a reply, or `timeout`.
+   * After a timeout the update stays queued.
+   *
+   * @example
+   * ```ts
+   * const bookings = althing.workflows.saga('booking')
+   * console.log(await bookings.update<number>('booking-42', 'add nights', 2, { key: 'request-17' }))
+   * ```
+   */
+  async update<Reply = unknown>(
+    id: string,
+    name: string,
+    value?: unknown,
+    options: SignalOptions = {},
+  ): Promise<Reply> {
+    assertKnownOptions(options, ['key', ...callOptionNames])
+    return (await sendUpdate(
+      this.#parts,
+      this.#pathOf(id),
+      signalOf(name, value, options.key),
+      callOf(options),
+    )) as Reply
   }
 
   /**

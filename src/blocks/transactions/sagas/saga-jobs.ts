@@ -66,8 +66,10 @@ export interface SagaJobs {
   interrupt(queue: string, id: string): Promise<unknown>
   /** Starts a worker. A job is redelivered if its handler rejects. */
   work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void
-  /** Wraps a caller's wait for the end of a saga. */
-  awaiting?<End>(path: string, end: Promise<End>): Promise<End>
+  /** Whether this process's worker for the queue has stopped taking jobs. */
+  isDraining?(queue: string): boolean
+  /** Wraps a caller's wait for the end of a saga, or for the reply under `replyKey`. */
+  awaiting?<End>(path: string, end: Promise<End>, replyKey?: string): Promise<End>
   /** Wraps each commit of a saga's history. */
   committing?<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome>
   /** Stops taking new jobs and waits for the running ones to finish. */
@@ -96,7 +98,8 @@ export class QueuedSagaJobs implements SagaJobs {
   readonly #ids: Uuids
   readonly #opened = new Map<string, Queue<string>>()
   readonly #batchers = new WeakMap<QueueLink, Batcher<Due>>()
-  readonly #workers: JobWorker<string>[] = []
+  readonly #workers = new Map<string, JobWorker<string>>()
+  readonly #draining = new Set<string>()
 
   constructor(options: QueueServiceOptions) {
     this.#options = options
@@ -155,14 +158,19 @@ export class QueuedSagaJobs implements SagaJobs {
     const handler = (job: SagaJob): Promise<void> =>
       handle(job).catch((error: unknown) => {
         // The job must come again however long this lasts.
-        reportFailure(world, 'a saga was interrupted; retrying', error, { queue })
+        reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
         throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
       })
-    this.#workers.push(this.queue(queue).process(handler, { concurrency }))
+    this.#workers.set(queue, this.queue(queue).process(handler, { concurrency }))
+  }
+
+  isDraining(queue: string): boolean {
+    return this.#draining.has(queue)
   }
 
   async drain(): Promise<void> {
-    await Promise.all(this.#workers.map((worker) => worker.drain()))
+    for (const queue of this.#workers.keys()) this.#draining.add(queue)
+    await Promise.all([...this.#workers.values()].map((worker) => worker.drain()))
   }
 
   close(): Promise<void> {

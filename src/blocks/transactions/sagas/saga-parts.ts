@@ -11,4 +11,6 @@ export interface SagaParts {
   readonly reads: SharedReads
   readonly writes: SharedWrites
   readonly jobs: SagaJobs
+  /** The number of this process's callers that wait for each saga, by path. */
+  readonly awaited: Map<string, number>
 }

@@ -5,6 +5,7 @@ import type { KeyValue } from '../../../core/contracts/store.ts'
 import { Expiry } from '../../../core/block/expiry.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
+import type { StoredError } from './stored-error.ts'
 
 export const transactionsPrefix = '/althing/transactions/'
 
@@ -22,6 +23,12 @@ export const keys = {
   sent: `${transactionsPrefix}sent/keys/`,
   /** Followed by `NONCE/PAGE`. */
   history: `${transactionsPrefix}history/`,
+  /** Then `/ID/PART`: the content of a large mail. */
+  attachments: `${transactionsPrefix}attachments/`,
+  /** Followed by the digest of an update's key. */
+  replies: `${transactionsPrefix}replies/keys/`,
+  /** Followed by `STATE/PATH`. */
+  index: `${transactionsPrefix}index/`,
   cancels: `${transactionsPrefix}cancels/`,
   /** Followed by its name. The value is the path of the saga that holds it. */
   locks: `${transactionsPrefix}locks/`,
@@ -29,8 +36,36 @@ export const keys = {
 
 export const endedSagas = new Expiry(keys.ended, `${transactionsPrefix}expiry/`)
 export const sentSignals = new Expiry(keys.sent, `${transactionsPrefix}sent/expiry/`)
+export const updateReplies = new Expiry(keys.replies, `${transactionsPrefix}replies/expiry/`)
 
+/** Of a signal, an update, a reply, the published state and a heartbeat. */
 export const valueBytesMax = 64 * 1024
+/** Of an input or a result. */
+export const payloadBytesMax = 2 * 1024 * 1024
+
+export const unresolvedReasons = [
+  'no-compensation',
+  'failed',
+  'lost-race',
+  'unfinished',
+  'terminated',
+  'unread-signal',
+] as const
+
+/** A step or child that may have taken effect, but is neither part of the workflow's result nor safely compensated. */
+export interface UnresolvedEffect {
+  /** The name of the step, child or signal. */
+  readonly name: string
+  /**
+   * - `no-compensation`: the workflow was rolled back, and this step has no `compensate`.
+   * - `failed`: the step failed, and the workflow caught the error and completed.
+   * - `lost-race`: it lost a `race`, and the workflow completed.
+   * - `unfinished`: it may still have been running when it was compensated, or when the workflow completed.
+   * - `terminated`: the workflow was terminated, which compensates nothing.
+   * - `unread-signal`: `signalWithStart` started this run, which ended without reading the signal.
+   */
+  readonly reason: (typeof unresolvedReasons)[number]
+}
 
 /** `NAME/ID`. Throws `invalid-argument`. */
 export function pathOf(name: string, id: string): string {
@@ -80,11 +115,27 @@ export interface StepRecord extends Effort {
   endMs?: number
   /** True if the step lost a `race`. */
   isLost?: boolean
+  /** True if the step succeeded, but another member won its `race`. */
+  isUnused?: boolean
+  /** For a step that is not done: whether an attempt may have taken effect. */
+  isUncertain?: boolean
+  /** True if an attempt was never seen to end. */
+  isAbandoned?: boolean
+  /** True for the reply to an update, which is not an effect of the user's. */
+  isInternal?: boolean
+  /** The error with which the step failed for good. */
+  cause?: StoredError
   /** True if the step calls a participant of a distributed transaction. */
   isBranch?: boolean
   /** The step's idempotency key, if it ran before a restart. */
   key?: string
-  child?: { readonly path: string; readonly mail: string; state: 'new' | 'started' | 'cancelled' | 'ended' }
+  child?: {
+    readonly path: string
+    readonly mail: string
+    state: 'new' | 'started' | 'cancelled' | 'ended'
+    /** True if the child never started, or is certain not to complete. */
+    rollsBack?: boolean
+  }
   /** The step's result, serialized as JSON so that the saga's code cannot mutate it. */
   result?: string
   /** The attempts to compensate the step, if it has a compensation. */
@@ -142,6 +193,12 @@ export interface SagaRecord {
   error?: string
   /** The stack trace of the error that the saga's function threw. */
   stack?: string
+  /** The error that caused the rollback. */
+  cause?: StoredError
+  /** Unresolved effects that the steps do not show: those of earlier runs, and unread signals. */
+  unresolved?: readonly UnresolvedEffect[]
+  /** True if the saga ended with unresolved effects that deserve an operator's attention. */
+  hasUnresolved?: boolean
   /** The reason why the saga is parked (paused for an operator). */
   parked?: string
   /** Set while a programming error suspends the saga. It is retried automatically. */
@@ -174,6 +231,11 @@ export function valueIn(text: string | undefined): unknown {
 
 export function mayBeCancelled({ state, isFinal }: SagaRecord): boolean {
   return state === 'running' && isFinal !== true
+}
+
+/** Whether its steps call the participants of a commit protocol. */
+export function isCommit({ steps }: SagaRecord): boolean {
+  return steps[0]?.isBranch === true
 }
 
 export function hasEnded({ state }: SagaRecord): boolean {

@@ -1,6 +1,7 @@
 import { keeps, warnOfEarlierRelease } from '../../../core/contracts/compatibility.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { untilAborted } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { wishOf } from '../../queues/job-errors.ts'
 import { jsonText } from '../json-text.ts'
@@ -9,7 +10,8 @@ import type { Journal } from './journal.ts'
 import { Pass } from './pass.ts'
 import { Replay } from './replay.ts'
 import { SagaContext } from './saga-context.ts'
-import { sagaKeeps, type SagaRecord, type StepRecord, valueBytesMax, valueIn } from './saga-record.ts'
+import { payloadBytesMax, sagaKeeps, type SagaRecord, type StepRecord, valueIn } from './saga-record.ts'
+import { storedError } from './stored-error.ts'
 
 export interface SagaDefinition {
   body(saga: SagaContext, input: unknown): unknown
@@ -52,7 +54,12 @@ export class SagaRun {
 
   /** The function only waits, so another pass can go on from here without a replay. */
   get mayResume(): boolean {
-    return this.journal.written !== undefined && this.#definition.isChecked && this.#isHealthy
+    return (
+      this.journal.written !== undefined &&
+      this.#definition.isChecked &&
+      this.#isHealthy &&
+      !this.#pass.hasYielded
+    )
   }
 
   /** One pass. Rejects when the journal cannot be written: the job is then delivered again. */
@@ -62,18 +69,42 @@ export class SagaRun {
     const endPass = pass.branches.begin(journal.job.signal)
     try {
       await this.#follow()
+      if (pass.hasYielded && record.parked === undefined) return await journal.suspend(0)
       if (this.#result !== undefined && pass.goesOn()) return await journal.end('completed', this.#result)
       if (saga.nextInput !== undefined && pass.goesOn()) return await journal.continueAsNew(saga.nextInput)
       if (record.state === 'compensating' && (await this.#compensate())) return await journal.end('aborted')
       const dueMs = Math.min(pass.isSuspended ? this.#nextTryMs() : pass.branches.dueMs, pass.deadlineMs)
       const { handedTo } = saga
       await journal.suspend(
-        record.parked !== undefined ? Infinity : handedTo === undefined ? dueMs : 0,
+        record.parked !== undefined
+          ? pass.deadlineMs
+          : handedTo === undefined && !pass.hasYielded
+            ? dueMs
+            : 0,
         handedTo,
       )
     } finally {
       endPass()
+      if (pass.attempts.size > 0) await this.#outwaitAttempts()
     }
+  }
+
+  /** A failed pass keeps its job until its steps have stopped, so that the next pass does not overlap them. */
+  async #outwaitAttempts(): Promise<void> {
+    const attempts = [...this.#pass.attempts.keys()]
+    const stopped = Promise.allSettled(attempts.map(({ outcome }) => outcome))
+    await untilAborted(stopped, this.journal.job.signal).catch((reason: unknown) => {
+      for (const attempt of attempts) attempt.abandon(reason)
+    })
+  }
+
+  /** Only a rollback must wait for the losers of races. The write finds out whether one was requested. */
+  async #leaveLosers(): Promise<void> {
+    const pass = this.#pass
+    const losers = [...pass.attempts].filter(([, { isLost }]) => isLost === true)
+    if (losers.length === 0 || !pass.goesOn()) return
+    await pass.branches.save()
+    if (pass.goesOn()) for (const [attempt] of losers) attempt.abandon('the workflow has completed')
   }
 
   /** Replays the history and starts nothing. Resolves with what would suspend the saga. */
@@ -112,12 +143,13 @@ export class SagaRun {
   async #callBody(): Promise<void> {
     try {
       const result = await this.#definition.body(this.#saga, valueIn(this.#record.input))
-      this.#result = jsonText('result', result, valueBytesMax)
+      this.#result = jsonText('result', result, payloadBytesMax)
     } catch (error) {
       this.#bodyFailed(error)
     }
     this.#hasReturned = true
     this.#pass.branches.notify()
+    await this.#leaveLosers()
   }
 
   #bodyFailed(error: unknown): void {
@@ -127,10 +159,13 @@ export class SagaRun {
     const { error: text, stack } = this.#pass.failureOf(error)
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
     if (!isOfStep && wishOf(error).reason !== 'rejected')
-      this.#pass.log('error', 'the function of a saga failed', error)
+      this.#pass.log('error', 'a workflow function threw an error', error)
     record.stack = isOfStep ? undefined : stack
     if (record.isFinal === true) record.parked ??= text
-    else this.journal.turnBack(text)
+    else {
+      record.cause = storedError(isOfStep ? (error.cause ?? error) : error)
+      this.journal.turnBack(text)
+    }
   }
 
   #suspend(error: unknown, isMismatch?: true): void {
@@ -138,8 +173,8 @@ export class SagaRun {
     const passes = (this.#earlierBug?.passes ?? 0) + 1
     this.#record.bug = { text, passes, isMismatch, stack: isMismatch ? undefined : stack }
     const message = isMismatch
-      ? 'the code of a saga does not fit its history'
-      : 'the function of a saga has a bug'
+      ? 'a workflow is parked because its code does not match its history'
+      : 'a workflow is parked by an error in its code; deploy a fix to resume it'
     if (text !== this.#earlierBug?.text) this.#pass.log('error', message, error)
   }
 
@@ -179,14 +214,16 @@ export class SagaRun {
     const [record, saga] = [this.#record, this.#saga]
     if (step.undo?.state !== 'open') return
     const { undo } = step
+    if (step.attempts === 0 && step.state !== 'done') return this.#pass.change(step, { undo: undefined })
     if (step.queue !== undefined && step.queue !== record.queue) await saga.handTo(step.queue)
     await saga.children.end(step)
     const work = saga.undos.get(step)
     if (work === undefined) {
-      record.parked = `${step.name}: the saga's code no longer reaches this step, so it cannot be compensated`
+      record.parked = `${step.name}: the code no longer reaches this step or has dropped its compensate function; restore it and retry, or undo the step by hand and skip it`
       return await this.#pass.branches.halt()
     }
     const needed = work()
+    if (step.unended !== undefined && needed?.stopMs !== undefined) step.isAbandoned = true
     if (needed !== undefined) return await saga.efforts.undo(step, undo, needed)
     const hasUndoneItself = step.kind === 'child' && step.result === undefined
     this.#pass.change(step, { undo: hasUndoneItself ? { ...undo, state: 'done' } : undefined })

@@ -1,12 +1,16 @@
 import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { Duration } from '../../../core/base/duration.ts'
-import { isAbsent, putJson } from '../../../core/block/key-operations.ts'
+import { deleteKey, isAbsent, isPresent, putJson } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { inputText } from '../json-text.ts'
+import { expireHistory, History } from './history.ts'
+import { isLarge } from './large-values.ts'
 import type { Write } from './saga-jobs.ts'
-import { keys, type SagaRecord, valueBytesMax } from './saga-record.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, payloadBytesMax, type SagaRecord } from './saga-record.ts'
 
 export interface SagaForm {
   readonly kind: SagaRecord['kind']
@@ -36,7 +40,7 @@ export function newRecord(
     nonce: randomId(world, 16),
     queue: form.queue,
     atMs,
-    input: inputText('input', input, valueBytesMax),
+    input: inputText('input', input, payloadBytesMax),
     deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
     keepMs: durationArgument('keepFor', keepFor, 1_000),
     state: 'running',
@@ -45,10 +49,33 @@ export function newRecord(
   }
 }
 
+const unusedPagesMs = 3_600_000
+
+/** The write of a new record. A large input is stored first, in pages that expire unless this write commits. */
+export async function recordWrite(
+  { store, world }: SagaParts,
+  path: string,
+  record: SagaRecord,
+): Promise<Write> {
+  if (!isLarge(record.input)) return { compare: [], then: [putJson(keys.open + path, record)] }
+  // Each try has its own nonce, or the expiry of a failed one would delete the pages of the next.
+  const history = new History({ ...record, nonce: randomId(world, 16), checkedFrom: 0 })
+  const head = history.head()
+  const expiry = expireHistory(head, world.clock.wallMs() + unusedPagesMs)
+  const compare = expiry.map(({ key }) => isPresent(key))
+  await store.txn({ then: expiry })
+  for (const page of history.unwritten)
+    if (!(await store.txn({ compare, then: [page] })).succeeded)
+      throw refusal('timeout', 'storing the input of the workflow took more than an hour')
+  return { compare, then: [putJson(keys.open + path, head), ...expiry.map(({ key }) => deleteKey(key))] }
+}
+
 /** Stores the record unless its id is known. */
-export function startWrite(path: string, record: SagaRecord): Write {
-  return {
-    compare: [isAbsent(keys.open + path), isAbsent(keys.ended + path)],
-    then: [putJson(keys.open + path, record)],
-  }
+export function startWrite(path: string, { compare, then }: Write): Write {
+  return { compare: [isAbsent(keys.open + path), isAbsent(keys.ended + path), ...compare], then }
+}
+
+/** Stores the record unless its id is running. */
+export function replacing(path: string, { compare, then }: Write): Write {
+  return { compare: [isAbsent(keys.open + path), ...compare], then: [...then, deleteKey(keys.ended + path)] }
 }

@@ -1,4 +1,12 @@
-import { hasEnded, mayBeCancelled, placeOf, type SagaRecord, type StepRecord } from './saga-record.ts'
+import {
+  hasEnded,
+  mayBeCancelled,
+  placeOf,
+  type SagaRecord,
+  type StepRecord,
+  type UnresolvedEffect,
+} from './saga-record.ts'
+import { unresolvedOf } from './unresolved.ts'
 
 export const stepStates = [
   'running',
@@ -13,8 +21,11 @@ export const stepStates = [
 const openStates: readonly string[] = ['running', 'retrying', 'waiting', 'undoing']
 export const sagaActions = ['cancel', 'retry', 'skip'] as const
 
+/** The current state of one step, wait or child. */
 export interface StepStatus {
+  /** The step's name. Repeated names get the suffixes `#2`, `#3` and so on. */
   readonly name: string
+  /** `undoing` and `undone` refer to its compensation. `dropped` means that it lost a race, or that the saga stopped first. */
   readonly state: (typeof stepStates)[number]
   /** The number of attempts so far. */
   readonly attempts: number
@@ -34,6 +45,11 @@ export interface SagaStatus
   readonly decision?: 'commit' | 'abort'
   /** The steps so far. In a commit protocol, each step is one call to a participant. */
   readonly steps: readonly StepStatus[]
+  /**
+   * Once the saga has ended: the steps and children that may have taken effect, but are neither part of its
+   * result nor safely compensated. Absent if there are none.
+   */
+  readonly unresolved?: readonly UnresolvedEffect[]
   /** The names of the steps in progress. */
   readonly openSteps: readonly string[]
   /** The actions that an operator can currently take without breaking a guarantee. */
@@ -55,6 +71,7 @@ export function statusOf(path: string, record: SagaRecord): SagaStatus {
   }
   const decision =
     mayBeCancelled(record) || state === 'terminated' ? undefined : isForward ? 'commit' : 'abort'
+  const unresolved = unresolvedOf(record)
   return {
     name,
     id,
@@ -66,6 +83,7 @@ export function statusOf(path: string, record: SagaRecord): SagaStatus {
     parked,
     decision,
     steps,
+    ...(unresolved.length > 0 && { unresolved }),
     openSteps: steps.filter((step) => openStates.includes(step.state)).map((step) => step.name),
     actions: sagaActions.filter((action) => isSafe[action]),
   }

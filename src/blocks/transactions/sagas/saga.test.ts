@@ -83,7 +83,6 @@ test.each<[string, (saga: Saga) => Promise<unknown>]>([
   ['its time was up', (saga) => saga.waitFor('approval')],
   ['its time was up', (saga) => saga.step('hang', () => new Promise(() => {}))],
   ['no answer within 1s', (saga) => saga.step('hang', () => new Promise(() => {}), { timeout: '1s' })],
-  ['may have at most', (saga) => saga.step('large', () => 'x'.repeat(70_000))],
 ])('it is undone with "%s"', (message, then) =>
   simulate(async (app) => {
     const { service, log, step } = setUp(app)
@@ -263,7 +262,11 @@ test.each<[string, 'before' | 'after', (saga: Saga) => unknown]>([
     await order.result('7')
     expect(log).toEqual(['charge', 'ship'])
     expect(logged.mock.calls.filter(([level]) => level === 'error')).toMatchObject([
-      ['error', 'the function of a saga has a bug', { saga: 'order', id: '7' }],
+      [
+        'error',
+        'a workflow is parked by an error in its code; deploy a fix to resume it',
+        { saga: 'order', id: '7' },
+      ],
     ])
     logged.mockRestore()
   }),

@@ -39,6 +39,7 @@ export interface CompensationContext extends StepContext {
   readonly stepKey: string
 }
 
+/** Retry, timeout and compensation options of a step. */
 export interface StepOptions<Result = unknown> {
   /** Undoes the step. `result` is `undefined` if the step failed or was interrupted: it may or may not have happened. */
   compensate?(result: Result | undefined, context: StepContext): unknown
@@ -57,6 +58,22 @@ export interface SagaStepOptions<Result = unknown> extends StepOptions<Result> {
   compensate?(result: Result | undefined, context: CompensationContext): unknown
   /** An attempt fails after this long without a heartbeat. If it is set, `timeout` defaults to no limit. */
   readonly heartbeatTimeout?: Duration
+  /**
+   * How long a timed-out attempt may take to stop. The next attempt and the compensation wait for it. After
+   * that it is abandoned, and a rollback lists it in `status.unresolved`. Default: the step's `timeout`, but
+   * between 10 seconds and 1 minute.
+   */
+  readonly stopTimeout?: Duration
+}
+
+/** An update whose sender is waiting. Await `reply` or `reject`; only the first call counts. */
+export interface Update<Value = unknown, Reply = unknown> {
+  /** The payload passed to `handle.update`. */
+  readonly value: Value
+  /** Makes `handle.update` return this result: JSON of up to 64 KiB. */
+  reply(this: void, result: Reply): Promise<void>
+  /** Makes `handle.update` throw `failed`, with a copy of this error as its `cause`. The saga continues. */
+  reject(this: void, error: unknown): Promise<void>
 }
 
 /** Options for `saga.transaction`. */
@@ -104,8 +121,9 @@ export interface Saga {
   /** The id of this saga. */
   readonly id: string
   /**
-   * Runs a function with retries, and stores its result: JSON of up to 64 KiB. It runs at least once, so pass
+   * Runs a function with retries, and stores its result: JSON of up to 2 MiB. It runs at least once, so pass
    * `key` on as an idempotency key. Use `Promise.all` for parallel steps.
+   * @throws `failed` after the last attempt. Its `cause` has the original error's name, code and message.
    *
    * @example
    * ```ts
@@ -168,7 +186,8 @@ export interface Saga {
     options?: ChildOptions<Result>,
   ): Promise<Result>
   /**
-   * Waits on a durable timer, which survives restarts and occupies no worker.
+   * Waits on a durable timer, which survives restarts and occupies no worker. A negative number ends
+   * the sleep at once, so `atMs - saga.now()` is safe for a time that has passed.
    *
    * @example
    * ```ts
@@ -196,8 +215,27 @@ export interface Saga {
    */
   waitFor<Value = unknown>(name: string, options?: { readonly timeout?: Duration }): Promise<Value>
   /**
+   * Waits for an update with this name, sent by `handle.update`. Unlike a signal, it gets a reply. It can be a
+   * member of a `race`.
+   * @throws `timeout` if none arrives within `timeout`. By default there is no limit.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.saga('booking', async (saga, nights: number) => {
+   *   const update = await saga.waitForUpdate<number, number>('add nights')
+   *   if (update.value < 1) await update.reject(new RangeError('add at least one night'))
+   *   else await update.reply(nights + update.value)
+   * })
+   * ```
+   */
+  waitForUpdate<Value = unknown, Reply = unknown>(
+    name: string,
+    options?: { readonly timeout?: Duration },
+  ): Promise<Update<Value, Reply>>
+  /**
    * Waits for the first of several `step`, `sleep`, `waitFor` or `child` calls to settle, and cancels the
-   * others. A cancelled `waitFor` consumes no signal.
+   * others. A cancelled `waitFor` consumes no signal. A losing step may still take effect: a rollback
+   * compensates it, and a saga that completes lists it in `status.unresolved`.
    *
    * @example
    * ```ts
@@ -218,7 +256,7 @@ export interface Saga {
    * not free within `waitTimeout` (default `'30s'`).
    */
   lock(name: string, options?: { readonly waitTimeout?: Duration }): Promise<Fence>
-  /** Ends this run as if it had completed, and starts the function again with an empty history. The id, the state and waiting signals stay. */
+  /** Ends this run as if it had completed, and starts the function again with an empty history. It keeps the id, the published state and unread signals. */
   continueAsNew(input?: unknown): Promise<never>
   /**
    * Versions a change to the workflow's code. Returns false in sagas that passed this point before the

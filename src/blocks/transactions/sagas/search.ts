@@ -1,22 +1,24 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
 import type { Duration } from '../../../core/base/duration.ts'
-import { recordIn } from '../../../core/block/key-operations.ts'
+import { readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { checkOneOf } from '../../../core/contracts/log-arguments.ts'
-import type { CallOptions } from '../../../core/contracts/store.ts'
+import type { CallOptions, KeyValue, Store } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { inChunks } from '../../../core/messages/in-chunks.ts'
 import type { SagaParts } from './saga-parts.ts'
-import { keys, sagaStates } from './saga-record.ts'
-import { isFailing, type SagaStatus, statusOf } from './saga-status.ts'
+import { keys, type SagaRecord, sagaStates } from './saga-record.ts'
+import { type SagaStatus, statusOf } from './saga-status.ts'
+import { indexedStatesOf, isIndexBuilt, isIndexed } from './state-index.ts'
 
 /**
  * The states that you can search for. `open` matches all unfinished sagas. `parked` includes those suspended
- * by a programming error.
+ * by a programming error. `unresolved` matches ended sagas with effects that may need a manual check.
  */
-export const searchStates = ['open', 'failing', 'parked', ...sagaStates] as const
+export const searchStates = ['open', 'failing', 'parked', ...sagaStates, 'unresolved'] as const
 
 /** Filters for `transactions.search`. */
 export interface SagaQuery extends CallOptions {
@@ -34,6 +36,7 @@ export interface SagaQuery extends CallOptions {
   readonly cursor?: string
 }
 
+/** One page of search results. */
 export interface SagaPage {
   /**
    * The matches: unfinished ones first, then by name and id. For long histories, `steps` has only the newest
@@ -44,10 +47,12 @@ export interface SagaPage {
   readonly cursor?: string
 }
 
+/** So many of the largest records fit one reply. */
+const recordsPerReply = 12
 const pageSize = 500
 /** Of one call. */
 const readsMax = 40
-const endedStates: readonly unknown[] = ['completed', 'aborted', 'terminated']
+const endedStates: readonly unknown[] = ['completed', 'aborted', 'terminated', 'unresolved']
 const places = { open: keys.open, ended: keys.ended }
 
 export async function searchSagas({ store, world }: SagaParts, query: SagaQuery): Promise<SagaPage> {
@@ -69,19 +74,34 @@ export async function searchSagas({ store, world }: SagaParts, query: SagaQuery)
   if (cursor !== undefined && after === undefined)
     throw invalidArgument('cursor', cursor, 'the cursor of an earlier page')
   const transactions: SagaStatus[] = []
+  const call = { signal, timeoutMs }
+  const index = isIndexed(state) && (await isIndexBuilt(store, call)) ? `${keys.index}${state}/` : undefined
   let reads = 0
-  for (const [place, prefix] of Object.entries(places)) {
+  for (const [place, records] of Object.entries(places)) {
+    const prefix = index ?? records
     const isWanted = state === undefined || endedStates.includes(state) === (place === 'ended')
     if (!isWanted || (after === 'ended' && place === 'open')) continue
     const range = prefixRange(prefix + own)
     const resumed = after === place ? `${prefix}${afterPath}\0` : ''
     for (let key = resumed > range.key ? resumed : range.key, more = key < range.end; more; ) {
-      const page = await store.range({ key, end: range.end, limit: pageSize }, { signal, timeoutMs })
+      const page = await store.range(
+        { key, end: range.end, limit: index === undefined ? pageSize : Math.min(pageSize, limit + 16) },
+        call,
+      )
+      const paths = page.kvs.map((kv) => kv.key.slice(prefix.length))
+      const found =
+        index === undefined
+          ? page.kvs
+          : await readRecords(
+              store,
+              paths.map((path) => records + path),
+              call,
+            )
       reads += 1
-      for (const kv of page.kvs) {
-        const path = kv.key.slice(prefix.length)
-        const status = statusOf(path, recordIn(kv))
-        if (matches(status)) transactions.push(status)
+      for (const [i, kv] of page.kvs.entries()) {
+        const [path, stored] = [paths[i] as string, found[i]]
+        const record = stored && recordIn<SagaRecord>(stored)
+        if (record !== undefined && matches(record)) transactions.push(statusOf(path, record))
         if (transactions.length === limit || (reads >= readsMax && kv === page.kvs.at(-1)))
           return { transactions, cursor: `${place}/${path}` }
         key = `${kv.key}\0`
@@ -92,17 +112,25 @@ export async function searchSagas({ store, world }: SagaParts, query: SagaQuery)
   return { transactions }
 }
 
+async function readRecords(
+  store: Store,
+  wanted: readonly string[],
+  call: CallOptions,
+): Promise<(KeyValue | undefined)[]> {
+  const groups = [...inChunks(wanted, () => 1, { bytesMax: recordsPerReply })]
+  return (await Promise.all(groups.map((group) => readKeys(store, group, call)))).flat()
+}
+
 function filterOf(
   { state, olderThan, newerThan }: SagaQuery,
   nowMs: number,
-): (status: SagaStatus) => boolean {
+): (record: SagaRecord) => boolean {
   if (state !== undefined) checkOneOf('state', state, searchStates)
   const beforeMs = olderThan === undefined ? Infinity : nowMs - durationArgument('olderThan', olderThan)
   const afterMs = newerThan === undefined ? -Infinity : nowMs - durationArgument('newerThan', newerThan)
-  return (status) => {
-    if (status.atMs > beforeMs || status.atMs < afterMs) return false
-    if (state === 'parked') return status.parked !== undefined
-    if (state === 'failing') return status.parked === undefined && isFailing(status)
-    return state === undefined || state === 'open' || status.state === state
+  return (record) => {
+    if (record.atMs > beforeMs || record.atMs < afterMs) return false
+    if (isIndexed(state)) return indexedStatesOf(record).includes(state)
+    return state === undefined || state === 'open' || record.state === state
   }
 }

@@ -1,21 +1,15 @@
 import { keeps } from '../../../core/contracts/compatibility.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import {
-  deleteKey,
-  isAbsent,
-  putJson,
-  readKeys,
-  recordIn,
-  writtenAt,
-} from '../../../core/block/key-operations.ts'
+import { isAbsent, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue } from '../../../core/contracts/store.ts'
 import { digestOf } from '../digest.ts'
 import { History } from './history.ts'
-import { jobOfMail, mailKey, putMail } from './mailbox.ts'
+import { jobOfMail, mailKey, packMail, putMail } from './mailbox.ts'
 import type { Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { keys, placeOf, type SagaRecord, sentSignals, signalsIn, unknownSaga } from './saga-record.ts'
+import { recordWrite, replacing } from './saga-start.ts'
 
 export interface Signal {
   readonly name: string
@@ -39,8 +33,8 @@ export async function sendSignal(
   options?: CallOptions,
 ): Promise<'sent' | 'started' | 'dropped'> {
   const { store, jobs, world } = parts
-  const { name, value, key, start } = signal
-  const sentId = key === undefined ? undefined : digestOf([path, name, key])
+  const { name, key, start } = signal
+  const sentId = key === undefined ? undefined : sentIdOf(path, name, key)
   const isOncePerName = (key ?? start) === undefined && keeps(world, 'repeated-signal')
   const wanted = [keys.open, keys.ended, keys.signals, keys.mailboxes].map((prefix) => prefix + path)
   if (sentId !== undefined) wanted.push(keys.sent + sentId)
@@ -71,12 +65,11 @@ export async function sendSignal(
     }
     if ((mailbox?.version ?? 0) >= countedFrom) await assertRoom(parts, path, options)
     const mail = `signal-${id}`
-    const { compare, then } = open === undefined ? replacing(path, record) : stillOpen(open)
+    const { compare, then } = await mailWrite(parts, path, mail, signal, open ?? record)
     const write = {
       compare: sentId === undefined ? compare : [...compare, isAbsent(keys.sent + sentId)],
       then: [
         ...then,
-        ...putMail(path, mail, { signal: name, value }),
         ...(sentId === undefined ? [] : sentSignals.put(sentId, {}, world.clock.wallMs() + record.keepMs)),
       ],
     }
@@ -85,16 +78,26 @@ export async function sendSignal(
   }
 }
 
-/** Its steps may go on meanwhile: a busy saga must not starve its senders. */
-function stillOpen({ key, createRevision }: KeyValue): Write {
-  return { compare: [{ target: 'createRevision', key, op: '=', value: createRevision }], then: [] }
+export function sentIdOf(path: string, name: string, key: string): string {
+  return digestOf([path, name, key])
 }
 
-function replacing(path: string, record: SagaRecord): Write {
-  return {
-    compare: [isAbsent(keys.open + path)],
-    then: [putJson(keys.open + path, record), deleteKey(keys.ended + path)],
+/** `target` is the stored record of a running saga, or the record to start. */
+async function mailWrite(
+  parts: SagaParts,
+  path: string,
+  id: string,
+  { name: signal, value, start }: Signal,
+  target: KeyValue | SagaRecord,
+): Promise<Write> {
+  if ('nonce' in target) {
+    const { compare, then } = replacing(path, await recordWrite(parts, path, target))
+    return { compare, then: [...then, ...putMail(path, id, { signal, value, hasStarted: true })] }
   }
+  const { mail, compare } = await packMail(parts, path, { signal, value, start })
+  // Its steps may go on meanwhile: a busy saga must not starve its senders.
+  const isOpen = { target: 'createRevision', key: target.key, op: '=', value: target.createRevision } as const
+  return { compare: [isOpen, ...compare], then: putMail(path, id, mail) }
 }
 
 /** Until a newer worker has driven the saga, one of version 0.1.0 may do so. It reads only this form, with one signal for each name. */

@@ -15,6 +15,8 @@ import {
   unknownSaga,
 } from './saga-record.ts'
 import { parkedStep, statusOf } from './saga-status.ts'
+import { indexedStatesOf, reindex } from './state-index.ts'
+import { alarmingOf } from './unresolved.ts'
 
 type Child = NonNullable<StepRecord['child']>
 
@@ -56,14 +58,21 @@ export async function cancel(
     mayBeCancelled(record) || (isForced && record.state === 'running' && record.kind === 'saga')
   const isCancelled = await cancelOpen(parts, path, 'it was cancelled', may, options)
   if (isCancelled !== undefined) return isCancelled
-  if ((await readKeys(parts.store, [keys.ended + path], options))[0] === undefined) throw unknownSaga(path)
+  // A signal may have started the next run meanwhile.
+  const [open, ended] = await readKeys(parts.store, [keys.open + path, keys.ended + path], options)
+  if ((open ?? ended) === undefined) throw unknownSaga(path)
   return false
 }
 
-/** True: it has not ended, so its mail is still to come. */
-export async function cancelChild(parts: SagaParts, { path, mail }: Child): Promise<boolean> {
-  const may = (record: SagaRecord) => (record.parent?.mail === mail ? mayBeCancelled(record) : undefined)
-  return (await cancelOpen(parts, path, 'its parent cancelled it', may)) !== undefined
+/** Whether the child is certain to roll back. `undefined`: it is not open, so no mail is still to come. */
+export async function cancelChild(parts: SagaParts, { path, mail }: Child): Promise<boolean | undefined> {
+  let isRollingBack = false
+  const may = (record: SagaRecord): boolean | undefined => {
+    isRollingBack = record.state === 'compensating'
+    return record.parent?.mail === mail ? mayBeCancelled(record) : undefined
+  }
+  const isCancelled = await cancelOpen(parts, path, 'its parent cancelled it', may)
+  return isCancelled === undefined ? undefined : isCancelled || isRollingBack
 }
 
 export function retry(parts: SagaParts, path: string, options?: CallOptions): Promise<boolean> {
@@ -132,15 +141,20 @@ export async function terminate(
     if (record.state === 'terminated') await terminateChildren(parts, record, options)
     if (hasEnded(record)) return false
     await stopPass(parts, record)
-    const commitOf = await prepareEnd(parts, path, record, options)
+    const commitOf = await prepareEnd(parts, path, record, undefined, options)
     const end = {
       state: 'terminated',
       error: reason,
       endMs: world.clock.wallMs(),
       parked: undefined,
+      hasUnresolved: alarmingOf(record, 'terminated').length > 0 || undefined,
     } as const
-    const { compare, then, wake } = commitOf({ ...recordIn<SagaRecord>(kv), ...end }, true)
-    const request = { compare: [writtenAt(kv.key, kv.modRevision), ...compare], then }
+    const ended = { ...recordIn<SagaRecord>(kv), ...end }
+    const { compare, then, wake } = commitOf(ended, true)
+    const request = {
+      compare: [writtenAt(kv.key, kv.modRevision), ...compare],
+      then: [...then, ...reindex(path, indexedStatesOf(record), ended)],
+    }
     if (!(wake ? await jobs.write(request, wake, options) : (await store.txn(request, options)).succeeded))
       continue
     if (record.timer !== undefined && record.timerMs !== undefined)
@@ -170,7 +184,7 @@ export function unknownStep({ steps }: SagaRecord, name: string): Error {
   return invalidArgument(
     'step',
     name,
-    `a step that it has reached${some.length > 0 ? `, such as ${some.join(', ')}` : ''}`,
+    `a step that the workflow has reached${some.length > 0 ? `, such as ${some.join(', ')}` : ''}`,
   )
 }
 
@@ -178,7 +192,14 @@ export function unknownStep({ steps }: SagaRecord, name: string): Error {
 function reopen(history: History, step: StepRecord, nowMs: number): void {
   const { record } = history
   const fields = { state: 'open', atMs: nowMs, failures: 0 } as const
-  const cleared = { order: undefined, endMs: undefined, dueMs: undefined, error: undefined, child: undefined }
+  const cleared = {
+    order: undefined,
+    endMs: undefined,
+    dueMs: undefined,
+    error: undefined,
+    cause: undefined,
+    child: undefined,
+  }
   Object.assign(history.touch(step), fields, cleared)
   if (record.checkedFrom !== undefined && record.steps.at(-1) !== step)
     record.checkedFrom = record.steps.length
@@ -196,13 +217,17 @@ async function change(
     if (found === undefined) throw unknownSaga(path)
     const { kv, history } = found
     const { record } = history
+    const indexed = indexedStatesOf(record)
     const decision = !hasEnded(record) && decide(history)
     if (decision === false) return false
     if (decision === 'stop' || conflicts >= conflictsBeforeStop) await stopPass(parts, record)
     // Its timer may have fired while it was parked.
     record.parked = record.timerMs = undefined
     const put = putJson(kv.key, history.head())
-    if (await write(parts, kv, record, [put, ...history.unwritten], options)) return true
+    if (
+      await write(parts, kv, record, [put, ...history.unwritten, ...reindex(path, indexed, record)], options)
+    )
+      return true
   }
 }
 

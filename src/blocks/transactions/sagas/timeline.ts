@@ -10,6 +10,7 @@ import {
 } from './saga-record.ts'
 import { type SagaStatus, statusOf, type StepStatus } from './saga-status.ts'
 
+/** One step, wait or child in a saga's history. */
 export interface StepHistory extends StepStatus {
   readonly kind: StepRecord['kind']
   /** The start time, in Unix milliseconds. */
@@ -26,6 +27,8 @@ export interface StepHistory extends StepStatus {
   readonly result?: unknown
   /** The error of the last failed attempt, even if a later one succeeded. */
   readonly failure?: string
+  /** The name, message, code and cause of the error with which the step failed for good. */
+  readonly cause?: Readonly<Record<string, unknown>>
   /** The stack trace of the last failure of the step or its compensation. */
   readonly stack?: string
   /** The value of the step's last heartbeat. */
@@ -46,7 +49,7 @@ export interface SagaHistory extends Omit<SagaStatus, 'steps'> {
   readonly run: number
   readonly patches: readonly string[]
   readonly steps: readonly StepHistory[]
-  /** What `replaySaga` needs beside the steps. */
+  /** Internal data for `replaySaga`. */
   readonly replay: {
     readonly seed: string
     readonly startMs: number
@@ -88,8 +91,9 @@ export function recordOf(history: SagaHistory): SagaRecord {
     const ending = {
       state,
       isLost: outcome === 'lost',
-      result: inputText('result', step.result),
+      result: inputText('result', step.result, Infinity),
       error: step.failure,
+      cause: step.cause,
     }
     return { name, kind, index, atMs, endMs, order, attempts, failures: 0, ...ending }
   })
@@ -105,7 +109,7 @@ export function recordOf(history: SagaHistory): SagaRecord {
       steps,
     },
     isFinal,
-    input: inputText('input', history.input),
+    input: inputText('input', history.input, Infinity),
     patches: history.patches.map((name) => [name, 0]),
   }
 }
@@ -118,6 +122,7 @@ function stepHistory(step: StepRecord, status: StepStatus): StepHistory {
     outcome: step.isLost === true ? 'lost' : state === 'open' ? undefined : state,
     result: valueIn(step.result),
     failure: step.error,
+    cause: step.cause,
     stack: undo?.stack ?? step.stack,
     progress: valueIn(step.progress),
     child: child && placeOf(child.path),
