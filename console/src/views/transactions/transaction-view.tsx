@@ -13,9 +13,11 @@ import { addressOfSearch } from '../../route.ts'
 import { formatDuration, formatLatency, formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { ActionButtons, ActionDialog, type Asked, type Choice } from './action-dialog.tsx'
+import { SignalButton } from './signal-button.tsx'
 import { t } from './text.ts'
 
 const pageSize = 100
+const factChars = 65_536
 const shortChars = 80
 
 /** The timeline of one saga. The safe actions stand at the top, and the others below it. */
@@ -36,6 +38,9 @@ export function TransactionView({ name, id }: { readonly name: string; readonly 
         <a href="#/transactions">{t('back')}</a>
         <h1 class="break">{`${name} ${id}`}</h1>
         <span class="actions button-row">
+          {value?.kind === 'saga' && value.state === 'running' ? (
+            <SignalButton history={value} onSent={refresh} />
+          ) : null}
           <ActionButtons choices={value?.actions ?? []} onChoose={setChoice} />
         </span>
       </div>
@@ -97,8 +102,12 @@ function Summary(history: SagaHistory) {
           [t('decision'), t(decision ?? 'undecided')],
           [t('because'), error],
           [t('parkedAt'), parked],
-          [t('input'), JSON.stringify(history.input)],
-          [t('result'), JSON.stringify(history.result)],
+          [
+            t('unresolved'),
+            history.unresolved?.map(({ name, reason }) => `${name}: ${t(`effect ${reason}`)}`).join('; '),
+          ],
+          [t('input'), shortJson(history.input)],
+          [t('result'), shortJson(history.result)],
           [t('published'), JSON.stringify(history.published)],
           [t('run'), run === 1 ? undefined : String(run)],
           [t('patches'), patches.join(', ')],
@@ -112,6 +121,11 @@ function Summary(history: SagaHistory) {
       <Folded summary={t('stack')} text={history.stack} />
     </Panel>
   )
+}
+
+function shortJson(value: unknown): string {
+  const text = JSON.stringify(value) ?? ''
+  return text.length > factChars ? `${text.slice(0, factChars)}…` : text
 }
 
 interface TimelineProps {

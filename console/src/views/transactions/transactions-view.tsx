@@ -16,8 +16,17 @@ import { ActionButtons, ActionDialog, type Asked, type Choice } from './action-d
 import { t } from './text.ts'
 import { SagaLink, StateBadge, TransactionView } from './transaction-view.tsx'
 
-const states = ['open', 'failing', 'parked', 'compensating', 'completed', 'aborted', 'terminated'] as const
-const endedStates: readonly string[] = ['completed', 'aborted', 'terminated']
+const states = [
+  'open',
+  'failing',
+  'parked',
+  'compensating',
+  'completed',
+  'aborted',
+  'terminated',
+  'unresolved',
+] as const
+const endedStates: readonly string[] = ['completed', 'aborted', 'terminated', 'unresolved']
 
 interface Query {
   readonly state: (typeof states)[number]
