@@ -1,0 +1,137 @@
+import type { SagaJob, SagaJobs, Wake, Write } from '../../src/blocks/transactions/sagas/saga-jobs.ts'
+import type { Store } from '../../src/core/contracts/store.ts'
+import type { Random } from '../../src/core/contracts/world.ts'
+import type { VirtualLoop } from './virtual-loop.ts'
+
+interface Job extends Wake {
+  attempt: number
+  isDue: boolean
+  lost?: AbortController | undefined
+}
+
+export interface JobHooks {
+  readonly crashes: readonly number[]
+  onCrash(): void
+  onCommit(write: Write): Promise<void>
+}
+
+/** The queue's contract without its leases, which would cost more than the workflows. The simulator tests the real queue. */
+export class CrashingJobs implements SagaJobs {
+  readonly #store: Store
+  readonly #loop: VirtualLoop
+  readonly #random: Random
+  readonly #hooks: JobHooks
+  readonly #jobs = new Set<Job>()
+  #handle: ((job: SagaJob) => Promise<void>) | undefined
+  #ids = 0
+  #commits = 0
+  #isDraining = false
+
+  constructor(store: Store, loop: VirtualLoop, random: Random, hooks: JobHooks) {
+    this.#store = store
+    this.#loop = loop
+    this.#random = random
+    this.#hooks = hooks
+  }
+
+  get isEmpty(): boolean {
+    return this.#jobs.size === 0
+  }
+
+  newId(): string {
+    return String(++this.#ids).padStart(36, '0')
+  }
+
+  async write(write: Write, wake: Wake): Promise<boolean> {
+    await this.#latency()
+    if (!(await this.#store.txn(write)).succeeded) return false
+    const job = { ...wake, attempt: 0, isDue: false }
+    this.#jobs.add(job)
+    this.#schedule(job, wake.delayMs ?? 0)
+    return true
+  }
+
+  async remove(_queue: string, id: string): Promise<void> {
+    for (const job of this.#jobs) if (job.id === id && job.lost === undefined) this.#jobs.delete(job)
+  }
+
+  async interrupt(): Promise<void> {
+    this.crash()
+  }
+
+  work(_queue: string, _concurrency: number, handle: (job: SagaJob) => Promise<void>): void {
+    this.#handle = handle
+  }
+
+  async committing<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome> {
+    const crashes = this.#hooks.crashes.includes(++this.#commits)
+    await this.#latency()
+    if (!crashes || this.#random.float() < 0.5) {
+      const outcome = await commit()
+      if (outcome !== undefined) await this.#hooks.onCommit(write)
+      if (!crashes) return await this.#latency().then(() => outcome)
+    }
+    this.crash()
+    throw new Error('the worker has crashed')
+  }
+
+  crash(): void {
+    this.#hooks.onCrash()
+    for (const { lost } of this.#jobs) lost?.abort(new Error('the worker has crashed'))
+  }
+
+  isDraining(): boolean {
+    return this.#isDraining
+  }
+
+  /** Another worker takes over once the active jobs have ended. */
+  async drain(): Promise<void> {
+    this.#isDraining = true
+    this.#startDue()
+  }
+
+  async close(): Promise<void> {}
+
+  #latency(): Promise<void> {
+    return this.#loop.sleep(this.#random.float() < 0.7 ? 0 : 5)
+  }
+
+  #schedule(job: Job, delayMs: number): void {
+    job.isDue = delayMs === 0
+    this.#loop.after(delayMs, () => {
+      job.isDue = true
+      this.#startDue()
+    })
+  }
+
+  #startDue(): void {
+    const active = new Set([...this.#jobs].filter(({ lost }) => lost !== undefined).map(({ path }) => path))
+    this.#isDraining &&= active.size > 0
+    for (const job of this.#jobs) {
+      if (this.#isDraining || !job.isDue || active.has(job.path)) continue
+      active.add(job.path)
+      void this.#run(job)
+    }
+  }
+
+  async #run(job: Job): Promise<void> {
+    const key = `fence/${job.id}`
+    job.lost = new AbortController()
+    const { revision: token } = await this.#store.txn({ then: [{ op: 'put', key, value: new Uint8Array() }] })
+    try {
+      await this.#handle?.({
+        id: job.id,
+        data: job.path,
+        attempt: ++job.attempt,
+        fence: { key, token },
+        signal: job.lost.signal,
+      })
+      this.#jobs.delete(job)
+    } catch {
+      await this.#store.txn({ then: [{ op: 'delete', key }] })
+      await this.#loop.sleep(10)
+    }
+    job.lost = undefined
+    this.#startDue()
+  }
+}

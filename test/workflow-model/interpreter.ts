@@ -1,0 +1,138 @@
+import type { RunningStep, Saga, SagaHandle } from 'althing/transactions'
+import type { Entry, Ledger, Run } from './ledger.ts'
+import {
+  type ChildNode,
+  type Flow,
+  lastRelease,
+  type Leaf,
+  type Node,
+  type StepNode,
+  stubbornMs,
+} from './program.ts'
+import type { VirtualLoop } from './virtual-loop.ts'
+
+export interface Deployment {
+  readonly ledger: Ledger
+  readonly loop: VirtualLoop
+  readonly handle: SagaHandle<string, string>
+  /** By the name of the child, which is its input. */
+  readonly flows: Map<string, Flow>
+  readonly release: number
+  readonly reject: (error: Error) => Error
+}
+
+/** One execution of a generated workflow's function. */
+export class Interpreter {
+  readonly #saga: Saga
+  readonly #at: Deployment
+  readonly #uuid: string
+  readonly #run: Run
+
+  constructor(saga: Saga, deployment: Deployment) {
+    this.#saga = saga
+    this.#at = deployment
+    this.#uuid = saga.uuid()
+    this.#run = deployment.ledger.execute(saga.id, this.#uuid)
+  }
+
+  async run({ body, isFinal, resultChars }: Flow): Promise<string> {
+    await this.#nodes(body)
+    if (isFinal) {
+      await this.#saga.pointOfNoReturn()
+      await this.#saga.sleep('final', 10)
+    }
+    return 'r'.repeat(resultChars)
+  }
+
+  async #nodes(nodes: readonly Node[]): Promise<void> {
+    for (const node of nodes) await this.#node(node)
+  }
+
+  async #node(node: Node): Promise<unknown> {
+    const [saga, { ledger, release }] = [this.#saga, this.#at]
+    switch (node.type) {
+      case 'race': {
+        for (const { name } of node.members) ledger.entry(this.#run, name).mayBeAbandoned = true
+        const { name } = await saga.race(
+          Object.fromEntries(node.members.map((each) => [each.name, this.#call(each)])),
+        )
+        return this.#use(name)
+      }
+      case 'all':
+        return await Promise.all(node.branches.map((branch) => this.#nodes(branch)))
+      case 'catch':
+        return await this.#nodes(node.body).catch(({ message, cause }: Error) => {
+          const hasCode = (cause as { code?: string } | undefined)?.code === 'card_declined'
+          ledger.expect(hasCode || !message.endsWith('declined'), 'an error keeps its code', message)
+          return this.#nodes(node.handler)
+        })
+      case 'finally':
+        return await this.#nodes(node.body).finally(() => this.#nodes(node.handler))
+      case 'patch':
+        return release === lastRelease && saga.patched(node.step.name) && (await this.#node(node.step))
+      case 'misuse':
+        return await saga.step('misuse', () => {}, release === lastRelease ? {} : ({ tries: 1 } as object))
+      case 'throw':
+        throw new Error('gave up')
+      default:
+        await this.#call(node)
+        return this.#use(node.name)
+    }
+  }
+
+  #use(name: string): void {
+    if (/^(step|child)/.test(name)) this.#run.used.add(name)
+  }
+
+  #call(node: Leaf): Promise<unknown> {
+    const [saga, { name }] = [this.#saga, node]
+    if (node.type === 'step') {
+      const options = { attempts: 2, timeout: node.timeout, compensate: this.#compensation(node) }
+      return saga.step(name, (context) => this.#work(node, context), options)
+    }
+    if (node.type !== 'child')
+      return node.type === 'sleep' ? saga.sleep(name, node.ms) : saga.waitFor('event', { timeout: node.ms })
+    this.#at.flows.set(name, node.flow)
+    const options = {
+      id: `${this.#uuid}.${name}`,
+      timeout: node.flow.timeout,
+      compensate: this.#compensation(node),
+    }
+    return saga.child(name, this.#at.handle, name, options)
+  }
+
+  #compensation({ name, undoFrom }: StepNode | ChildNode): (() => void) | undefined {
+    if (this.#at.release < undoFrom) return undefined
+    this.#run.undoable.add(name)
+    return () => void Object.assign(this.#enter(name), { isApplied: false, wasUndone: true })
+  }
+
+  #enter(name: string): Entry {
+    const entry = this.#at.ledger.entry(this.#run, name)
+    entry.hasOverlap ||= entry.running > 0
+    return entry
+  }
+
+  async #work({ name, ms, outcome, obeysSignal }: StepNode, context: RunningStep): Promise<string> {
+    const { ledger, loop, reject } = this.#at
+    const [entry, { crashes }] = [this.#enter(name), ledger]
+    entry.wasCalled = true
+    entry.mayBeAbandoned ||= ms === stubbornMs
+    entry.running += 1
+    ledger.running += 1
+    if (ms > 0)
+      await new Promise<void>((resolve) => {
+        loop.after(ms, resolve)
+        if (obeysSignal) context.signal.addEventListener('abort', () => resolve())
+      })
+    ledger.running -= 1
+    if (ledger.crashes > crashes) return await new Promise(() => {})
+    entry.running -= 1
+    if (obeysSignal) context.signal.throwIfAborted()
+    const declined = (): Error => Object.assign(new Error('declined'), { code: 'card_declined' })
+    if (outcome === 'refuses') throw reject(declined())
+    entry.isApplied = true
+    if (outcome === 'fails' || (outcome === 'flaky' && context.attempt === 1)) throw declined()
+    return name
+  }
+}

@@ -1,0 +1,129 @@
+// What really happened, and the rules that compare it with what Althing reports.
+import type { SagaHistory } from 'althing/transactions'
+
+export interface Entry {
+  isApplied: boolean
+  wasCalled: boolean
+  wasUndone: boolean
+  running: number
+  /** An attempt or the compensation began while an attempt was running. */
+  hasOverlap: boolean
+  /** It outlives its stop timeout, or is in a race, so Althing may stop waiting for it. */
+  mayBeAbandoned: boolean
+}
+
+export interface Run {
+  readonly entries: Map<string, Entry>
+  /** Of the latest execution of its function: the results that it took, and the compensations that it declared. */
+  used: Set<string>
+  undoable: Set<string>
+  end?: SagaHistory
+}
+
+export interface Violation {
+  readonly rule: string
+  readonly detail: string
+}
+
+const usersReasons =
+  /(declined|gave up|it was cancelled|time was up|no signal came in time|no answer within \d+ms)$|^its parent cancelled it$/
+
+export class Ledger {
+  readonly runs = new Map<string, Run>()
+  /** The latest run of each workflow id. */
+  readonly current = new Map<string, Run>()
+  readonly acceptedSignals: string[] = []
+  readonly violations: Violation[] = []
+  crashes = 0
+  running = 0
+
+  /** Begins an execution of a run's function. */
+  execute(id: string, uuid: string): Run {
+    const run = Object.assign(this.runs.get(uuid) ?? { entries: new Map<string, Entry>() }, {
+      used: new Set<string>(),
+      undoable: new Set<string>(),
+    })
+    this.runs.set(uuid, run)
+    this.current.set(id, run)
+    return { ...run }
+  }
+
+  entry({ entries }: Run, name: string): Entry {
+    const entry = entries.get(name) ?? {
+      isApplied: false,
+      wasCalled: false,
+      wasUndone: false,
+      running: 0,
+      hasOverlap: false,
+      mayBeAbandoned: false,
+    }
+    entries.set(name, entry)
+    return entry
+  }
+
+  /** The running steps die with their process. */
+  crash(): void {
+    this.crashes += 1
+    for (const { entries } of this.runs.values()) for (const entry of entries.values()) entry.running = 0
+  }
+
+  ended(end: SagaHistory): void {
+    const [uuid = '', name = ''] = end.id.split('.')
+    const [run, parent] = [this.current.get(end.id), this.runs.get(uuid)]
+    if (run !== undefined) run.end = end
+    if (parent !== undefined && end.state === 'completed')
+      Object.assign(this.entry(parent, name), { isApplied: true, wasCalled: true })
+  }
+
+  expect(holds: boolean, rule: string, detail: string): void {
+    if (!holds) this.violations.push({ rule, detail })
+  }
+
+  check(): void {
+    const ends = [...this.runs.values()].flatMap(({ end }) => end ?? [])
+    this.expect(ends.length === this.runs.size, 'every workflow ends', `${ends.length} of ${this.runs.size}`)
+    for (const { error } of ends)
+      if (error !== undefined)
+        this.expect(usersReasons.test(error), `only the user's reasons roll back (${kindOf(error)})`, error)
+    for (const run of this.runs.values())
+      for (const [name, entry] of run.entries) this.#checkEntry(run, name, entry)
+    const taken = ends.flatMap(({ steps }) =>
+      steps.filter(({ result }) => this.acceptedSignals.includes(result as string)),
+    )
+    const unread = ends.flatMap(({ unresolved = [] }) =>
+      unresolved.filter(({ reason }) => reason === 'unread-signal'),
+    )
+    const [accepted, found] = [this.acceptedSignals.length, taken.length + unread.length]
+    this.expect(
+      found === accepted,
+      'a signalWithStart is read once, or gets its own run',
+      `${found} of ${accepted}`,
+    )
+  }
+
+  #checkEntry({ end, used, undoable }: Run, name: string, entry: Entry): void {
+    if (end === undefined) return
+    const { isApplied, wasUndone } = entry
+    const reason = end.unresolved?.find((effect) => effect.name === name)?.reason
+    const expect = (holds: boolean, rule: string): void =>
+      this.expect(holds, rule, `${name} of ${end.id}: ${end.state}, reported as ${reason}`)
+    const isInResult = end.state === 'completed' && used.has(name)
+    const isExcused = entry.mayBeAbandoned && (reason !== undefined || isInResult)
+    expect(!isApplied || isInResult || reason !== undefined, 'every effect is used, undone or reported')
+    expect(!entry.hasOverlap || isExcused, 'the next attempt or compensation follows the end of the work')
+    expect(!isInResult || (isApplied && reason === undefined), 'a result stands, and raises no alarm')
+    expect(!wasUndone || end.state === 'aborted', 'only a rollback compensates')
+    expect(entry.wasCalled || this.crashes > 0 || !wasUndone, 'a step that never ran is not compensated')
+    if (end.state === 'aborted' && isApplied && undoable.has(name))
+      expect(
+        wasUndone || (reason === 'unfinished' && this.crashes > 0),
+        'a rollback runs every compensation that the code has',
+      )
+  }
+}
+
+function kindOf(error: string): string {
+  if (error.includes('at most')) return 'a size limit'
+  if (error.includes(' is -')) return 'a time in the past'
+  return error.includes('not an option') ? 'a misspelt option' : 'other'
+}

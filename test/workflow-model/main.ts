@@ -1,0 +1,47 @@
+// Checks generated workflows against a ledger. `--build` names another built checkout, such as an earlier release.
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { parseArgs } from 'node:util'
+import { wholeNumber } from '../../src/core/contracts/whole-number.ts'
+import { type Build, runProgram } from './run-program.ts'
+
+const { values } = parseArgs({
+  options: {
+    programs: { type: 'string', default: '10000' },
+    seed: { type: 'string', default: '1' },
+    build: { type: 'string', default: '.' },
+  },
+})
+const programs = wholeNumber('--programs', Number(values.programs), 1, 1e9)
+const first = wholeNumber('--seed', Number(values.seed), 0, 1e15)
+const load = (entry: string): Promise<object> =>
+  import(pathToFileURL(resolve(values.build, `dist/src/${entry}/index.js`)).href)
+const build = { ...(await load('engines')), ...(await load('blocks/transactions')) } as Build
+
+// Stack traces are a large part of the cost.
+if (programs > 1) Error.stackTraceLimit = 0
+const faults = new Map<string, { readonly seeds: Set<number>; readonly detail: string }>()
+let [runs, crashes] = [0, 0]
+for (let seed = first; seed < first + programs; seed++) {
+  const { program, ledger } = await runProgram(build, seed).catch((cause: unknown) =>
+    Promise.reject(new Error(`seed ${seed} failed`, { cause })),
+  )
+  runs += ledger.runs.size
+  crashes += ledger.crashes
+  for (const { rule, detail } of ledger.violations) {
+    if (!faults.has(rule)) faults.set(rule, { seeds: new Set(), detail })
+    faults.get(rule)?.seeds.add(seed)
+  }
+  if (programs > 1) continue
+  console.log(JSON.stringify(program))
+  for (const { end } of ledger.runs.values())
+    console.log(
+      JSON.stringify(end, (key, value: unknown) =>
+        ['stack', 'result', 'replay'].includes(key) ? undefined : value,
+      ),
+    )
+}
+for (const [rule, { seeds, detail }] of faults)
+  console.log(`broken in ${seeds.size}: ${rule}\n  ${detail}\n  replay: --programs 1 --seed ${[...seeds][0]}`)
+console.log(`${programs} programs, ${runs} workflow runs, ${crashes} crashes, ${faults.size} rules broken`)
+process.exitCode = faults.size === 0 ? 0 : 1

@@ -1,0 +1,113 @@
+import type { reject, SagaHandle, TransactionService } from 'althing/transactions'
+import type { Store } from '../../src/core/contracts/store.ts'
+import type { World } from '../../src/core/contracts/world.ts'
+import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
+import { CrashingJobs } from './crashing-jobs.ts'
+import { Interpreter } from './interpreter.ts'
+import { Ledger } from './ledger.ts'
+import { type Flow, lastRelease, type Program, ProgramGenerator } from './program.ts'
+import { VirtualLoop } from './virtual-loop.ts'
+
+/** The exports under test, from this checkout or from an earlier release. */
+export interface Build {
+  openLocalStore(options: { readonly world: World }): Promise<Store>
+  readonly TransactionService: typeof TransactionService
+  readonly reject: typeof reject
+}
+
+const endedPrefix = '/althing/transactions/ended/flow/'
+const horizonMs = 200_000
+
+/** Generates the program of this seed, runs it and checks its ledger. */
+export async function runProgram(
+  build: Build,
+  seed: number,
+): Promise<{ readonly program: Program; readonly ledger: Ledger }> {
+  const random = new SeededRandom(seed)
+  const loop = new VirtualLoop(random)
+  const program = new ProgramGenerator(random).program()
+  const world = {
+    clock: loop,
+    timers: loop,
+    random,
+    logger: { log: () => {} },
+    isSimulated: true,
+  } as unknown as World
+  const store = await loop.run(build.openLocalStore({ world }))
+  // This store outlives every worker.
+  Object.defineProperty(store, 'capabilities', { value: { ...store.capabilities, durability: 'disk' } })
+  const scene = new Scene(build, { store, world }, loop, program)
+  await loop.run(scene.play())
+  scene.ledger.check()
+  return { program, ledger: scene.ledger }
+}
+
+class Scene {
+  readonly ledger = new Ledger()
+  readonly #loop: VirtualLoop
+  readonly #program: Program
+  readonly #jobs: CrashingJobs
+  readonly #handle: SagaHandle<string, string>
+  #release = 1
+
+  constructor(
+    build: Build,
+    parts: { readonly store: Store; readonly world: World },
+    loop: VirtualLoop,
+    program: Program,
+  ) {
+    const { ledger } = this
+    const flows = new Map<string, Flow>([['root', program]])
+    this.#loop = loop
+    this.#program = program
+    this.#jobs = new CrashingJobs(parts.store, loop, parts.world.random, {
+      crashes: program.crashes,
+      onCrash: () => ledger.crash(),
+      onCommit: async ({ then }) => {
+        const end = then.find(({ op, key }) => op === 'put' && key.startsWith(endedPrefix))
+        if (end !== undefined) ledger.ended(await this.#handle.history(end.key.slice(endedPrefix.length)))
+      },
+    })
+    this.#handle = new build.TransactionService(parts, this.#jobs).saga('flow', (saga, name: string) => {
+      const deployment = {
+        ledger,
+        loop,
+        flows,
+        handle: this.#handle,
+        release: this.#release,
+        reject: build.reject,
+      }
+      return new Interpreter(saga, deployment).run(flows.get(name) as Flow)
+    })
+  }
+
+  async play(): Promise<void> {
+    const [{ ledger }, loop, { events, timeout }] = [this, this.#loop, this.#program]
+    await this.#handle.start('root', { id: 'root', timeout })
+    await Promise.all(
+      events.map(({ atMs, type }, i) => loop.sleep(atMs).then(() => this.#happen(type, `event ${i}`))),
+    )
+    while (loop.monotonicMs() < horizonMs) {
+      await loop.sleep(2_000)
+      const open = [...ledger.current].filter(([, { end }]) => end === undefined)
+      if (open.length + ledger.running === 0 && this.#jobs.isEmpty) return
+      // An operator deploys the fixes, and retries what is parked.
+      this.#release = lastRelease
+      for (const [id] of open)
+        if ((await this.#handle.status(id)).parked !== undefined) await this.#handle.retry(id)
+    }
+  }
+
+  async #happen(type: Program['events'][number]['type'], value: string): Promise<unknown> {
+    if (type === 'signal') return await this.#handle.signal('root', 'event', value)
+    if (type === 'cancel') return await this.#handle.cancel('root')
+    if (type === 'crash') return this.#jobs.crash()
+    if (type === 'signalWithStart')
+      return await this.#handle.signalWithStart('root', 'event', value, { input: 'root' }).then(
+        () => this.ledger.acceptedSignals.push(value),
+        (error: { code: string }) => error.code === 'conflict' || Promise.reject(error),
+      )
+    if (type !== 'drain') this.#release = type === 'deploy' ? lastRelease : 0
+    return await this.#jobs.drain()
+  }
+}

@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest'
+import { openLocalStore } from '../../src/blocks/open-stores.ts'
+import { reject, TransactionService } from '../../src/blocks/transactions/index.ts'
+import { effort } from '../levels/level.ts'
+import { runProgram } from './run-program.ts'
+
+test('generated workflows account for every effect', async () => {
+  const seen = new Set<string | undefined>()
+  for (let seed = 1; seed <= effort(600, 20_000); seed++) {
+    const { ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed)
+    expect(ledger.violations, `npm run workflow-model -- --programs 1 --seed ${seed}`).toEqual([])
+    for (const { end } of ledger.runs.values()) {
+      seen.add(end?.state)
+      for (const { reason } of end?.unresolved ?? []) seen.add(reason)
+    }
+  }
+  expect(seen).toEqual(
+    new Set([
+      'aborted',
+      'completed',
+      'failed',
+      'lost-race',
+      'no-compensation',
+      'unfinished',
+      'unread-signal',
+    ]),
+  )
+})
