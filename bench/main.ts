@@ -46,7 +46,7 @@ import { benchPostgresRetention } from './areas/postgres-retention.ts'
 import { benchKafka } from './areas/kafka.ts'
 import { benchTransactions } from './areas/transactions.ts'
 import { benchWatchers } from './areas/watchers.ts'
-import { benchSleepingWorkflows, benchWorkflows } from './areas/workflows.ts'
+import { benchSleepingWorkflows, benchWorkflows, benchWorkflowSearch } from './areas/workflows.ts'
 import { type AgoraOptions, type BenchOptions, parseOptions, usage } from './options.ts'
 import { ourCluster } from './our-cluster.ts'
 import type { AreaResult } from './report.ts'
@@ -93,6 +93,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'map-reduce') return benchMapReduce(print)
   if (area === 'transactions') return benchTransactions(options, print)
   if (area === 'workflows') return benchWorkflows(options, print)
+  if (area === 'workflows-search') return benchWorkflowSearch(options, print)
   if (area === 'workflows-asleep') return benchSleepingWorkflows(options, print)
   if (area === 'actors') return benchActors(options, print)
   if (area === 'shards') return benchShards(options, print)

@@ -45,6 +45,7 @@ export const areas = [
   'transactions',
   'workflows',
   'workflows-asleep',
+  'workflows-search',
   'actors',
   'shards',
   'erasure',
@@ -161,6 +162,7 @@ Areas
   transactions        sagas beside chained jobs on each engine; what idempotency and the outbox cost
   workflows           sagas beside DBOS on one PostgreSQL; the cost of step 5,000 beside step 5
   workflows-asleep    a worker's memory and CPU beside a million sleeping sagas, or --jobs of them
+  workflows-search    finding ten parked workflows among a million, or --jobs of them, beside among 10,000
   actors              durable counters beside Durable Objects on workerd and code by hand on Redis; cost by awake actors
   shards              single keys by number of shards and by style, beside Redis Cluster; 100 machines in the simulator
   files               erasure; then large and small files, written and read, beside plain files and an S3 server on the same disk
@@ -299,7 +301,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
   })
   const area = oneOf('area', positionals[0], areas)
   const isOfDoors = area === 'front-doors'
-  const isOfQueues = area === 'queue' || area === 'queue-size' || area === 'workflows-asleep'
+  const isOfQueues = area === 'queue' || area === 'queue-size' || area.startsWith('workflows-')
   const peer = isOfDoors ? peers[0] : oneOf('--peer', values.peer ?? peers[0], peers)
   const defaults = defaultsOf(area, peer)
   return {

@@ -10,6 +10,7 @@ import type { BenchOptions } from '../options.ts'
 import type { AreaResult } from '../report.ts'
 import { spreadOf } from '../statistics.ts'
 import { inTurn } from '../workflows/in-turn.ts'
+import { openParkedSearch } from '../workflows/parked-search.ts'
 import { openThreeSteps } from '../workflows/three-steps.ts'
 
 type Print = (text: string) => void
@@ -38,7 +39,7 @@ async function besideDbos(
   const figures: Figure[] = []
   for (const [callers, must] of [
     [1, 1],
-    [50, 2],
+    [50, 2.2],
   ] as const) {
     const of = await inTurn([ours, peer], callers, seconds, rounds)
     const sides = (figure: 'perSecond' | 'p99Ms') => ({ ours: of(ours, figure), peer: of(peer, figure) })
@@ -146,4 +147,34 @@ export async function benchSleepingWorkflows({ queue }: BenchOptions, print: Pri
   print(tableOfFigures(figures))
   const setup = { ours: `${sleepers} sleeping sagas`, peer: 'none', figures: figures.map(reportOf) }
   return { area: 'workflows-asleep', ...headlineOf(figures[0]), setup }
+}
+
+export async function benchWorkflowSearch(
+  { queue, seconds, rounds }: BenchOptions,
+  print: Print,
+): Promise<AreaResult> {
+  const few = 10_000
+  const many = Math.max(few, queue?.jobs ?? 1_000_000)
+  const figure = await onPostgres((largeUrl) =>
+    onPostgres(async (smallUrl): Promise<Figure> => {
+      await using large = await openParkedSearch(largeUrl, many)
+      await using small = await openParkedSearch(smallUrl, few)
+      const of = await inTurn([large.search, small.search], 1, seconds, rounds)
+      const sides = { ours: of(large.search, 'p50Ms'), peer: of(small.search, 'p50Ms') }
+      return {
+        name: `find ten parked among ${many} / ${few}`,
+        unit: 'ms',
+        better: 'less',
+        ...sides,
+        goal: { must: 0.5 },
+      }
+    }),
+  )
+  print(tableOfFigures([figure]))
+  const setup = {
+    ours: `${many} workflows on PostgreSQL`,
+    peer: `${few} workflows`,
+    figures: [reportOf(figure)],
+  }
+  return { area: 'workflows-search', ...headlineOf(figure), setup }
 }

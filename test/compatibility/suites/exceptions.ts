@@ -43,6 +43,19 @@ export const exceptions: readonly Exception[] = [
     corrects: 'A limit of Althing rolled back steps that had succeeded. It now parks the workflow.',
   },
   {
+    releases: ['e6541b5'],
+    file: 'limits/limits.test.ts',
+    tests: ['steps of a saga', 'locks of a saga', 'MiB of all results'],
+    isSkipped: true,
+    corrects: 'A limit of Althing rolled back steps that had succeeded. It now parks the workflow.',
+  },
+  {
+    releases: ['e6541b5'],
+    file: 'limits/limits.test.ts',
+    tests: ["bytes of a saga's input", "bytes of a step's result"],
+    accepts: 'Inputs and results of up to 2 MiB.',
+  },
+  {
     releases: ['9de544b'],
     file: 'streams/streams.test.ts',
     tests: ['tumbling windows include their start'],
