@@ -126,8 +126,8 @@ export const exceptions: readonly Exception[] = [
   {
     releases: ['9de544b'],
     file: 'transactions/limits.test.ts',
-    tests: ['steps of a saga: 200', 'results of 32 kB'],
-    accepts: 'Longer saga histories.',
+    tests: ['steps of a saga: 200', 'results of 32 kB', 'bytes of an input', 'bytes of a result'],
+    accepts: 'Longer saga histories, and larger values.',
   },
   {
     releases: ['9de544b'],
