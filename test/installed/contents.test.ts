@@ -11,7 +11,7 @@ const allowed = [
   /^dist\/src\/.*(\.d\.ts|index\.d\.cts|(index|main)\.c?js|(-worker|-thread)\.js)$/,
   /^dist\/(console|lab|wall|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
   /^dist\/apps\/agora\/src\/(worker|load|populate|wall)\.js$/,
-  /^apps\/starter\/(README\.md|gitignore|src\/[\w.-]+\.ts)$/,
+  /^apps\/starter\/(agents\/)?(README\.md|chat\.html|gitignore|src\/[\w.-]+\.ts)$/,
   /^deploy\/(Dockerfile|\.dockerignore|compose\.yaml|systemd\/(node\.env|[\w-]+\.(service|timer))|helm\/[\w/.-]+\.(yaml|json|tpl|txt))$/,
   /^docs\/((start|guides|operations|engines|reference|internals)\/)?[\w-]+\.(md|png)$/,
   /^docs\/examples\/[\w/-]+\.(ts|json|yml)$/,

@@ -12,20 +12,24 @@ import { type Framework, frameworks } from './frameworks.ts'
 import { packageFolder, packOwnPackage } from './own-package.ts'
 import { packageNameOf, serviceFiles } from './service-files.ts'
 import { ServiceFolder } from './service-folder.ts'
+import { contentsOf, templates } from './templates.ts'
 
 const takes = {
   '[folder]': 'folder to create the service in (default: the current folder)',
+  '--template <name>': ['service to generate (default: shop)', undefined, templates],
   '--framework <name>': ['web framework to use (default: prompt for it)', undefined, frameworks],
   '--json': 'print one JSON object, and never prompt',
 } as const
 
 const more = `
-The service has a queue worker, a cached endpoint, health checks and tests.
-It gets an archive of this package in vendor/, unless Althing is installed in
-its folder. No file is overwritten.
+The shop template has a queue worker and a cached endpoint. The agents template
+uses Hono, and has chat agents that stream a model's answers to a web page.
+The service gets an archive of this package in vendor/, unless Althing is
+installed in its folder. No file is overwritten.
 
-Example:
-  althing init shop --framework hono`
+Examples:
+  althing init shop --framework hono
+  althing init chat --template agents`
 
 const archive = `vendor/althing-${version}.tgz`
 
@@ -35,14 +39,18 @@ export function registerInitCommand(program: Command): void {
   addCommand(program, 'init', { about, isLocal: true, takes, more, run: init })
 }
 
-async function init({ folder: typed = '.', framework: given, json }: Typed<typeof takes>): Promise<void> {
+async function init(options: Typed<typeof takes>): Promise<void> {
+  const { folder: typed = '.', template = 'shop', framework: given, json } = options
+  const only = contentsOf[template].framework
+  if (only !== undefined && (given ?? only) !== only)
+    throw invalidArgument('--framework', given, `${only} for the ${template} template`)
   if (typed.trim() === '') throw invalidArgument('FOLDER', typed, 'a name, or . for this folder')
   const path = resolve(expandHome(typed))
   const folder = new ServiceFolder(path, packageFolder)
-  const framework = given ?? (await askForFramework(json === true))
+  const framework = given ?? only ?? (await askForFramework(json === true))
   const name = packageNameOf(basename(path))
   const althing = folder.installedFrom ?? `file:${archive}`
-  const files = new Map<string, string | Uint8Array>(serviceFiles({ name, framework, althing }))
+  const files = new Map<string, string | Uint8Array>(serviceFiles({ name, template, framework, althing }))
   const written = folder.installedFrom === undefined ? [...files.keys(), archive] : [...files.keys()]
   folder.checkFree(written)
   if (written.includes(archive))
@@ -56,7 +64,7 @@ async function init({ folder: typed = '.', framework: given, json }: Typed<typeo
   )
   await print(
     json,
-    { folder: path, name, framework, althing, files: written, next },
+    { folder: path, name, template, framework, althing, files: written, next },
     textLines([
       `Wrote a service for ${framework} in ${path}:`,
       ...indented(listed),

@@ -4,9 +4,11 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Framework, frameworks, needsOf } from './frameworks.ts'
 import { manifest, packageFolder } from './own-package.ts'
+import { contentsOf, type Template } from './templates.ts'
 
 export interface Service {
   readonly name: string
+  readonly template: Template
   readonly framework: Framework
   /** As npm reads it in `dependencies`. */
   readonly althing: string
@@ -17,19 +19,21 @@ const starter = join(packageFolder, 'apps', 'starter')
 /** By their path in the service, with `/`. */
 export function serviceFiles(service: Service): Map<string, string> {
   const { name, framework } = service
+  const { folder, assets = [] } = contentsOf[service.template]
   const read = (...path: string[]) => readFileSync(join(starter, ...path), 'utf8')
   const others = frameworks.filter((each) => each !== framework)
-  const sources = readdirSync(join(starter, 'src'))
+  const sources = readdirSync(join(starter, folder, 'src'))
     .filter((file) => file.endsWith('.ts') && !others.some((other) => file.includes(`.${other}.`)))
     .map((file): [string, string] => [
       `src/${file.replace(`.${framework}.`, '.').replace('.spec.', '.test.')}`,
-      read('src', file).replaceAll(`.${framework}.ts'`, `.ts'`),
+      read(folder, 'src', file).replaceAll(`.${framework}.ts'`, `.ts'`),
     ])
   return new Map([
     ['package.json', json(packageJson(service))],
     ['tsconfig.json', json(tsconfig(framework))],
-    ['README.md', read('README.md').replace(/^# .*/, `# ${name}`)],
+    ['README.md', read(folder, 'README.md').replace(/^# .*/, `# ${name}`)],
     ['.gitignore', read('gitignore')],
+    ...assets.map((file): [string, string] => [file, read(folder, file)]),
     ...sources,
   ])
 }
@@ -41,7 +45,7 @@ export function packageNameOf(folderName: string): string {
   return name === '' || name === 'althing' ? 'service' : name
 }
 
-function packageJson({ name, framework, althing }: Service): object {
+function packageJson({ name, template, framework, althing }: Service): object {
   const { dependencies, devDependencies = [] } = needsOf[framework]
   const tested = (names: readonly string[]) =>
     Object.fromEntries(names.map((each) => [each, manifest.devDependencies[each]]))
@@ -56,7 +60,7 @@ function packageJson({ name, framework, althing }: Service): object {
       // Node.js 20 takes no patterns, and later versions no folders.
       test: 'tsc && cd dist && node --enable-source-maps --test --test-reporter=spec',
     },
-    dependencies: { althing, ...tested(dependencies) },
+    dependencies: { althing, ...tested(dependencies), ...contentsOf[template].dependencies },
     devDependencies: { '@types/node': '^20.19.0', ...tested([...devDependencies, 'typescript']) },
   }
 }
