@@ -44,7 +44,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
 }
 
 /** Of the groups in `althing --help`. */
-const blocksHeading = 'Use the blocks:'
+const blocksHeading = 'Use queues, locks and other blocks:'
 const headings: Readonly<Record<string, readonly string[]>> = {
   'Start:': ['init', 'dev', 'up', 'demo', 'node', 'join', 's3'],
   'Manage a cluster:': [
@@ -58,7 +58,7 @@ const headings: Readonly<Record<string, readonly string[]>> = {
     'transfer-leader',
     'drain',
   ],
-  'See what happens:': ['status', 'doctor', 'console'],
+  'Monitor and troubleshoot:': ['status', 'doctor', 'console'],
   'Read and write keys:': ['get', 'put', 'del', 'watch', 'txn'],
   'Test:': ['check', 'sim', 'lab'],
 }

@@ -41,7 +41,7 @@ function keysOfSecret(secret: string): SharedKey[] {
   if (bytes.length < secretBytesMin) {
     throw invalidArgument(
       'secret',
-      `one of ${bytes.length} bytes`,
+      `${bytes.length} bytes long`,
       `${secretBytesMin} bytes or more (openssl rand -base64 32 makes a good one)`,
     )
   }
@@ -52,7 +52,7 @@ function keysOfSecret(secret: string): SharedKey[] {
 function clientKeyIn(secret: string): Buffer {
   const key = Buffer.from(secret.slice(clientSecretPrefix.length), 'base64url')
   if (key.length !== keyBytes)
-    throw invalidArgument('secret', `a client secret of ${key.length} bytes`, `one of ${keyBytes} bytes`)
+    throw invalidArgument('secret', `a client secret of ${key.length} bytes`, `${keyBytes} bytes long`)
   return key
 }
 

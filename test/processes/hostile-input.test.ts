@@ -148,7 +148,7 @@ describe("a node's port", () => {
       await pause(100)
     }
     await expectClosedWithOneLine(slow, /preface in time/)
-    await expectClosedWithOneLine(silent, /no handshake/)
+    await expectClosedWithOneLine(silent, /did not send its handshake/)
     await expectUnharmed()
   })
 

@@ -196,7 +196,7 @@ export const en = {
   'sight.score': 'local health penalty: {score} of 8',
   'sight.reason.eventLoop': 'its event loop is blocked',
   'sight.reason.responseTime': 'it responds slowly',
-  'sight.reason.localHealth': 'it hears too little from the other nodes',
+  'sight.reason.localHealth': 'it is missing replies from the other nodes',
   'sight.reason.diskFull': 'its disk is almost full',
   'sight.reason.other': 'it is not healthy',
   'groups.about':

@@ -14,5 +14,5 @@ export const alerts = {
   reserve: { alerts: { upkeep: ['alerts/'] } },
   operations: { alerts: () => import('./server/alert-operations.ts') },
   http: { alerts: (): ServerModule => import('./server/alerts-plugin.ts') },
-  commandGroups: { alerts: { heading: 'See what happens:' } },
+  commandGroups: { alerts: { heading: 'Monitor and troubleshoot:' } },
 } satisfies Block

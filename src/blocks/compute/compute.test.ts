@@ -82,7 +82,7 @@ describe('tasks', () => {
       await eventually(app.world, async () => expect((await compute.why(held.id)).state).toBe('running'))
       const waiting = await compute.submit('double', 1, { memory: '512MiB' })
       expect(await compute.why(waiting.id)).toMatchObject({
-        summary: 'It is waiting for free capacity: too little memory on 1 worker.',
+        summary: 'It waits for room: too little memory on 1 worker.',
         obstacles: [{ short: [{ resource: 'memory', needed: 2 ** 29, free: 2 ** 28 }] }],
       })
       const dry = [

@@ -214,7 +214,11 @@ export class ConfigService extends Service {
       throw invalidArgument('change', change, 'an object with at least one value to set or unset')
     const { instance } = change
     if (instance !== undefined && scope === globalScope)
-      throw invalidArgument('instance', instance, 'left out for the global layer')
+      throw invalidArgument(
+        'instance',
+        instance,
+        "omitted for the global layer ('*'), which has no per-instance values",
+      )
     const contentOf = (before: ConfigRecord) => {
       const stored = this.#storedValues(scope, before, new Map(set), change)
       return changedContent(before.stable, { set: stored, unset, instance })

@@ -38,7 +38,12 @@ export async function failAndHold(
   { key, forMs }: { readonly key: string; readonly forMs: number },
 ): Promise<void> {
   const atMs = await link.holds.place(key, forMs).catch((error: unknown) => {
-    reportFailure(link.world, 'could not put a queue or key on hold', error, { queue: link.keys.name })
+    reportFailure(
+      link.world,
+      'could not put a queue or key on hold; its other jobs may keep starting',
+      error,
+      { queue: link.keys.name },
+    )
     return undefined
   })
   await claim.end((job) => (atMs === undefined ? decide(job) : due(decide(job), { atMs })))

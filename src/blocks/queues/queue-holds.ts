@@ -54,7 +54,12 @@ export class QueueHolds {
     if (this.#reading === undefined || sinceMs - this.#reading.sinceMs > freshMs) {
       const { world, queue } = this.#link
       const done = detached(() => this.#read({})).catch((error: unknown) =>
-        reportFailure(world, 'could not read the holds of a queue', error, { queue }),
+        reportFailure(
+          world,
+          'could not read which keys of a queue are on hold; using the last known holds',
+          error,
+          { queue },
+        ),
       )
       this.#reading = { sinceMs, done }
     }

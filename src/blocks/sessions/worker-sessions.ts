@@ -404,7 +404,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     this.#forget(session, 'it moves to another worker')
     const isReleased = await this.#store.release(id, session.ownership, record).catch((error: unknown) => {
       this.#warn(
-        'could not hand a WebSocket session over to another worker; its client must start a new session',
+        'could not hand a WebSocket session over to another worker; its unsaved state is lost',
         error,
         id,
       )

@@ -107,7 +107,7 @@ test('a failed job can be given a dead-letter topic, which also takes what has n
     expect(await all(althing, 'results')).toEqual([1, 3])
     expect(await all(althing, 'dead')).toMatchObject([
       { offset: 3, stage: 'from:clicks', error: expect.stringContaining('the time of an event') },
-      { offset: 4, data: { $bytes: 'ew==' }, error: expect.stringContaining('could not decode a message') },
+      { offset: 4, data: { $bytes: 'ew==' }, error: expect.stringContaining('cannot be read') },
       {
         job: 'job',
         stage: 'a',

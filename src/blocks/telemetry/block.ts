@@ -12,27 +12,27 @@ export const telemetry = {
   http: { telemetry: (): ServerModule => import('./server/otlp-routes.ts') },
   commands: {
     traces: {
-      heading: 'See what happens:',
+      heading: 'Monitor and troubleshoot:',
       load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTracesCommand,
     },
     trace: {
-      heading: 'See what happens:',
+      heading: 'Monitor and troubleshoot:',
       load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTraceCommand,
     },
     latency: {
-      heading: 'See what happens:',
+      heading: 'Monitor and troubleshoot:',
       load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLatencyCommand,
     },
     'service-map': {
-      heading: 'See what happens:',
+      heading: 'Monitor and troubleshoot:',
       load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerServiceMapCommand,
     },
     logs: {
-      heading: 'See what happens:',
+      heading: 'Monitor and troubleshoot:',
       load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLogsCommand,
     },
     figures: {
-      heading: 'See what happens:',
+      heading: 'Monitor and troubleshoot:',
       load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerFiguresCommand,
     },
   },

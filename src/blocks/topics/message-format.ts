@@ -68,7 +68,8 @@ export class MessageFormat<Data> {
 
   /** Encodes a tombstone: a record without a value. */
   forgetting(message: NewTopicMessage<unknown>): Outgoing {
-    if (message.key === undefined) throw invalidArgument('key', undefined, 'the key to forget')
+    if (message.key === undefined)
+      throw invalidArgument('key', undefined, 'the key whose messages are to be deleted')
     return outgoing(message, undefined)
   }
 

@@ -137,7 +137,7 @@ function membersToMake(
   if (advertise !== undefined) return [memberAt(members, advertise)]
   const number = wholeNumber('--id', id)
   const member = members.find((each) => each.id === number)
-  if (member === undefined) throw invalidArgument('--id', number, 'one of --members')
+  if (member === undefined) throw invalidArgument('--id', number, 'the id of a member listed in --members')
   return [member]
 }
 

@@ -39,7 +39,7 @@ export class Passwords {
     if (bytes < passwordBytesMin || bytes > passwordBytesMax) {
       throw invalidArgument(
         'password',
-        `one of ${bytes} bytes`,
+        `${bytes} bytes long`,
         `${passwordBytesMin} to ${passwordBytesMax} bytes long`,
       )
     }

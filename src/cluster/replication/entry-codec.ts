@@ -46,7 +46,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   if (kind === undefined) throw malformed(`kind ${bytes[0]} is unknown`)
   const buffer = asBuffer(bytes)
   const index = readUint53(buffer, 1)
-  if (index === 0) throw malformed('index 0 does not exist')
+  if (index === 0) throw malformed('its index is 0, but indexes start at 1')
   return { index, term: readUint53(buffer, 9), kind, data: bytes.subarray(entryHeaderBytes) }
 }
 

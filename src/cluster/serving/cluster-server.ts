@@ -138,7 +138,10 @@ export class ClusterServer {
     this.#greetings++
     const { world, roundTripMsTo } = this.#options
     const timer = world.timers.after(helloTimeoutMs, () =>
-      this.#refuse(connection, new AlthingError('timeout', 'the caller sent no handshake in time')),
+      this.#refuse(
+        connection,
+        new AlthingError('timeout', 'the connecting client or node did not send its handshake in time'),
+      ),
     )
     let isWaiting = true
     const finish = (): void => {

@@ -158,32 +158,34 @@ class FieldReader {
   #next = 0
 
   constructor(items: unknown) {
-    if (!Array.isArray(items)) throw new Error('expected an array in a peer message')
+    if (!Array.isArray(items)) throw new Error('a message from another node is malformed: expected an array')
     this.#items = items
   }
 
   integer(): number {
     const value = this.#items[this.#next++]
     if (!Number.isSafeInteger(value) || (value as number) < 0)
-      throw new Error('expected a whole number in a peer message')
+      throw new Error('a message from another node is malformed: expected a whole number')
     return value as number
   }
 
   boolean(): boolean {
     const value = this.#items[this.#next++]
-    if (typeof value !== 'boolean') throw new Error('expected a boolean in a peer message')
+    if (typeof value !== 'boolean')
+      throw new Error('a message from another node is malformed: expected a boolean')
     return value
   }
 
   bytes(): Uint8Array {
     const value = this.#items[this.#next++]
-    if (!(value instanceof Uint8Array)) throw new Error('expected bytes in a peer message')
+    if (!(value instanceof Uint8Array))
+      throw new Error('a message from another node is malformed: expected a byte array')
     return fitToKeep([value])[0] as Uint8Array
   }
 
   array(): readonly unknown[] {
     const value = this.#items[this.#next++]
-    if (!Array.isArray(value)) throw new Error('expected an array in a peer message')
+    if (!Array.isArray(value)) throw new Error('a message from another node is malformed: expected an array')
     return value
   }
 

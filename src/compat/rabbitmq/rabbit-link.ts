@@ -71,7 +71,7 @@ async function closeConnection(world: Pick<World, 'timers'>, connection: Channel
   await settledWithin(world, connection.close(), closeTimeoutMs)
   // A broker that hangs does not answer. An error ends all that waits for it; where the connection is closed, nothing does.
   const { stream } = connection.connection as { readonly stream?: { destroy(error: Error): void } }
-  stream?.destroy(new Error('the bridge was closed'))
+  stream?.destroy(new Error('the RabbitMQ bridge was closed'))
 }
 
 /** `name` is that of the place. */

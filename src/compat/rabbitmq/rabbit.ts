@@ -277,7 +277,8 @@ class RabbitEnd implements BridgeEnd {
   }
 
   async #linked(): Promise<RabbitLink> {
-    if (this.#isClosed) throw new AlthingError('closed', 'the bridge was closed', { outcome: 'none' })
+    if (this.#isClosed)
+      throw new AlthingError('closed', 'the RabbitMQ bridge was closed', { outcome: 'none' })
     const opening = (this.#link ??= this.#open())
     try {
       return await opening

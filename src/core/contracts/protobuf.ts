@@ -238,7 +238,7 @@ export function message<F extends Fields>(fields: F): Message<MessageIn<F>, Mess
         throw malformed(`field ${number} has wire type ${wireType}`)
       else value[known.name] = known.field.read(reader, value[known.name], wireType)
     }
-    if (reader.pos !== end) throw malformed('a field ends after its message')
+    if (reader.pos !== end) throw malformed('a field extends past the end of the message')
     return value as MessageOut<F>
   }
   return {

@@ -24,7 +24,7 @@ export function secretsLongEnough(text: string): readonly string[] {
   for (const secret of secrets) {
     const bytes = Buffer.byteLength(secret)
     if (bytes < secretBytesMin)
-      throw invalidArgument('secret', `one of ${bytes} bytes`, `${secretBytesMin} bytes or more`)
+      throw invalidArgument('secret', `${bytes} bytes long`, `${secretBytesMin} bytes or more`)
   }
   return secrets
 }

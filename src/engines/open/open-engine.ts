@@ -177,9 +177,13 @@ function outside(
 function warnOfUnusedLogin({ logger }: World, options: ClientSecurity, form: string): void {
   const unused = (['tls', 'user', 'password'] as const).filter((name) => options[name] !== undefined)
   if (unused.length > 0)
-    logger.log('warn', `this engine takes TLS and the login only in its URL: ${form}`, {
-      unused: unused.join(', '),
-    })
+    logger.log(
+      'warn',
+      `ignoring the tls, user and password options, because this engine reads them only from its URL: ${form}`,
+      {
+        unused: unused.join(', '),
+      },
+    )
 }
 
 /** Where `memory:` or `file:` keeps its data. */

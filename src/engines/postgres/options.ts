@@ -76,7 +76,7 @@ function sourceOf(
   if (pool !== undefined) {
     const max = pool.options?.max
     if (max !== undefined && max < connectionsMin)
-      throw invalidArgument('pool', `a pool of ${max}`, `one of at least ${connectionsMin} connections`)
+      throw invalidArgument('pool', `a pool of ${max}`, `a pool of at least ${connectionsMin} connections`)
     return { pool }
   }
   const field = options.connectionsMax === undefined ? 'maxConnections' : 'connectionsMax'

@@ -49,7 +49,7 @@ function* risks(facts: Row, client: PostgresClient, schema: string): Generator<S
     )
   if (!isDirect(client, facts.pid))
     yield warning(
-      'connections pass through a pooler: with transaction pooling, watches poll and the bus cannot subscribe',
+      'connections pass through a pooler: with transaction pooling, LISTEN does not work, so watches fall back to polling and the bus cannot subscribe',
       'for the bus, set pool_mode = session or connect directly',
     )
 }

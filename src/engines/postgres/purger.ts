@@ -34,7 +34,11 @@ export class Purger {
         if (!(await this.#tables.call<boolean>(this.#step, [], this.#closing))) this.#isDue = true
       }
     } catch (error) {
-      reportFailure(this.#tables.access.world, 'could not free the space of deleted data', error)
+      reportFailure(
+        this.#tables.access.world,
+        'could not reclaim the space of deleted data in PostgreSQL; it stays in use until the next cleanup',
+        error,
+      )
     }
     this.#isRunning = false
   }

@@ -15,7 +15,10 @@ export const plugin: CheckServer = async (url, world) => {
   await store.close()
   const restart = "stop all clients, and open the store once with '?plainKeys=true'"
   if (store.plainKeys === undefined)
-    warn('caches, rate limits and web sessions use the slower store format', `upgrade and ${restart}`)
+    warn(
+      'caches, rate limits and web sessions are stored as versioned keys, which is slower than plain Redis keys',
+      `upgrade and ${restart}`,
+    )
   else if (mode === 'cluster' && store.plainKeys.partitions === 1)
     warn(
       'all keys are in one Redis Cluster slot, so one node serves them all',

@@ -30,7 +30,11 @@ export function createFastifyPlugin<Native = { readonly raw: IncomingMessage }>(
       if (althing.isLeaving) return
       const report = await althing.drain({ grace: drainMs }).catch(() => undefined)
       for (const work of report?.unfinished ?? [])
-        althing.world.logger.log('error', 'the shutdown was not clean', { problem: unfinishedText(work) })
+        althing.world.logger.log(
+          'error',
+          'graceful shutdown did not complete; work in flight may have been interrupted',
+          { problem: unfinishedText(work) },
+        )
     })
     middleware(instance, given, done)
   }

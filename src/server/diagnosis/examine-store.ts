@@ -74,8 +74,8 @@ function described(capabilities: StoreCapabilities): Finding[] {
     capabilities.durability === 'memory'
       ? warning(
           'store',
-          'acknowledged writes are in memory only',
-          'use a set-up that writes to disks, unless you can afford to lose this data',
+          'acknowledged writes are in memory only, so a restart loses them',
+          'use an engine that persists to disk, unless you can afford to lose this data',
         )
       : ok(
           'store',
@@ -83,18 +83,18 @@ function described(capabilities: StoreCapabilities): Finding[] {
         ),
     ok(
       'store',
-      `a key has at most ${limits.keyBytesMax} bytes, a value ${shownBytes(limits.valueBytesMax)}, a transaction ${shownBytes(limits.txnBytesMax)} and ${limits.txnOperationsMax} operations`,
+      `size limits: a key has at most ${limits.keyBytesMax} bytes, a value ${shownBytes(limits.valueBytesMax)}, a transaction ${shownBytes(limits.txnBytesMax)} and ${limits.txnOperationsMax} operations`,
     ),
     ok(
       'leases',
-      `leases last at least ${shownMs(step)} and end at most ${shownMs(capabilities.leaseExpiryResolutionMs)} late`,
+      `leases last at least ${shownMs(step)} and expire at most ${shownMs(capabilities.leaseExpiryResolutionMs)} late`,
     ),
     clock,
   ]
 }
 
 function answering(what: 'reads' | 'writes', ms: number): Finding {
-  const message = `${what} are answered in ${shownMs(ms)} (the median of ${rounds})`
+  const message = `${what} are answered in ${shownMs(ms)} (median of ${rounds} calls)`
   if (ms < slowMs) return ok('store', message)
   return warning(
     'store',

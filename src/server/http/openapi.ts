@@ -90,7 +90,9 @@ function parametersOf(
 }
 
 function requestBody(body: NonNullable<Route['body']>, schemas: Record<string, Json>): Json {
-  const description = takesStream({ body }) ? 'The body has no size limit' : `At most ${body.bytesMax} bytes`
+  const description = takesStream({ body })
+    ? 'The body has no size limit'
+    : `The request body may have at most ${body.bytesMax} bytes`
   const content =
     'json' in body
       ? { 'application/json': { schema: schemaOf(body.json, schemas) } }

@@ -149,7 +149,8 @@ export class SkippingJobs implements SagaJobs {
 
   close(): Promise<void> {
     this.#isClosed = true
-    for (const { lost } of this.#jobs) lost?.abort(refusal('closed', 'the test is over'))
+    for (const { lost } of this.#jobs)
+      lost?.abort(refusal('closed', 'the workflow test has already finished'))
     return Promise.resolve()
   }
 
@@ -165,12 +166,13 @@ export class SkippingJobs implements SagaJobs {
     this.crashedAt = placeOfCommit(request)
     if (this.#crash.when === 'after') await commit()
     await this.#lose([...this.#jobs])
-    throw refusal('lost', 'the worker has crashed')
+    throw refusal('lost', "simulated crash of the workflow's worker")
   }
 
   async #lose(jobs: readonly Job[]): Promise<void> {
     const active = jobs.filter(({ lost }) => lost !== undefined)
-    for (const { lost } of active) lost?.abort(refusal('lost', 'the job was taken from its worker'))
+    for (const { lost } of active)
+      lost?.abort(refusal('lost', "the workflow's job was reassigned to another worker"))
     await Promise.all(active.map(({ id }) => this.#raw.txn({ then: [deleteKey(fencePrefix + id)] })))
   }
 

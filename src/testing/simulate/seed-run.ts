@@ -173,7 +173,7 @@ class SeedRun implements Stage {
       throw invalidArgument(
         'name',
         name,
-        "a unique process name other than 'test', which the scenario itself uses",
+        "a name that no other process has; the scenario itself is named 'test'",
       )
     if (typeof main !== 'function') throw invalidArgument('main', main, 'a function that starts the service')
     if (typeof faults !== 'boolean') throw invalidArgument('faults', faults, 'true or false')

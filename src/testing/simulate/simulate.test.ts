@@ -101,7 +101,7 @@ describe('a seed that fails', () => {
     [
       'names two processes alike',
       (sim) => [1, 2].map(() => sim.start('a', () => {})),
-      /name .*unique process name/,
+      /name .*no other process/,
     ],
     ['gives a port with a name', (sim) => sim.start('a:80', () => {}), /a host name without a port/],
   ])('is reported if the scenario %s', async (_, scenario, report) => {

@@ -185,7 +185,7 @@ export class Simulation {
       const isIdle = this.#time.isOver
       this.fail(
         isIdle
-          ? 'the simulation is stuck: the condition is not met, and no timers or messages are pending'
+          ? 'the simulation is stuck: the condition is not met, and nothing is left to run: no timers or messages are pending'
           : `the condition did not come true within ${limitMs} ms`,
       )
       return false

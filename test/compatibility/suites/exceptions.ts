@@ -411,6 +411,42 @@ export const exceptions: readonly Exception[] = [
     },
     { releases: ['9de544b'], file, tests: ['refuses bad input by its name'], accepts: 'A Date as a value.' },
   ]),
+  {
+    releases: ['d5745e6', '9de544b', 'e6541b5'],
+    file: 'history/history.test.ts',
+    tests: [
+      'that is not JSON',
+      'that is an array',
+      'has an empty op',
+      'returns without a call',
+      'returns another op',
+    ],
+    wording: 'The errors for a malformed history.',
+  },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'end-writes.test.ts',
+    tests: ['fails its job alone, and is logged'],
+    wording: 'The log line for rejected writes.',
+  },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'typed-input.test.ts',
+    tests: ['shows nothing of a secret'],
+    wording: 'The description of a JSON syntax error.',
+  },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'simulate/simulate.test.ts',
+    tests: ['says so if it does not replay'],
+    wording: 'The hint in the report.',
+  },
+  {
+    releases: ['e6541b5'],
+    file: 'command-line.test.ts',
+    tests: ['quota shows how full'],
+    wording: 'The size of the history.',
+  },
 ]
 
 export function exceptionFor(commit: string, outcome: Outcome): Exception | undefined {

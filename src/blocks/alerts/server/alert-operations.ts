@@ -38,7 +38,10 @@ const alert = z
     value: z.number().optional(),
     sinceMs: z.number(),
     endedMs: z.number().optional(),
-    told: z.enum(['firing', 'ended']).optional().describe('last state sent to the webhook'),
+    told: z
+      .enum(['firing', 'ended'])
+      .optional()
+      .describe('the alert state that was last sent to the webhook'),
     isSilenced: z.boolean(),
   })
   .meta({ id: 'Alert' }) satisfies Describes<
@@ -109,7 +112,8 @@ class AlertDesk {
     const { forMs, by, rule, labels, reason } = given
     if (rule !== '*') {
       const names = (await this.settings(call)).plans.map((plan) => plan.rule.name)
-      if (!names.includes(rule)) throw invalidArgument('name', rule, "a rule of 'althing alerts rules', or *")
+      if (!names.includes(rule))
+        throw invalidArgument('name', rule, "the name of a rule listed by 'althing alerts rules', or *")
     }
     const untilMs = this.#desk.world.clock.wallMs() + forMs
     return await this.book.silence({ rule, labels, reason, untilMs, by: this.#desk.signer(by) ?? by }, call)

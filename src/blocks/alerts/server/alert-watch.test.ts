@@ -205,12 +205,12 @@ test('one node tells that there is no leader, though nothing can be stored then'
     expect(cluster.requests).toEqual([])
     await sleep(world, 60_000)
     expect(cluster.texts).toEqual([
-      'PAGE AlthingNoLeader: node 1 knows no leader: nothing can be written (docs/operations/runbook.md#althingnoleader)',
+      'PAGE AlthingNoLeader: node 1 sees no leader, so it cannot accept writes (docs/operations/runbook.md#althingnoleader)',
     ])
     cluster.leader = 2
     await sleep(world, 5_000)
     expect(cluster.texts.slice(1)).toEqual([
-      'ENDED AlthingNoLeader: node 1 knows no leader: nothing can be written',
+      'ENDED AlthingNoLeader: node 1 sees no leader, so it cannot accept writes',
     ])
   }))
 

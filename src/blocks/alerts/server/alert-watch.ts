@@ -63,7 +63,11 @@ export class AlertWatch {
     this.#timer = every(options.world.timers, options.everyMs ?? everyMsDefault, () =>
       this.#round().catch((error: unknown) => {
         if (this.#closing.signal.aborted || isAlthingError(error, 'closed')) return
-        options.world.logger.log('warn', 'could not evaluate the alert rules', { error: errorText(error) })
+        options.world.logger.log(
+          'warn',
+          'could not evaluate the alert rules; trying again at the next interval',
+          { error: errorText(error) },
+        )
       }),
     )
   }
@@ -113,9 +117,10 @@ export class AlertWatch {
         continue
       const { rule, summary, severity, labels, state } = alert
       const fields = { rule, summary, severity, ...labels }
-      if (state === 'ended') logger.log('info', 'an alert has ended', fields)
-      else if (isSilenced(alert, silences)) logger.log('info', 'a silenced alert fires', fields)
-      else logger.log(severity === 'page' ? 'error' : 'warn', 'an alert fires', fields)
+      if (state === 'ended') logger.log('info', 'an alert was resolved', fields)
+      else if (isSilenced(alert, silences))
+        logger.log('info', 'an alert is firing, but it is silenced, so no notification is sent', fields)
+      else logger.log(severity === 'page' ? 'error' : 'warn', 'an alert is firing', fields)
     }
   }
 

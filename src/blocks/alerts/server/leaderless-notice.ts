@@ -43,7 +43,7 @@ export class LeaderlessNotice {
     if (sinceMs === undefined) {
       if (this.#told !== undefined) news = { ...this.#told, state: 'ended', endedMs: nowMs }
     } else if (this.#told === undefined && plan !== undefined && nowMs - sinceMs >= plan.forMs) {
-      const summary = `node ${node} knows no leader: nothing can be written`
+      const summary = `node ${node} sees no leader, so it cannot accept writes`
       const { severity } = plan
       const { advice } = plan.rule
       news = {
@@ -62,7 +62,7 @@ export class LeaderlessNotice {
     try {
       if (webhook !== undefined) await tellWebhook(world, { url: webhook, secret }, clusterId, [news], signal)
       const isOver = news.state === 'ended'
-      world.logger.log(isOver ? 'info' : 'error', isOver ? 'an alert has ended' : 'an alert fires', {
+      world.logger.log(isOver ? 'info' : 'error', isOver ? 'an alert was resolved' : 'an alert is firing', {
         ...news,
       })
       this.#told = isOver ? undefined : news

@@ -133,7 +133,11 @@ function serve(parts: LiveParts, key: string, cursor: Cursor | undefined, client
         if (sent !== undefined) await untilAborted(sent, over.signal)
       }
     } catch (error) {
-      reportFailure(parts.world, 'could not send a live stream to a client', error)
+      reportFailure(
+        parts.world,
+        'could not send a live stream to a client; the client can reconnect and resume',
+        error,
+      )
     } finally {
       heartbeats.cancel()
       over.release()

@@ -37,7 +37,10 @@ export function checkWriters(
     if (event.type === 'delete') current.delete(event.key)
     else if (event.kv.key.startsWith(liveHeadsPrefix)) {
       const [{ key }, { token }] = [event.kv, recordIn<Head>(event.kv)]
-      if (token < (current.get(key) ?? 0)) return violated(`${token} wrote ${key} after ${current.get(key)}`)
+      if (token < (current.get(key) ?? 0))
+        return violated(
+          `the attempt with token ${token} wrote ${key} after the attempt with token ${current.get(key)}`,
+        )
       // A stream that expired and started again may have refused any attempt.
       const hasExpired = highest.has(key) && !current.has(key)
       highest.set(key, hasExpired ? Infinity : Math.max(token, highest.get(key) ?? 0))

@@ -63,7 +63,7 @@ class LiveWorkload extends Workload {
       for (let index = 0; index < count; index++) {
         write({ token, index, count, padding: 'x'.repeat(random.integer(0, 300)) })
         await pause(world, random.exponential(60))
-        if (random.chance(0.02)) throw new RangeError('the work failed')
+        if (random.chance(0.02)) throw new RangeError("simulated failure of a live stream's producer")
       }
     }
     try {

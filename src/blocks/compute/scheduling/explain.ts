@@ -76,7 +76,7 @@ export function sentenceOf(
     'no-scheduler': 'A worker has capacity for it, but no scheduler is running right now.',
     'no-worker': counted === '' ? 'There are no workers.' : `No worker can run it: ${counted}.`,
     'too-large': `It needs more than any worker has: ${counted}.`,
-    'no-room': `It is waiting for free capacity: ${counted}.`,
+    'no-room': `It waits for room: ${counted}.`,
     'retry-pause': 'It is waiting to be retried after a failed attempt.',
     'tenant-limit': `Tenant ${task.tenant} would exceed its maximum share.`,
     locality: 'It waits a little for a worker that it prefers.',

@@ -162,7 +162,7 @@ function requestOf(call: ConvergentCall, settings: ShardSettings, wallMs: number
       'omitted for a store with quorum or multi-primary replication',
     )
   if (call.wantsSiblings && operation.end !== undefined)
-    throw invalidArgument('end', end, 'omitted for a store with quorum or multi-primary replication')
+    throw invalidArgument('end', end, 'omitted when reading siblings, which works on one key')
   const limit = operation.countOnly === true ? 0 : operation.limit || Number.POSITIVE_INFINITY
   const keysOnly = operation.keysOnly === true
   return {

@@ -167,7 +167,7 @@ export class ShardRegistry {
     const { id } = shardOf(map, fields, 'shard')
     const { at, replication } = fields
     if (at !== undefined && map.settings.by !== 'range')
-      throw invalidArgument('at', at, 'left out unless the store is divided by range')
+      throw invalidArgument('at', at, 'left out unless the store is partitioned by range')
     const style =
       replication === undefined ? undefined : oneOf('replication', replication, orderedReplications)
     const cut = at === undefined ? await this.#options.middleOf(map, id) : boundaryAt('at', at)

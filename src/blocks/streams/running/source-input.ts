@@ -38,7 +38,7 @@ class Undecoded {
     this.bytes = bytes
     this.error = new AlthingError(
       'corrupt',
-      `a stream job could not decode a message from its source topic: ${errorText(cause)}`,
+      `a message in a stream job's source topic cannot be read: ${errorText(cause)}`,
       { cause },
     )
   }

@@ -7,7 +7,7 @@ export function asker(ask: Desk['ask']): NonNullable<Desk['ask']> {
     ask ??
     (() =>
       Promise.reject(
-        refusal('not-found', 'only the nodes of a cluster keep traces and logs, and this store has none'),
+        refusal('not-found', 'this store keeps no traces or logs: only the nodes of an Althing cluster do'),
       ))
   )
 }

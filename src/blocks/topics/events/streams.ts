@@ -303,7 +303,7 @@ function unchanged(error: unknown): never {
 }
 
 function wrongVersion(stream: string, expected: number, actual: number): AlthingError {
-  const message = `stream ${stream} is at version ${actual}, not ${expected}: load it and decide again`
+  const message = `stream ${stream} is at version ${actual}, not ${expected}: another writer appended to it; reload it and retry`
   return refusal('conflict', message, { stream, expected, actual })
 }
 

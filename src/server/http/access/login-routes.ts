@@ -25,7 +25,8 @@ export function loginRoutes(logins: () => LoginSessions, shown: () => z.output<t
       id: 'login',
       tag: 'access',
       summary: 'Signs a browser in by setting a session cookie',
-      description: 'With `Authorization: Bearer TOKEN`, or Basic with user and password.',
+      description:
+        'Send `Authorization: Bearer TOKEN`, or use HTTP Basic authentication with a user name and password.',
       answer: { json: login },
       handle: async ({ context }) => {
         if (context.req.header('authorization') === undefined)

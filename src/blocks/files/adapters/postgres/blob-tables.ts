@@ -120,7 +120,7 @@ export class BlobTables {
           throw refusal('not-found', `blob ${key} was replaced or deleted while it was being read`)
         for (const { crc, data } of rows) {
           if (crc32(data) !== crc)
-            throw refusal('corrupt', `blob ${key} fails its checksum at byte ${base + at}`)
+            throw refusal('corrupt', `blob ${key} has a checksum mismatch at byte ${base + at}`)
           const piece = data.subarray(at % chunkBytes).subarray(0, stop - at)
           at += piece.length
           yield piece

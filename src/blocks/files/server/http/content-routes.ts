@@ -50,7 +50,7 @@ function contentRoutes({ world }: StoreContext): readonly Route[] {
       tag: 'files',
       summary: 'Download a file',
       description:
-        'HEAD gives the headers alone. `Range` takes one range of bytes; with several, the whole file is sent. `If-Range`, `If-Match` and `If-None-Match` take the `ETag`.',
+        'HEAD returns only the headers. `Range` takes one range of bytes; with several, the whole file is sent. `If-Range`, `If-Match` and `If-None-Match` take the `ETag`.',
       params,
       answer: {
         media: 'application/octet-stream',
@@ -171,7 +171,7 @@ async function sent(
       else stall = timers.after(stalledMs, cut)
     } catch (error) {
       if (!signal.aborted)
-        logger.log('warn', 'a file download was interrupted', {
+        logger.log('warn', 'a file download was interrupted; the client received only part of the file', {
           path: context.req.path,
           error: asAlthingError(error).message,
         })

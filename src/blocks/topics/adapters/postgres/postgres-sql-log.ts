@@ -89,7 +89,11 @@ export class PostgresSqlLog implements SqlLog {
     )
     if (reply === 'missing') throw noTopic(topic)
     if (reply === 'foreign')
-      throw invalidArgument('transaction', 'one on another database', "open on the store's database")
+      throw invalidArgument(
+        'transaction',
+        'a transaction on another database',
+        "open on the store's database",
+      )
     if (reply === 'isolation')
       throw invalidArgument('transaction', 'a higher isolation level', 'read committed to append events')
     return reply
