@@ -171,6 +171,8 @@ describe('an option that is `undefined` counts as not given, by', () => {
       const actors = service.open('a', { ...none('ActorsOptions'), state: {}, methods: { get: () => 1 } })
       await actors.host(none('ActorHostOptions'))
       expect(await actors.call('b', 'get', undefined, none('ActorCallOptions'))).toBe(1)
+      await actors.tell('b', 'get', undefined, none('ActorTellOptions'))
+      expect(await actors.list(none('ActorPageOptions'))).toEqual([])
     })
   })
 

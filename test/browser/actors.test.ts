@@ -34,3 +34,52 @@ test('an operator finds an actor with its host and parts, and learns when no pro
   )
   expect(browser.errors).toEqual([])
 })
+
+test('an operator replays and drops dead letters, and destroys an actor', async () => {
+  const [cluster, browser] = [await UpCluster.start(1), await TestBrowser.start()]
+  onTestFinished(() => browser.close().then(() => cluster.stop()))
+  await using althing = await open(cluster.url, { timeout: '1m' })
+  const { page } = browser
+  let isDown = true
+  const chats = althing.actors.open('chats', {
+    state: {},
+    retry: { attempts: 1, onThrow: true },
+    methods: {
+      say(self, text: string) {
+        if (isDown) throw new Error('the model is down')
+        self.list('messages').push(text)
+        self.timers.set('say', { after: '1d', input: 'still there?' })
+      },
+    },
+  })
+  const command = async (...words: string[]): Promise<string> => {
+    const child = Child.command(['actors', ...words, '--url', cluster.url])
+    expect((await child.ending()).code, child.errors).toBe(0)
+    return child.lines.join('\n')
+  }
+  await chats.host()
+  for (const id of ['eu/李', 'bob']) await chats.tell(id, 'say', 'hello')
+  await expect.poll(() => chats.deadLetters()).toHaveLength(2)
+  isDown = false
+  expect(await command('dead', 'chats')).toMatch(/bob@\S+ +tell +say +1 .*the model is down/)
+  await page.goto(`${cluster.consoleOf(1)}#/actors?name=chats`)
+  const row = (hasText: string) => page.locator('[data-test=actor-dead-letters] tr', { hasText })
+  await row('eu/李').getByRole('button', { name: 'Replay' }).click()
+  await expect.poll(() => chats.list()).toEqual(['eu/李'])
+  expect(await command('ids', 'chats', '--prefix', 'eu', '--limit', '5')).toBe('eu/李')
+  expect(await command('show', 'chats', 'eu/李')).toMatch(/list messages +size 1\ntimer say +calls say/)
+  await page.getByLabel('Actor ID').fill('eu')
+  await page.locator('[data-test=actor-ids]').getByRole('link', { name: 'eu/李' }).click()
+  await page.getByText('List messages').waitFor()
+  await page.setViewportSize({ width: 375, height: 800 })
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(375)
+  for (const [place, name] of [
+    [row('bob'), 'Drop'],
+    [page, 'Destroy'],
+  ] as const) {
+    await place.getByRole('button', { name }).click()
+    await page.getByRole('dialog').getByRole('button', { name }).click()
+  }
+  await expect.poll(() => Promise.all([chats.list(), chats.deadLetters()])).toEqual([[], []])
+  expect(browser.errors).toEqual([])
+})

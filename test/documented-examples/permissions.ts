@@ -8,6 +8,8 @@ const using = (blocks: string, ...prefixes: string[]): Permissions => ({
 /** The blocks that each example calls, and the prefixes of its own keys. */
 export const permissions: Readonly<Record<string, Permissions>> = {
   actors: using('actors'),
+  'actor-agents': using('actors,queues'),
+  'actor-versions': using('actors'),
   alerts: using('config'),
   barrier: using('barriers,latches'),
   blobs: using('blobs'),

@@ -1,6 +1,8 @@
 /** What each program in docs/examples prints, by the name of its file. */
 export const work = {
   actors: [[100], [100]],
+  'actor-agents': [['You said: Hello'], [['Hello', 'You said: Hello']], [['ada']]],
+  'actor-versions': [[[]]],
   bullmq: [['blue car']],
   bus: [['orders.eu.placed', 7], [3]],
   calls: [['order 42 has 2 items']],

@@ -64,6 +64,7 @@ export async function describeRecipesOn(name: string, runner: BedRunner, concurr
     await import('../../src/core/block/shared-reads.test.ts')
     await import('../../src/blocks/compute/compute.test.ts')
     await import('../../src/blocks/actors/actors.test.ts')
+    await import('../../src/blocks/actors/actor-data.test.ts')
     await import('../../src/blocks/cache/cache.test.ts')
     await import('../../src/blocks/cache/cache-operations.test.ts')
     await import('../../src/frameworks/sessions/session-store.test.ts')

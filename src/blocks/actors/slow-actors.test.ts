@@ -47,6 +47,33 @@ describe('a slow method', () => {
     })
   })
 
+  test('does not get the calls behind it shed while they can still wait', async () => {
+    await simulate(async (app) => {
+      const counters = openCounters(app, slowTurns(app, 30_000).hooks)
+      await counters.host()
+      const calls = idsOf(20).map((_, index) =>
+        sleep(app.world, index * 5_000).then(() => counters.call('a', 'run')),
+      )
+      await Promise.all(calls)
+      expect(await counters.call('a', 'get')).toBe(20)
+    })
+  })
+
+  test('can be cancelled while it stays behind, even if a timer started it', async () => {
+    await simulate(async (app) => {
+      const { starts, hooks } = slowTurns(app, 30_000)
+      const { inside, script, host } = await hostScripted(app)
+      await inside('a', ({ timers }) => timers.set('run', { after: 0, input: script(hooks.run) }))
+      await sleep(app.world, 100)
+      const counters = openCounters(app, hooks)
+      const [heir, closed] = [await counters.host(), host.close()]
+      await untilShared(app, [heir], [8])
+      expect(await counters.cancel('a')).toBe(true)
+      await Promise.all([closed, sleep(app.world, 5_000)])
+      expect(starts).toEqual(['a'])
+    })
+  })
+
   test('counts once if its answer is lost and no host is up for minutes', async () => {
     await simulate(async (app, bed) => {
       const hooks = { timeout: '10m' }

@@ -5,8 +5,14 @@ import { Facts } from '../../parts/facts.tsx'
 import { Panel } from '../../parts/panel.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
 import { SearchFields } from '../../parts/search-fields.tsx'
-import { search } from '../../route.ts'
+import { attempt } from '../../parts/toasts.tsx'
+import { addressOfSearch, search } from '../../route.ts'
+import { formatCount, formatMoment } from '../../text/format.ts'
+import { locale } from '../../text/language.ts'
+import { DeleteButton } from './delete-button.tsx'
 import { t } from './text.ts'
+
+const limit = 20
 
 /** Looks up the actor whose id stands in the address. */
 export function ActorPanel({ name }: { readonly name: string }) {
@@ -14,15 +20,41 @@ export function ActorPanel({ name }: { readonly name: string }) {
   return (
     <Panel title={t('find')} note={t('findNote')} isPadded>
       <SearchFields fields={[{ name: 'id', label: t('id') }]} />
+      <MatchingIds name={name} prefix={id} />
       {id === '' ? null : <StoredActor key={id} name={name} id={id} />}
     </Panel>
+  )
+}
+
+function MatchingIds({ name, prefix }: { readonly name: string; readonly prefix: string }) {
+  const ask = useCallback(() => blocks.actors.ids({ name, prefix, limit }), [name, prefix])
+  const { value: ids = [], problem } = usePolled(ask, 30_000)
+  return (
+    <div data-test="actor-ids">
+      <PartProblem problem={problem} />
+      <ul>
+        {ids
+          .filter((id) => id !== prefix)
+          .map((id) => (
+            <li key={id} class="break">
+              <a href={addressOfSearch('actors', { name, id })}>{id}</a>
+            </li>
+          ))}
+      </ul>
+      {ids.length === limit ? <p class="dim">{t('more')}</p> : null}
+    </div>
   )
 }
 
 function StoredActor({ name, id }: { readonly name: string; readonly id: string }) {
   const { value, problem } = usePolled(useCallback(() => blocks.actors.show({ name, id }), [name, id]))
   if (value === undefined) return <PartProblem problem={problem} />
-  const { partition, host, tells, parts } = value
+  const { partition, host, tells, parts, collections, timers } = value
+  const destroy = (): Promise<void> =>
+    attempt(async () => {
+      const { isDone } = await blocks.actors.destroy({ name, id })
+      return () => t(isDone ? 'destroyed' : 'destroyQueued')
+    })
   return (
     <div class="stored-actor" data-test="actor">
       <PartProblem problem={problem} />
@@ -32,6 +64,12 @@ function StoredActor({ name, id }: { readonly name: string; readonly id: string 
           [t('host'), host === null ? t('hostless') : `${host.program} (${host.address})`],
           [t('token'), host?.token.toString()],
           [t('tells'), String(tells)],
+          ...collections.map(
+            ({ type, name, size }) => [`${t(type)} ${name}`, formatCount(size, locale.value)] as const,
+          ),
+          ...timers.map(
+            ({ name, atMs }) => [`${t('timer')} ${name}`, formatMoment(atMs, locale.value)] as const,
+          ),
         ]}
       />
       {parts.map(({ name, key, json }) => (
@@ -46,6 +84,9 @@ function StoredActor({ name, id }: { readonly name: string; readonly id: string 
           )}
         </section>
       ))}
+      <div>
+        <DeleteButton action="destroy" subject={id} onConfirm={destroy} />
+      </div>
     </div>
   )
 }

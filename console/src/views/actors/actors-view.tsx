@@ -12,6 +12,7 @@ import { addressOfSearch, search } from '../../route.ts'
 import { formatCount } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { ActorPanel } from './actor-panel.tsx'
+import { DeadLetters } from './dead-letters.tsx'
 import { t } from './text.ts'
 
 const count = (value: number): string => formatCount(value, locale.value)
@@ -61,13 +62,14 @@ function Kinds({ kinds }: { readonly kinds: readonly ActorKindOverview[] }) {
         [t('hosts'), ({ hosts }) => hosts.length, 'number'],
         [t('awake'), ({ awake }) => count(awake), 'number'],
         [t('tells'), ({ tells }) => count(tells), 'number'],
+        [t('deadLetters'), ({ deadLetters }) => count(deadLetters), 'number'],
       ]}
     />
   )
 }
 
 function Kind(kind: ActorKindOverview) {
-  const { name, prefix, partitions, unowned, awake, tells, hosts } = kind
+  const { name, prefix, partitions, unowned, awake, tells, effects, deadLetters, hosts } = kind
   const state = stateOf(kind)
   const awakeMax = Math.max(...hosts.map((host) => host.awake))
   return (
@@ -80,6 +82,8 @@ function Kind(kind: ActorKindOverview) {
             [t('unowned'), unowned === 0 ? undefined : count(unowned)],
             [t('awake'), count(awake)],
             [t('tells'), count(tells)],
+            [t('effects'), count(effects)],
+            [t('deadLetters'), count(deadLetters)],
             [t('prefix'), prefix],
           ]}
         />
@@ -97,6 +101,7 @@ function Kind(kind: ActorKindOverview) {
           [t('awake'), (host) => <ShareBar count={host.awake} max={awakeMax} />, 'wide'],
         ]}
       />
+      {deadLetters > 0 ? <DeadLetters name={name} /> : null}
       <ActorPanel name={name} />
     </>
   )

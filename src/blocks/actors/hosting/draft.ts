@@ -14,6 +14,8 @@ import type { Write } from './write.ts'
 export interface TurnRules extends ActorParts {
   readonly limits: StoreLimits
   readonly reads: OwnerReads
+  /** Ends the host's term if its lease has lapsed, which fires the signals of all methods. */
+  checkLease(): void
   schema(): SchemaRecord | undefined
   partitionOf(id: string): number
   /** A unique end for a key. Those of one actor increase, also across hosts. */
@@ -108,6 +110,8 @@ export class Draft {
     for (let range = request, bytes = 0; ; ) {
       const page = { op: 'range', ...range, limit: Math.min(10_000, limit - kvs.length) } as const
       const [reply] = (await this.rules.reads.read([page])).replies
+      // After a pause, the reply may hold the writes of the next owner.
+      this.rules.checkLease()
       this.owner.changes()
       if (reply?.op !== 'range') return kvs
       kvs.push(...reply.kvs)

@@ -35,17 +35,23 @@ export function timerRoute(parts: ActorParts, stage: Stage): Route {
       const { id } = objectFromBytes<MailRecord>(kv.value) ?? {}
       if (typeof id !== 'string') return undefined
       const firing: Firing = {}
-      const run = (method: string, delivery: Delivery): void =>
-        stage.deliver(
-          requestOf(parts, kv.key, { id, method, input: firing, isTimer: true }, delivery, () => true),
-          delivery.partition,
+      const run = (method: string, delivery: Delivery): void => {
+        const request = requestOf(
+          parts,
+          kv.key,
+          { id, method, input: firing, isTimer: true },
+          delivery,
+          () => true,
         )
+        if (delivery.partition.isOpen) stage.deliver(request, delivery.partition)
+        else stage.deliverLate(request)
+      }
       const deliver = (delivery: Delivery): void => {
         const failed = (error: unknown): void => {
           const method = firing.timer?.method
           firing.error = error
           if (method === undefined) delivery.failed(error)
-          else if (!delivery.partition.isOpen || stage.movesFor(delivery.partition, method)) delivery.later()
+          else if (stage.movesFor(delivery.partition, method)) delivery.later()
           else run(builtIn.timerFailed, delivery)
         }
         run(builtIn.fireTimer, { ...delivery, failed })

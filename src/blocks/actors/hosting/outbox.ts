@@ -54,7 +54,8 @@ export class Outbox implements Route {
       const { revision } = await insist(world, this.#options.signal, () => store.txn(txn))
       this.#options.reads.saw(revision)
     } catch (error) {
-      return delivery.failed(error)
+      // The process is shutting down, and the next host will deliver it.
+      return isAlthingError(error, 'closed') ? delivery.later() : delivery.failed(error)
     }
     delivery.done()
   }

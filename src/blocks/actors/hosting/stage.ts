@@ -142,7 +142,10 @@ export class Stage {
   /** For a partition that has moved. An actor that stayed behind can still be read and cancelled. */
   deliverLate(request: Request): void {
     const cell = this.#cells.get(request.id)
-    if (cell?.extras?.fence === undefined || cell.phase !== 'busy') return request.again(false)
+    if (cell?.extras?.fence === undefined) return request.again(false)
+    if (request.method === builtIn.timerFailed && cell.phase === 'idle')
+      return this.#invoke(cell, request, false)
+    if (cell.phase !== 'busy') return request.again(false)
     if (this.#interrupts(cell, request)) return
     if (this.#isReader(cell, request) && this.#options.lease.isValid) this.#invoke(cell, request, true)
     else request.again(false)

@@ -81,6 +81,7 @@ export class Tenure implements Receiver {
       ...parts,
       reads,
       limits: limitsOf(store.capabilities),
+      checkLease: () => void (lease.isValid || this.end('its lease expired')),
       schema: () => this.#view?.schema,
       partitionOf: (id) => partitionOf(id, this.#view?.owners.length ?? 1),
       nextOrder: ({ partition }) => `${sortable(partition.token)}.${sortable(++this.#mailCount)}.${this.id}`,

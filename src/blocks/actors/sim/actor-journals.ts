@@ -36,6 +36,8 @@ export class ActorJournals {
   readonly #causes = new Map<number, number>()
   /** In the revision that is being read. */
   readonly #told: [told: number, cause: number][] = []
+  /** The items of each actor's list, which must mirror its journal. */
+  readonly #lists = new Map<string, number[]>()
   #commandsRead = 0
 
   constructor(log: CommittedLog) {
@@ -52,6 +54,11 @@ export class ActorJournals {
   lengthOf(id: string): number {
     this.follow()
     return this.#journals.get(id)?.length ?? 0
+  }
+
+  isStored(change: number): boolean {
+    this.follow()
+    return this.#stored.has(change)
   }
 
   /** `told` must be stored if `cause` is, and only then. */
@@ -92,6 +99,13 @@ export class ActorJournals {
 
   /** Gives the id of the actor that the event is about. */
   #take(event: WatchEvent): string[] {
+    const owner = event.type === 'put' ? /\/(\w+)\tlist\tjournal\t./.exec(event.kv.key)?.[1] : undefined
+    if (event.type === 'put' && owner !== undefined) {
+      const list = this.#lists.get(owner) ?? []
+      list[Number.parseInt(event.kv.key.slice(-11), 36)] = Number(textFromBytes(event.kv.value))
+      this.#lists.set(owner, list)
+      return [owner]
+    }
     if (event.type !== 'put' || !event.kv.key.startsWith(journalPrefix)) return []
     const [part, id = ''] = event.kv.key.slice(journalPrefix.length).split('/')
     const value: unknown = JSON.parse(textFromBytes(event.kv.value))
@@ -129,6 +143,11 @@ export class ActorJournals {
       throw new InvariantViolation(
         'parts-together',
         `the journal of ${id} has ${inJournal} changes, and its head says ${inHead}`,
+      )
+    if (String(this.#lists.get(id)) !== String(this.#journals.get(id)))
+      throw new InvariantViolation(
+        'collections-commit-with-state',
+        `the list of ${id} differs from its journal`,
       )
     for (const [told, cause] of this.#told.splice(0))
       if (!this.#stored.has(cause))

@@ -2,6 +2,7 @@ import { ActorKeys } from '../actor-keys.ts'
 import { actorLimits } from '../actor-parts.ts'
 import { ActorService } from '../actor-service.ts'
 import type { Actor, ActorHost } from '../actor-types.ts'
+import type { ActorQueue } from '../effect-types.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -17,12 +18,16 @@ interface Change {
   /** The method throws after its changes. */
   readonly fails: boolean
   readonly tell?: { readonly id: string; readonly change: Change }
+  /** Replaces a timer of the same name that must never fire. */
+  readonly timer?: { readonly afterMs: number; readonly change: Change; readonly replaced: Change }
+  readonly addsJob: boolean
 }
 
 type Self = Actor<JournalState>
 type Journals = ReturnType<ActorWorkload['open']>
 
 const keys = new ActorKeys('journals')
+const pending = ['mail', 'due', 'timers', 'outbox'].map((family) => `${keys.root}${family}/`)
 const ids = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
 /** Well within the minute for which a key is remembered. */
 const repeatMsMax = 25_000
@@ -31,20 +36,41 @@ const toldMsMax = 12_000
 
 /** Hosts come, go and die, while users change and read actors that tell each other of further changes. */
 class ActorWorkload extends Workload {
-  readonly leavesNothingUnder = [keys.live, keys.figures, keys.gates, keys.receipts, keys.mail]
+  readonly leavesNothingUnder = [
+    keys.live,
+    keys.figures,
+    keys.gates,
+    keys.receipts,
+    `${keys.root}dead/`,
+    ...pending,
+  ]
   override readonly unrenewedMs = actorLimits.receiptMs
-  readonly counts = { wakes: 0, moves: 0, tells: 0, repeats: 0, unanswered: 0, thrown: 0, hostsClosed: 0 }
+  readonly counts = {
+    wakes: 0,
+    moves: 0,
+    tells: 0,
+    timers: 0,
+    jobs: 0,
+    slow: 0,
+    repeats: 0,
+    unanswered: 0,
+    thrown: 0,
+    hostsClosed: 0,
+  }
   readonly #journals = new ActorJournals(this.stage.log)
   readonly #partitions = this.stage.random('partitions').pick([1, 3, 8])
   /** The copy of each actor that has answered under the highest token. */
   readonly #newest = new Map<string, { readonly token: number; readonly user: string }>()
+  /** For each change that adds a job: the id under which the queue has received it. */
+  readonly #jobs = new Map<number, string | undefined>()
   #lastNumber = 0
 
   async take(user: User): Promise<void> {
     await this.#serveAll(user)
     const endMs = user.nowMs() + toldMsMax
-    const mail = { ...prefixRange(keys.mail), countOnly: true }
-    while (this.stage.log.model.range(mail).count > 0 && user.nowMs() < endMs) await pause(user.world, 100)
+    const hasKeys = (prefix: string): boolean =>
+      this.stage.log.model.range({ ...prefixRange(prefix), countOnly: true }).count > 0
+    while (pending.some(hasKeys) && user.nowMs() < endMs) await pause(user.world, 100)
   }
 
   override async takeOver(user: User): Promise<void> {
@@ -70,6 +96,12 @@ class ActorWorkload extends Workload {
   }
 
   override judge(): InvariantViolation | undefined {
+    for (const [change, id] of this.#jobs)
+      if (id === undefined && this.#journals.isStored(change))
+        return new InvariantViolation(
+          'effects-arrive',
+          `change ${change} is stored, and its job was never added`,
+        )
     const [owed] = this.#journals.owed
     if (owed === undefined) return undefined
     return new InvariantViolation('tells-arrive', `change ${owed} was told, and never made`)
@@ -77,7 +109,11 @@ class ActorWorkload extends Workload {
 
   open(service: ActorService, user: User) {
     const state: JournalState = { journal: [], head: { length: 0, token: 0 } }
+    const queue = this.#queueOf(user)
     return service.open('journals', {
+      targets: [queue],
+      readOnly: ['peek'],
+      retry: { backoff: 50 },
       state,
       prefix: journalPrefix,
       partitions: this.#partitions,
@@ -88,15 +124,35 @@ class ActorWorkload extends Workload {
       },
       methods: {
         read: (self: Self) => this.#viewOf(user, self),
+        peek: (self: Self) => this.#viewOf(user, self),
+        tail: async (self: Self) => {
+          const list = self.list<number>('journal')
+          return { length: await list.length(), last: (await list.at(-1)) ?? 0 }
+        },
         change: (self: Self, change: Change) => {
           const { journal } = self.state
           this.#viewOf(user, self)
           if (user.random.chance(0.01)) this.#strikeSoon(user)
+          if (change.addsJob) self.addJob(queue, change.number)
           if (change.waitMs === 0) return applied(self, journal, change)
           return pause(user.world, change.waitMs).then(() => applied(self, journal, change))
         },
       },
     })
+  }
+
+  /** Checks what the outbox hands over, and sometimes fails after it has taken a job. */
+  #queueOf(user: User): ActorQueue<number> {
+    const add = async (change: number, { id }: { id?: string } = {}): Promise<void> => {
+      if (this.#check(() => this.#journals.isStored(change)) === false)
+        user.observations.violated('effects-follow-commit', `change ${change} added a job, and is not stored`)
+      if ((this.#jobs.get(change) ?? id) !== id)
+        user.observations.violated('effects-once', `change ${change} added its job under two ids`)
+      this.#jobs.set(change, id)
+      this.counts.jobs++
+      if (user.random.chance(0.1)) throw refusal('unavailable', 'the queue did not answer')
+    }
+    return { name: 'jobs', add }
   }
 
   async #serveAll(user: User): Promise<Journals> {
@@ -131,7 +187,7 @@ class ActorWorkload extends Workload {
       const some = [random.pick(ids), random.pick(ids)]
       const calls = Array.from({ length: random.pick([1, 2, 6]) }, () =>
         random.chance(0.4)
-          ? this.#read(user, actors, random.pick(some))
+          ? this.#read(user, actors, random.pick(some), random.pick(['read', 'peek', 'tail'] as const))
           : this.#change(user, actors, random.pick(some)),
       )
       await Promise.all(calls)
@@ -140,9 +196,14 @@ class ActorWorkload extends Workload {
     }
   }
 
-  async #read(user: User, actors: Journals, id: string): Promise<void> {
+  async #read(
+    user: User,
+    actors: Journals,
+    id: string,
+    method: 'read' | 'peek' | 'tail' = 'read',
+  ): Promise<void> {
     const before = this.#check(() => this.#journals.lengthOf(id)) ?? 0
-    const view = await tried(user, () => actors.call(id, 'read', undefined, { timeoutMs: 5_000 }))
+    const view = await tried(user, () => actors.call(id, method, undefined, { timeoutMs: 5_000 }))
     if (view !== undefined) this.#check(() => this.#journals.checkAnswer(id, view, before))
   }
 
@@ -176,11 +237,21 @@ class ActorWorkload extends Workload {
   #drawChange(user: User): Change {
     const { random } = user
     const number = ++this.#lastNumber
-    const change = { number, waitMs: random.pick([0, 0, 0, 0, 1, 30]), fails: random.chance(0.05) }
+    const isSlow = random.chance(0.04)
+    const waitMs = isSlow ? 400 : random.pick([0, 0, 0, 0, 1, 30])
+    const change = { number, waitMs, fails: random.chance(0.05), addsJob: random.chance(0.1) }
+    if (isSlow) this.counts.slow++
+    if (change.addsJob) this.#jobs.set(number, undefined)
     if (change.fails) this.#check(() => this.#journals.forbid(number))
-    if (!random.chance(0.3)) return change
+    if (!random.chance(0.4)) return change
     const told = this.#drawChange(user)
     if (!told.fails) this.#journals.tells(number, told.number)
+    if (!told.fails && random.chance(0.25)) {
+      const replaced = { number: ++this.#lastNumber, waitMs: 0, fails: false, addsJob: false }
+      this.#check(() => this.#journals.forbid(replaced.number))
+      this.counts.timers++
+      return { ...change, timer: { afterMs: random.pick([0, 50, 1_000]), change: told, replaced } }
+    }
     this.counts.tells++
     return { ...change, tell: { id: random.pick(ids), change: told } }
   }
@@ -215,10 +286,18 @@ class ActorWorkload extends Workload {
   }
 }
 
-function applied(self: Self, journal: readonly number[], { number, fails, tell }: Change): JournalView {
+function applied(
+  self: Self,
+  journal: readonly number[],
+  { number, fails, tell, timer }: Change,
+): JournalView {
   const length = journal.length + 1
   self.set('journal', [...journal, number])
   if (tell !== undefined) self.tell(tell.id, 'change', tell.change)
+  if (timer !== undefined)
+    for (const input of [timer.replaced, timer.change])
+      self.timers.set(String(number), { after: timer.afterMs, method: 'change', input })
+  self.list('journal').push(number)
   self.set('head', { length, token: self.token })
   if (fails) throw refusal('conflict', `change ${number} fails on purpose`)
   return { length, last: number }
