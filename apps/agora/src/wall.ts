@@ -13,6 +13,7 @@ const usage = `Agora's wall: shows the load and the cluster that carries it. \`a
 
   --listen HOST:PORT   on this machine only; default 127.0.0.1:7490, or a free port if that is taken
   --nodes HOST:PORT,…  the HTTP addresses of the nodes
+  --console HOST:PORT  without nodes: the console, which finds the workers
   --control HOST:PORT  the supervisor, which lists the processes and makes the faults
   --service NAME       the workers' name in discovery; default agora
   --agents N           how many agents there are
@@ -27,6 +28,7 @@ const optionsForm = z.object({
     .string()
     .transform((list) => list.split(',').filter((each) => each !== ''))
     .pipe(z.array(address)),
+  console: address.optional(),
   control: address.optional(),
   service: z.string().min(1),
   agents: z.coerce.number().int().nonnegative().optional(),
@@ -37,6 +39,7 @@ function readOptions(): z.output<typeof optionsForm> {
     options: {
       listen: { type: 'string' },
       nodes: { type: 'string', default: '' },
+      console: { type: 'string' },
       control: { type: 'string' },
       service: { type: 'string', default: 'agora' },
       agents: { type: 'string' },
@@ -49,8 +52,8 @@ function readOptions(): z.output<typeof optionsForm> {
 }
 
 async function start(): Promise<ClusterWatch> {
-  const { listen, nodes, control, service, agents } = readOptions()
-  const cluster = new ClusterWatch({ control, nodes, service })
+  const { listen, agents, control, ...watched } = readOptions()
+  const cluster = new ClusterWatch({ ...watched, control })
   const listener = getRequestListener(createWallApi({ cluster, agents }).fetch)
   const server = createServer({ keepAliveTimeout: 65_000 }, (request, reply) => void listener(request, reply))
   const [host, port] = (listen ?? '127.0.0.1:7490').split(':')

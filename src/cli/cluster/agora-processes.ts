@@ -1,8 +1,9 @@
 import { fileURLToPath } from 'node:url'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { freePorts } from '../../server/free-ports.ts'
-import { commandScript, type LocalCluster } from '../../server/local-cluster.ts'
+import { commandScript } from '../../server/local-cluster.ts'
 import type { ProcessSpec } from '../../server/supervisor.ts'
+import type { DemoServer } from './demo-server.ts'
 
 export const agoraScript = (name: string): string =>
   fileURLToPath(new URL(`../../../apps/agora/src/${name}.js`, import.meta.url))
@@ -18,9 +19,9 @@ export class AgoraProcesses {
   /** `host:port` by name. A worker that starts again has a new one. */
   readonly workers = new Map<string, string>()
   readonly gatewayUrls: string[] = []
-  readonly #cluster: LocalCluster
+  readonly #cluster: DemoServer
 
-  constructor(cluster: LocalCluster) {
+  constructor(cluster: DemoServer) {
     this.#cluster = cluster
   }
 
@@ -47,12 +48,13 @@ export class AgoraProcesses {
 
   async startWorkers(count: number, args: readonly string[] = []): Promise<void> {
     const { url } = this.#cluster
+    const profiles = this.#cluster.places.length > 0 ? ['--profiles', `${url}?shards=agora.profiles`] : []
     const started = Array.from({ length: count }, (_, i) => `worker-${i + 1}`).map((name) =>
       this.#start({
         name,
         kind: 'worker',
         script: agoraScript('worker'),
-        args: ['--store', url, '--profiles', `${url}?shards=agora.profiles`, '--id', name, ...args],
+        args: ['--store', url, ...profiles, '--id', name, ...args],
         onLine: (line) => {
           if (line.startsWith('{"event":"ready"'))
             this.workers.set(name, (JSON.parse(line) as { address: string }).address)
@@ -114,7 +116,9 @@ export class AgoraProcesses {
         spec.onLine?.(line)
         resolve()
       }
-      this.#cluster.supervisor.add({ ...spec, onLine })
+      const { supervisor, places, consoleUrl } = this.#cluster
+      // Without nodes, the console collects the traces.
+      supervisor.add({ ...spec, onLine, ...(places.length === 0 && { env: { ALTHING_OTLP: consoleUrl } }) })
     })
     return Promise.race([spoke, this.endedEarly(spec.name)])
   }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { counted } from '../../core/base/counted.ts'
+import { withoutCredentials } from '../../core/base/url-text.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { LocalCluster, startStallMs } from '../../server/local-cluster.ts'
@@ -10,9 +11,11 @@ import { addCommand, type Typed } from '../command-form.ts'
 import { withProgress } from '../progress.ts'
 import { untilStopped } from '../until-stopped.ts'
 import { agoraCluster, AgoraProcesses, agoraScript } from './agora-processes.ts'
+import { type DemoServer, useServer } from './demo-server.ts'
 import { startWall } from './demo-wall.ts'
 
 const takes = {
+  '--url <url>': 'run on this server, such as postgres://USER@HOST/DATABASE, instead of starting nodes',
   '--nodes <number>': ['number of cluster nodes', '3'],
   '--workers <number>': ['number of worker processes that serve the example application', '2'],
   '--gateways <number>': ['number of gateways in front of the workers', '1'],
@@ -40,6 +43,8 @@ interface Demo {
 
 /** Throws `invalid-argument`, before anything is started. */
 function demoOf(typed: Typed<typeof takes>): Demo {
+  if (typed.url !== undefined && /^(memory|file):/.test(typed.url))
+    throw invalidArgument('--url', typed.url, 'the URL of a server, because several processes share it')
   const agents = upTo('--agents', typed.agents, 10_000_000)
   const rate = typed.rate === undefined ? undefined : upTo('--rate', typed.rate, 1_000_000)
   // One interaction in twenty is a post. So this is a picture every 2 s at most.
@@ -77,7 +82,10 @@ async function demo(options: Typed<typeof takes>): Promise<void> {
   const { nodes, dataFolder } = asked
   const stopped = untilStopped()
   const world = quietWorld(dataFolder)
-  const cluster = await LocalCluster.start({ world, nodes, dataFolder, ...agoraCluster })
+  const cluster =
+    options.url === undefined
+      ? await LocalCluster.start({ world, nodes, dataFolder, ...agoraCluster })
+      : await useServer(world, options.url, dataFolder)
   try {
     await Promise.race([run(world, cluster, asked), stopped])
   } finally {
@@ -87,8 +95,9 @@ async function demo(options: Typed<typeof takes>): Promise<void> {
 }
 
 /** Until the load ends, or the time is over. */
-async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<void> {
-  await withProgress(`Starting ${counted(asked.nodes, 'node')}`, true, (show) =>
+async function run(world: World, cluster: DemoServer, asked: Demo): Promise<void> {
+  const hasNodes = cluster.places.length > 0
+  await withProgress(`Starting ${hasNodes ? counted(asked.nodes, 'node') : 'the console'}`, true, (show) =>
     cluster.ready(startStallMs, show),
   )
   const wallUrl = await startWall(cluster, asked.agents)
@@ -106,8 +115,9 @@ async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<vo
       `Wall      ${wallUrl}`,
       '          Watch the cluster under load, and inject faults with a click.',
       `Console   ${cluster.consoleUrl}`,
-      '          Kill a node or a worker there: Agora keeps running.',
-      `Cluster   ${cluster.url}`,
+      ...(hasNodes
+        ? ['          Kill a node or a worker there: Agora keeps running.', `Cluster   ${cluster.url}`]
+        : [`Store     ${withoutCredentials(cluster.url)}`]),
       `Logs      ${asked.dataFolder}/logs`,
       '',
       'Press Ctrl-C to stop everything.',

@@ -1,19 +1,20 @@
 import { AlthingError } from '../../core/contracts/errors.ts'
-import type { LocalCluster } from '../../server/local-cluster.ts'
 import { agoraScript } from './agora-processes.ts'
+import type { DemoServer } from './demo-server.ts'
 
 /** Starts Agora's wall, and resolves with its address. It finds the workers and gateways by itself, so it can start first. */
 export function startWall(
-  { supervisor, places, controlAddress }: LocalCluster,
+  { supervisor, places, controlAddress, consoleUrl }: DemoServer,
   agents: number,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const nodes = places.map(({ http }) => http).join(',')
+    const sources = nodes === '' ? ['--console', new URL(consoleUrl).host] : ['--nodes', nodes]
     supervisor.add({
       name: 'wall',
       kind: 'wall',
       script: agoraScript('wall'),
-      args: ['--nodes', nodes, '--control', controlAddress, '--agents', String(agents)],
+      args: [...sources, '--control', controlAddress, '--agents', String(agents)],
       onLine: (line) => resolve((JSON.parse(line) as { url: string }).url),
     })
     void supervisor

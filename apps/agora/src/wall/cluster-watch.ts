@@ -15,6 +15,8 @@ export interface ClusterWatchOptions {
   readonly control: string | undefined
   /** `host:port` of each node's HTTP API. */
   readonly nodes: readonly string[]
+  /** Answers for discovery where there are no nodes. */
+  readonly console?: string | undefined
   /** The workers' name in discovery. */
   readonly service: string
 }
@@ -147,7 +149,8 @@ export class ClusterWatch {
 
   async #discover(service: string): Promise<readonly Instance[] | undefined> {
     const path = `/api/v1/services/${encodeURIComponent(service)}`
-    return (await jsonAt<{ instances: Instance[] }>(this.#answering[0], path))?.instances
+    return (await jsonAt<{ instances: Instance[] }>(this.#answering[0] ?? this.#options.console, path))
+      ?.instances
   }
 
   #note(process: string, kind: ClusterEvent['kind']): void {

@@ -1,0 +1,44 @@
+import { join, resolve } from 'node:path'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { startControlServer } from '../../server/control-server.ts'
+import { freePorts } from '../../server/free-ports.ts'
+import { commandScript, type LocalCluster } from '../../server/local-cluster.ts'
+import { Supervisor } from '../../server/supervisor.ts'
+import { makeFolder } from '../../world/make-folder.ts'
+import { openStore } from '../target.ts'
+
+/** What the demo runs on: its own cluster, or a server that is running already and has no `places`. */
+export type DemoServer = Pick<
+  LocalCluster,
+  'url' | 'supervisor' | 'places' | 'controlAddress' | 'consoleUrl' | 'ready' | 'stop'
+>
+
+/** Starts a supervisor and a console for the store at `url`. A wrong URL or login fails before either. */
+export async function useServer(world: World, url: string, dataFolder: string): Promise<DemoServer> {
+  await (await openStore(url, world)).close()
+  await makeFolder(resolve(dataFolder))
+  const listen = `127.0.0.1:${(await freePorts(1))[0]}`
+  const supervisor = new Supervisor(world, join(dataFolder, 'logs'))
+  const control = await startControlServer(supervisor)
+  const ready = (): Promise<void> =>
+    new Promise((started, failed) => {
+      const args = ['console', '--url', url, '--listen', listen, '--json']
+      supervisor.add({ name: 'console', kind: 'wall', script: commandScript, args, onLine: () => started() })
+      const message = `the console has stopped; see ${supervisor.logFile('console')}`
+      void supervisor.exited('console').then(() => failed(new AlthingError('unavailable', message)))
+    })
+  const stop = async (): Promise<void> => {
+    await supervisor.stop()
+    await control.close()
+  }
+  return {
+    url,
+    supervisor,
+    places: [],
+    controlAddress: control.address,
+    consoleUrl: `http://${listen}/`,
+    ready,
+    stop,
+  }
+}
