@@ -13,11 +13,12 @@ import { countingProgress } from '../progress.ts'
 import { commandWorld, openStore } from '../target.ts'
 import { untilStopped } from '../until-stopped.ts'
 import { clusterLeftovers } from './cluster-leftovers.ts'
+import { holdsOnlyPart, migratePart } from './migrate-part.ts'
 import { formatPlan, type MigrationWording, storeWording, zooKeeperWording } from './migration-wording.ts'
 
 const takes = {
   '<from>': 'URL of the current store, or zookeeper://HOST:PORT,HOST:PORT',
-  '<to>': 'URL of the new store',
+  '<to>': 'URL of the new store; kafka://… moves only topics, and s3://… only files and blobs',
   '--prefix <prefix>':
     'migrate only keys with this prefix; for ZooKeeper, only this znode and its descendants',
   '--replace': 'replace existing keys of the new store in the migrated range',
@@ -42,6 +43,7 @@ async function migrate(options: MigrateOptions): Promise<void> {
   if (isZooKeeperUrl(options.from)) return await fromZooKeeper(options, world)
   const from = await openStore(options.from, world, { mustExist: options.dryRun })
   try {
+    if (holdsOnlyPart(options.to)) return await migratePart(from, options)
     const to = await openTarget(options, world)
     try {
       await fromStore(from, to, options)

@@ -16,7 +16,7 @@ import { patiently } from './patiently.ts'
 
 export interface BlobMoverOptions {
   readonly from: Store
-  readonly to: Store
+  readonly to: Pick<Store, 'range' | 'txn' | 'openBlobs'>
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   /** The blobs of files move with `/althing/files/`, and the others with `/althing/blobs/`. */
   readonly range: KeyRange

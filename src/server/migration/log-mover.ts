@@ -1,4 +1,4 @@
-import type { Partition, TopicSettings } from '../../core/contracts/log.ts'
+import type { Log, Partition, TopicSettings } from '../../core/contracts/log.ts'
 import type { KeyRange, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 
@@ -26,5 +26,10 @@ export interface LogMover {
   topics(): Promise<readonly TopicSettings[]>
   pass(signal?: AbortSignal): Promise<TopicsPass>
   lowerOffsets(topics: readonly TopicSettings[]): Promise<void>
+  /** Moves the topics to a log that cannot keep their offsets, while the old store stays in use. */
+  handOver(
+    to: Log,
+    isDryRun: boolean,
+  ): Promise<{ readonly topics: readonly string[]; readonly messages?: number }>
   rest(): Promise<void>
 }

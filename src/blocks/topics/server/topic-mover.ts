@@ -9,6 +9,7 @@ import { resolveOpenTransactions } from '../open-transactions.ts'
 import { allPartitions } from '../positions.ts'
 import { GroupKeys, groupsPrefix, type OffsetRecord, topicPrefix, writerKeys } from '../topic-keys.ts'
 import { covers } from '../../../server/migration/marker.ts'
+import { checkHandOver, handOver } from './hand-over.ts'
 import { PartitionMover } from './partition-mover.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
 import type { LogMover, TopicMoverOptions, TopicsPass } from '../../../server/migration/log-mover.ts'
@@ -71,6 +72,18 @@ export class TopicMover implements LogMover {
           }
         }
       })
+  }
+
+  async handOver(to: Log, isDryRun: boolean): ReturnType<LogMover['handOver']> {
+    const topics = await this.topics()
+    const { from } = this.#logs
+    if (from === undefined || topics.length === 0) return { topics: [] }
+    const parts = { ...this.#options, store: this.#options.from, from, to }
+    await checkHandOver(parts, topics)
+    return {
+      topics: topics.map(({ name }) => name),
+      messages: isDryRun ? undefined : await handOver(parts, topics),
+    }
   }
 
   /** Lets go of the connections. The next call opens new ones. */

@@ -1,0 +1,83 @@
+// `althing migrate` moves topics to Kafka and files to S3, while the store stays in PostgreSQL.
+import { open } from 'althing'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { KafkaServers, kafkaUnavailable } from '../engines/servers/kafka-servers.ts'
+import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { S3Server, s3Login, s3Unavailable } from '../engines/servers/s3-server.ts'
+import { Child } from './support/child.ts'
+
+let postgres: PostgresServer
+const timeout = '1m'
+
+async function migrate(...args: string[]): Promise<string> {
+  const env = { AWS_ACCESS_KEY_ID: s3Login.user, AWS_SECRET_ACCESS_KEY: s3Login.password }
+  const child = Child.command(['migrate', postgres.url, ...args], { env })
+  await child.ending()
+  return child.lines.join('\n') + child.errors
+}
+
+describe.skipIf(postgresUnavailable())('from PostgreSQL', () => {
+  beforeAll(async () => void (postgres = await PostgresServer.start()))
+  afterAll(() => postgres.stop())
+
+  test.skipIf(kafkaUnavailable())(
+    'groups and event streams continue on Kafka, also after a second run',
+    async () => {
+      const kafka = await KafkaServers.start()
+      onTestFinished(() => kafka.stop())
+      const types = { paid: {} }
+      await using before = await open(postgres.url, { timeout })
+      const topic = before.topics.topic('t')
+      await topic.publishMany(
+        ['a', 'b', 'c', 'd', 'e', 'f'].map((key) => ({ key, data: key.repeat(400_000) })),
+      )
+      await topic.trim({ offsets: { 0: 2 } })
+      await topic.resetOffsets('g', { to: { offsets: { 0: 5 } } })
+      for (let n = 0; n < 20; n++)
+        await before.topics
+          .events('e', { types })
+          .append('a', [{ type: 'paid', data: n }], { expectedVersion: n })
+      const running = topic.consume('running')
+      await running[Symbol.asyncIterator]().next()
+      expect(await migrate(kafka.url, '--cut-over')).toContain('the topic t is in use')
+      await running.close()
+      expect(await migrate(kafka.url, '--dry-run')).toContain('Would move 2 topics')
+      expect(await migrate(kafka.url, '--cut-over')).toContain('Moved 2 topics with 24 messages')
+      expect(await migrate(kafka.url, '--cut-over')).toContain('already has a topic')
+      expect(await migrate(kafka.url, '--cut-over', '--replace')).toContain('Moved 2 topics')
+      await postgres.query(
+        'set search_path = althing; truncate log_topics, log_partitions, log_batches, log_producers',
+      )
+
+      await using after = await open(postgres.url, { log: kafka.url, timeout })
+      await using consumer = after.topics.topic('t').consume('g')
+      expect((await consumer[Symbol.asyncIterator]().next()).value).toMatchObject({ key: 'f', offset: 3 })
+      const fold = { initial: () => 0, apply: (count: number) => count + 1 }
+      const events = after.topics.events('e', { types })
+      await events.execute('a', fold, (data) => [{ type: 'paid', data }])
+      expect(await events.load('a', fold)).toEqual({ state: 21, version: 21 })
+    },
+  )
+
+  test.skipIf(s3Unavailable('minio'))(
+    'files continue on S3, with those written between two runs',
+    async () => {
+      const s3 = await S3Server.startMinio()
+      onTestFinished(() => s3.stop())
+      const url = s3.url('moved')
+      await using before = await open(postgres.url, { timeout })
+      await before.files.write('/early', 'x'.repeat(2_000_000))
+      expect(await migrate(url)).toContain('To finish')
+      await before.files.write('/late', 'y')
+      await before.close()
+      expect(await migrate(url, '--cut-over')).toContain('From now on')
+      await postgres.query(
+        'set search_path = althing; truncate blob_keys, blob_contents, blob_chunks, blob_uploads, blob_parts',
+      )
+      await using after = await open(postgres.url, { blobs: { url, ...s3Login }, timeout })
+      expect([(await after.files.read('/early')).length, (await after.files.read('/late')).length]).toEqual([
+        2_000_000, 1,
+      ])
+    },
+  )
+})
