@@ -56,12 +56,12 @@ export interface OpenOptions extends EngineOptions {
   readonly configKeys?: string | readonly MasterKey[]
   /**
    * Where topics are stored: a `kafka://`, `redis://`, `nats://` or `althing://` URL, optionally with its own
-   * credentials. Default: the store's engine. etcd and PostgreSQL cannot store topics.
+   * credentials. Default: the store's engine. etcd cannot store topics.
    */
   readonly log?: string | LogPlace
   /**
    * Where file contents are stored: a URL for {@link openBlobs}, optionally with its own credentials.
-   * Default: the store's engine, which must then be `memory:`, `file:` or `althing://`.
+   * Default: the store's engine, which must then be `memory:`, `file:`, `althing://` or `postgres://`.
    */
   readonly blobs?: string | BlobPlace
   /** Records traces for the console or an OpenTelemetry backend. Default false. */
@@ -162,6 +162,7 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
  * - `memory:` runs in this process and persists nothing.
  * - `file:./data` uses the blobs of the store in that folder.
  * - `althing://host:port,host:port` uses the nodes of a cluster.
+ * - `postgres://host/database` uses tables in the schema of that store.
  * - `s3://bucket/prefix` needs the package `@aws-sdk/client-s3`. It takes `?region=NAME`, and `endpoint=URL`
  *   for servers other than Amazon's.
  *

@@ -54,6 +54,8 @@ class PostgresTopics implements LogServer {
   readonly #closing = sharedAbortController()
   readonly #tables: BlockTables
   readonly #purger: Purger
+  /** A log that is opened for one look, such as a scrape of metrics, would claim partitions and then leave them. */
+  #compactsFromMs: number
 
   constructor(tables: BlockTables) {
     this.capabilities = {
@@ -66,6 +68,7 @@ class PostgresTopics implements LogServer {
       restoresOffsets: true,
     }
     this.#tables = tables
+    this.#compactsFromMs = tables.access.world.clock.monotonicMs() + 30_000
     this.notices = new AppendNotices(tables, this.closing)
     this.#purger = new Purger(tables, 'log_purge', this.closing)
   }
@@ -76,6 +79,7 @@ class PostgresTopics implements LogServer {
 
   async create(topic: TopicSettings, call: LogCall): Promise<void> {
     await this.#tables.create()
+    this.#compactsFromMs = -Infinity
     await call.change(async () => {
       const found = await this.#tables.call<number>('log_create', [JSON.stringify(topic)], call.signal)
       if (found !== topic.partitions) throw otherPartitions(topic, found)
@@ -159,8 +163,9 @@ class PostgresTopics implements LogServer {
       isDone = await this.#tables.call<boolean | null>('log_expire', [name], call.signal)
       if (isDone === null) throw noTopic(name)
     }
+    if (compact !== true || this.#tables.access.world.clock.monotonicMs() < this.#compactsFromMs) return
     // A large partition may take longer than the call waits.
-    if (compact === true) await compactTopic(this.#tables, name, this.closing)
+    await compactTopic(this.#tables, name, this.closing)
   }
 
   async close(): Promise<void> {

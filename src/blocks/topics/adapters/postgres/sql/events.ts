@@ -1,5 +1,3 @@
-import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
-
 /**
  * The three steps of `events/streams.ts` in one commit. Heads and messages keep the same format as on other engines, with 16 links in a
  * block and 100 hashes of 4 characters. So both ways of appending work on one stream, and `migrate` needs no translation.
@@ -56,7 +54,7 @@ begin
 end $$;
 
 -- Returns the revision of each append, or 0 if it is declined. It notifies as every write to the store does.
-create function log_events(p_appends jsonb) returns jsonb language plpgsql ${entrySettings} as $$
+create function log_events(p_appends jsonb) returns jsonb language plpgsql set search_path from current set enable_seqscan = off as $$
 declare
   v_before bigint := (select revision from meta where id = 1 for update);
   v_revision bigint := v_before;

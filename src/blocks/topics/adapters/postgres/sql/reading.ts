@@ -1,5 +1,8 @@
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 
+/** Unlike a composite type, columns pass large batches by reference. The server then streams them without copies. */
+const logRows = 'table (low bigint, high bigint, time_ms bigint, data bytea, next_offset bigint)'
+
 /** Reads lock nothing, unless they find staged batches. */
 export const reading = `
 create function log_state(p_topic text, p_number bigint) returns log_partitions language plpgsql ${entrySettings} as $$
@@ -11,29 +14,29 @@ begin
   return p;
 end $$;
 
--- The batches, and then one row with the partition's start, its high watermark and the next offset to read.
-create type log_row as (low bigint, high bigint, time_ms bigint, data bytea, next_offset bigint);
-
+-- Returns the batches, and then one row with the partition's start, its high watermark and the next offset to read.
 -- Stable, so that it has one snapshot: a concurrent trim cannot look like a gap.
-create function log_scan(p_id bigint, p_offset bigint, p_bytes bigint) returns setof log_row language plpgsql stable as $$
+create function log_scan(p_id bigint, p_offset bigint, p_bytes bigint) returns ${logRows} language plpgsql stable as $$
 declare
   p log_partitions;
-  b log_batches;
   v_next bigint;
 begin
   select * into p from log_partitions where id = p_id and topic is not null;
   if not found then return; end if;
   v_next := greatest(p_offset, p.stable);
-  for b in select * from log_batches where p_offset >= p.start and part = p_id and high > p_offset and high <= p.stable order by high loop
-    return next (b.low, b.high, b.time_ms, b.data, null)::log_row;
+  for low, high, time_ms, data in
+    select b.low, b.high, b.time_ms, b.data from log_batches b
+    where p_offset >= p.start and part = p_id and b.high > p_offset and b.high <= p.stable order by b.high
+  loop
+    return next;
     -- A compressed batch is assumed to grow eightfold.
-    p_bytes := p_bytes - 64 - octet_length(b.data) * (1 + 7 * get_byte(substr(b.data, 1, 1), 0));
-    if p_bytes <= 0 then v_next := b.high; exit; end if;
+    p_bytes := p_bytes - 64 - octet_length(data) * (1 + 7 * get_byte(substr(data, 1, 1), 0));
+    if p_bytes <= 0 then v_next := high; exit; end if;
   end loop;
-  return next (p.start, p.high, null, null, v_next)::log_row;
+  return query select p.start, p.high, null::bigint, null::bytea, v_next;
 end $$;
 
-create function log_read(p_topic text, p_number bigint, p_offset bigint, p_bytes bigint) returns setof log_row language plpgsql ${entrySettings} as $$
+create function log_read(p_topic text, p_number bigint, p_offset bigint, p_bytes bigint) returns ${logRows} language plpgsql ${entrySettings} as $$
 declare
   p log_partitions := log_state(p_topic, p_number);
 begin
