@@ -7,6 +7,7 @@ export const longFiles: readonly string[] = [
   'test/conformance/{etcd-proxy,etcd-weaknesses,nats-three-servers,redis-topologies,shards}.test.ts',
   'test/conformance/kafka-{cluster,security}.test.ts',
   'test/processes/streams-kafka.test.ts',
+  'test/processes/postgres-{examples,kills,outgrown}.test.ts',
   'test/conformance/{differential,migrated-program,s3-differential,zookeeper-differential}.test.ts',
   'test/recipes/{cluster,etcd,nats,postgres,redis-in-memory,shards}.test.ts',
   'test/processes/{agora-engines,renewal-on-engines}.test.ts',

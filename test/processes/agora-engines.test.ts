@@ -1,4 +1,4 @@
-// The same workers and one scenario that touches every service, on three set-ups that differ only in URLs.
+// The same workers and one scenario that touches every service, on set-ups that differ only in URLs.
 import { randomUUID } from 'node:crypto'
 import { type Althing, open } from 'althing'
 import { SessionSocket } from 'althing/client'
@@ -69,6 +69,11 @@ test.concurrent('Agora runs on PostgreSQL, Kafka and MinIO', async ({ skip }) =>
     bucket(S3Server.startMinio()),
   ])
   await scenario({ store: postgres.url, log: kafka.url, blobs }, 'SIGTERM')
+})
+
+test.concurrent('Agora runs on PostgreSQL alone', async ({ skip }) => {
+  if (postgresUnavailable() !== undefined) skip(postgresUnavailable())
+  await scenario({ store: (await kept(PostgresServer.start())).url }, 'SIGKILL')
 })
 
 async function scenario(urls: Urls, stop: NodeJS.Signals, cluster?: NodeCluster): Promise<void> {

@@ -1,41 +1,18 @@
 // The manual's examples on a secured cluster. Only their URL is changed: the client secret and a token come from the environment.
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import type { Althing } from 'althing'
-import ts from 'typescript-5'
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
-import { data } from '../documented-examples/data.ts'
-import { operations } from '../documented-examples/operations.ts'
 import { permissions } from '../documented-examples/permissions.ts'
-import { start } from '../documented-examples/start.ts'
-import { work } from '../documented-examples/work.ts'
 import { killAllChildren } from './support/child.ts'
+import { exampleRunner, localUrl, printed, sourceOf } from './support/example-runs.ts'
 import { NodeCluster, timeout } from './support/node-cluster.ts'
 import { operator } from './support/operator.ts'
-import { packageFolder } from './support/package-folder.ts'
-import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
+import { removeScratchFolders } from './support/scratch-folder.ts'
 
-const printed: Readonly<Record<string, readonly unknown[][]>> = {
-  ...start,
-  ...data,
-  ...work,
-  ...operations,
-  'first-steps': [['sending receipt', { order: 42 }]],
-}
-const sourceOf = (name: string) => readFileSync(join(packageFolder, `docs/examples/${name}.ts`), 'utf8')
-const localUrl = /'(memory:|file:[^']*)'/g
-
-// Vitest leaves files in a folder `dist` to Node.js.
-const folder = join(scratchFolder('examples'), 'dist')
+const run = exampleRunner()
 let cluster: NodeCluster
 let root: Althing
 
 beforeAll(async () => {
-  mkdirSync(join(folder, 'node_modules'), { recursive: true })
-  writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
-  symlinkSync(packageFolder, join(folder, 'node_modules/althing'))
-  for (const name of readdirSync(join(packageFolder, 'node_modules')))
-    symlinkSync(join(packageFolder, 'node_modules', name), join(folder, 'node_modules', name))
   cluster = await NodeCluster.start(1, { blocks: [] })
   root = await cluster.open({ token: cluster.access.root.token, timeout })
 })
@@ -55,18 +32,9 @@ afterAll(async () => {
 })
 
 async function expectToPrint(name: string, source: string, env: Readonly<Record<string, string>>) {
-  const compilerOptions = {
-    target: ts.ScriptTarget.ES2022,
-    module: ts.ModuleKind.ES2022,
-    experimentalDecorators: true,
-  }
-  const file = join(folder, `${name}.js`)
-  writeFileSync(file, ts.transpileModule(source, { compilerOptions }).outputText)
   for (const [variable, value] of Object.entries(env)) vi.stubEnv(variable, value)
-  const log = vi.spyOn(console, 'log').mockImplementation(() => {})
   const before = cluster.denials().length
-  await import(file)
-  expect(log.mock.calls).toEqual(printed[name])
+  expect(await run(name, source)).toEqual(printed[name])
   expect(cluster.denials().slice(before)).toEqual([])
 }
 
