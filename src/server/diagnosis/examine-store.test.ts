@@ -26,7 +26,7 @@ describe('the examination of any store', () => {
     await inWorld(async (store, world) => {
       const findings = await examineStore(store, world)
       const told = findings.map(({ severity, message }) => `${severity}: ${message}`)
-      expect(told).toContain('warning: acknowledged writes are in memory only')
+      expect(told).toContain('warning: acknowledged writes are in memory only, so a restart loses them')
       const refused = told.filter((each) => each.includes('which the store does not guarantee'))
       expect(refused).toEqual([])
       expect(told).toContain("ok: leases expire by the server's clock")
@@ -51,7 +51,7 @@ describe('the examination of any store', () => {
         `warning: election needs 'linearizable', 'fencing', which the store does not guarantee`,
       )
       expect(shown).toMatch(
-        /warning: lock without 'linearizable', 'fencing' runs in 1 program: .*process \d+/,
+        /warning: a block runs without .*: lock without 'linearizable', 'fencing', in 1 program: .*process \d+/,
       )
       expect(shown).not.toContain('discovery without')
       // Its store, which is also this test's, is left open by a name that is its own.
