@@ -9,6 +9,7 @@ import { RedisServer } from '../engines/servers/redis-server.ts'
 import { Child } from '../processes/support/child.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { TestBrowser } from './browser.test-support.ts'
+import { guarantees } from '../../src/core/block/guarantees.ts'
 
 const token = 'a-token-for-the-tests'
 const inCi = ['PostgreSQL, Express', 'Redis, Fastify', 'file:, alone']
@@ -21,7 +22,7 @@ beforeAll(async () => {
   ;[browser, postgres, redis] = await Promise.all([
     TestBrowser.start(),
     PostgresServer.start(),
-    RedisServer.start(),
+    RedisServer.start({}),
   ])
 })
 afterAll(async () => {
@@ -35,8 +36,9 @@ const engines = {
   'file:': () => `file:${scratchFolder('console')}`,
 }
 
+/** Redis has its default settings, which lack guarantees. */
 async function openStore(url: string): Promise<Althing> {
-  const althing = await open(url, { timeout: '1m' })
+  const althing = await open(url, { timeout: '1m', accept: url.startsWith('redis:') ? guarantees : [] })
   onTestFinished(() => althing.close())
   return althing
 }

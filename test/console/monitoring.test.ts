@@ -1,7 +1,9 @@
 import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { Althing, open, trace } from 'althing'
-import { serveConsole } from 'althing/console'
+import { expressConsole, serveConsole } from 'althing/console'
+import { createMiddleware } from 'althing/express'
+import express from 'express'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { connectToOwner } from '../../src/engines/local/owner-client.ts'
 import { listening } from '../../src/frameworks/web-servers.test-support.ts'
@@ -29,6 +31,21 @@ test('shows the traces and logs of its own process and of others, and closes wit
   expect(await read(`${url}metrics`)).toContain('althing_queue_jobs{queue="mails",state="waiting"} 1')
   await althing.close()
   await expect(read(url)).rejects.toThrow()
+})
+
+test('a mounted console has the first log lines, and its polling leaves no traces', async () => {
+  await using althing = await open('memory:', { traces: { share: 1 }, logs: true })
+  const app = express()
+    .use(createMiddleware({ althing }))
+    .get('/order', (_, reply) => reply.end())
+  app.use('/ops', expressConsole({ althing, authorize: () => true }))
+  althing.logs.write('{"msg":"started"}')
+  const server = await listening(createServer(app))
+  onTestFinished(async () => void (await server.close()))
+  await expect.poll(() => read(`${server.url}/ops/api/v1/logs`)).toContain('started')
+  await read(`${server.url}/order`)
+  await expect.poll(() => read(`${server.url}/ops/api/v1/traces`)).toContain('/order')
+  expect(await read(`${server.url}/ops/api/v1/traces`)).not.toContain('/ops')
 })
 
 test('of two consoles one sends each alert, the other takes over, and an outage is reported', async () => {

@@ -3,6 +3,7 @@ import { actorMutations } from './actor-mutations.ts'
 import { blobMutations } from './blob-mutations.ts'
 import { clientMutations } from './client-mutations.ts'
 import { clusterProtocolMutations } from './cluster-protocol-mutations.ts'
+import { consoleMutations } from './console-mutations.ts'
 import { convergentMutations } from './convergent-mutations.ts'
 import { coordinationMutations } from './coordination-mutations.ts'
 import { erasureMutations } from './erasure-mutations.ts'
@@ -44,4 +45,5 @@ export const mutations = [
   ...blockMutations,
   ...blobMutations,
   ...znodeMutations,
+  ...consoleMutations,
 ]

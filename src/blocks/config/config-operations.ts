@@ -3,7 +3,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { type Describes, type Desk, operationsOn } from '../../core/block/operation.ts'
 import { whole, wholeFrom } from '../../core/block/operation-fields.ts'
-import { ConfigService } from './config.ts'
+import { configRequirements, ConfigService } from './config.ts'
 import type {
   ConfigDifference,
   ConfigDocument,
@@ -201,7 +201,12 @@ class ConfigDesk {
   /** Throws what {@link Desk.secrets} throws, until the keys can be read. */
   get service(): ConfigService {
     const { store, world } = this.#desk
-    this.#service ??= new ConfigService({ store, world, secrets: this.#desk.secrets() })
+    this.#service ??= new ConfigService({
+      store,
+      world,
+      secrets: this.#desk.secrets(),
+      accept: configRequirements.needs,
+    })
     return this.#service
   }
 

@@ -9,6 +9,9 @@ export const operationsChannel = 'althing.operations'
 /** The attribute by which an operation says how many bytes it moves. Nodes count them. */
 export const bytesAttribute = 'althing.bytes'
 
+/** Marks a request as a console's polling. Our own tracer drops its span. */
+export const pollingAttribute = 'althing.polling'
+
 export type AttributeValue = string | number | boolean
 
 /** The OpenTelemetry span kind. */

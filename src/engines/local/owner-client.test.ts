@@ -1,10 +1,10 @@
 import { chmodSync, existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { removeScratchFolders, scratchFolder } from '../../../test/processes/support/scratch-folder.ts'
 import { Althing, open } from '../../blocks/althing.ts'
-import { dialOwner } from '../../world/owner-socket.ts'
+import { dialOwner, listenAsOwner } from '../../world/owner-socket.ts'
 import { connectToOwner } from './owner-client.ts'
 import { encode, receiveItems } from './owner-protocol.ts'
 
@@ -53,6 +53,24 @@ test('a body that breaks off stores nothing', async () => {
   const blobs = await guest.raw.openBlobs?.()
   await blobs?.put('whole', new Uint8Array(3_000_000))
   expect((await blobs?.list())?.blobs.map(({ key }) => key)).toEqual(['whole'])
+})
+
+test('a stream that is cut off does not look complete', async () => {
+  const folder = scratchFolder('owner')
+  const owner = await listenAsOwner(
+    folder,
+    (socket) =>
+      void socket.messages
+        .next()
+        .then(() => socket.send(encode(['item', 1])))
+        .then(() => socket.close()),
+  )
+  onTestFinished(() => owner.close())
+  const socket = (await dialOwner(folder)) ?? expect.unreachable()
+  await socket.send(encode(['end']))
+  const items = receiveItems(socket)
+  expect((await items.next()).value).toBe(1)
+  await expect(items.next()).rejects.toThrow()
 })
 
 test('calls fail while the owner is away, and reach its successor', async () => {

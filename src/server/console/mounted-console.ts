@@ -9,6 +9,7 @@ import { httpStatusOf } from '../http/http-status.ts'
 import type { Visitor } from './console-guard.ts'
 import type { MountConsoleOptions } from './console-options.ts'
 import { openedStoreOf, startConsole, type StoreConsole } from './store-console.ts'
+import { annotate, pollingAttribute } from '../../core/contracts/tracing.ts'
 
 /** A request to the application, as any framework can describe it. */
 export interface MountedRequest {
@@ -43,12 +44,7 @@ export class MountedConsole<Native> {
     if (user !== undefined && typeof user !== 'function') throw invalidArgument('user', user, 'a function')
     this.#options = options
     this.#opened.attached.add(this)
-    const { logger, isSimulated = false } = this.#opened.parts.world
-    // Alerts and traces cannot wait for the first visitor.
-    if (!isSimulated)
-      this.#started().catch((error: unknown) =>
-        logger.log('error', 'could not start the console', { error: errorText(error) }),
-      )
+    if (this.#opened.parts.world.isSimulated !== true) this.#startEarly()
   }
 
   /** `undefined`: the application refuses the caller. Rejects with what its functions throw. */
@@ -67,6 +63,7 @@ export class MountedConsole<Native> {
     if (visitor === undefined)
       return errorReply(refusal('permission-denied', 'you are not authorized to use this console'))
     if (this.#closing !== undefined) return errorReply(refusal('closed', 'the console is closed'))
+    if (asked.request.method === 'GET') annotate({ [pollingAttribute]: true })
     const [, path = '', query = ''] = /^(?:\w+:\/\/[^/]*)?([^?]*)(.*)$/s.exec(asked.target) ?? []
     const segments = path.split('/').slice(1)
     const rest = segments.slice(asked.base.split('/').filter(Boolean).length)
@@ -87,6 +84,18 @@ export class MountedConsole<Native> {
   close(): Promise<void> {
     const close = async (): Promise<void> => await (await this.#console?.catch(() => undefined))?.close()
     return (this.#closing ??= close().finally(() => this.#opened.attached.delete(this)))
+  }
+
+  /** Alerts and traces cannot wait for the first visitor. */
+  #startEarly(): void {
+    const { logger } = this.#opened.parts.world
+    const starting = this.#started().catch((error: unknown) =>
+      logger.log('error', 'could not start the console', { error: errorText(error) }),
+    )
+    // Collectors are called in turn, so this one holds telemetry back until the console has added its own.
+    const wait = () => starting
+    const collectors = (this.#opened.collectors ??= new Set()).add(wait)
+    void starting.then(() => collectors.delete(wait))
   }
 
   #started(): Promise<StoreConsole> {

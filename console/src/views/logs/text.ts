@@ -3,7 +3,7 @@ import { textsOf } from '../../text/language.ts'
 export const t = textsOf(
   {
     title: 'Logs',
-    about: 'What all nodes and applications have written, the newest first.',
+    about: 'The log lines that were collected, newest first.',
     text: 'Text',
     textHint: 'part of the message or of a field',
     service: 'Service',
@@ -19,7 +19,7 @@ export const t = textsOf(
   },
   {
     title: '日志',
-    about: '所有节点和程序写下的日志，最新的在前。',
+    about: '已收集的日志，最新的在前。',
     text: '文本',
     textHint: '消息或字段的一部分',
     service: '服务',

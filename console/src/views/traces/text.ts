@@ -4,7 +4,7 @@ export const t = textsOf(
   {
     title: 'Traces',
     about:
-      'The path of requests through all services, and why they were slow. The nodes keep a sample, all failed requests and the slowest ones.',
+      'The path of requests through all services, and why they were slow. A sample is kept, along with all failed requests and the slowest ones.',
     remarkable: 'Slow or failed',
     failed: 'Failed',
     all: 'All',

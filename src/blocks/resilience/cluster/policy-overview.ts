@@ -4,7 +4,7 @@ import type { Described } from '../../../core/block/operation.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { ConfigService } from '../../config/config.ts'
+import { configRequirements, ConfigService } from '../../config/config.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import {
   type Forced,
@@ -40,7 +40,7 @@ export class PolicyOverview {
   constructor(store: Store, world: World) {
     this.#store = store
     this.#world = world
-    this.#config = new ConfigService({ store, world })
+    this.#config = new ConfigService({ store, world, accept: configRequirements.needs })
   }
 
   /** By name: those that an instance has open, and those on which an operator's order stands. */

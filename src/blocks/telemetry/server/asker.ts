@@ -7,7 +7,10 @@ export function asker(ask: Desk['ask']): NonNullable<Desk['ask']> {
     ask ??
     (() =>
       Promise.reject(
-        refusal('not-found', 'this store keeps no traces or logs: only the nodes of an Althing cluster do'),
+        refusal(
+          'not-found',
+          'this store keeps no traces or logs: only the nodes of an Althing cluster do. Send them to a console instead (docs/operations/console.md)',
+        ),
       ))
   )
 }

@@ -5,6 +5,7 @@ import {
   addSampler,
   type AttributeValue,
   operationsChannel,
+  pollingAttribute,
   type TracedOperation,
 } from '../../../core/contracts/tracing.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -171,7 +172,7 @@ export class Tracer implements TraceHome {
   #flush(trace: LocalTrace): void {
     const ended = trace.take()
     if (trace.isKnown) this.#known.count(-ended.length)
-    if (ended.length === 0) return
+    if (ended.length === 0 || ended.at(-1)?.attributes?.[pollingAttribute] === true) return
     this.#followWallClock()
     const spans = ended.map((operation) => this.#spanOf(operation))
     detached(() => this.#options.keep(spans))
