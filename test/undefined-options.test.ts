@@ -45,6 +45,7 @@ import { TransactionService } from 'althing/transactions'
 import { IdService, isUuid, openFixedSnowflake, Uuids } from 'althing/ids'
 import { createFailureDetector, Membership, openDatagramTransport } from 'althing/membership'
 import { BusService, messageType, QueueService, rabbit, TopicService } from 'althing/messaging'
+import { honoConsole, serveConsole } from 'althing/console'
 import { Migration } from 'althing/migration'
 import { ResilienceService } from 'althing/resilience'
 import { HybridClock } from 'althing/protocols/clocks'
@@ -624,6 +625,13 @@ describe('an option that is `undefined` counts as not given, by', () => {
     const ofLog = { ...none('LogConformanceOptions'), capabilities: log?.capabilities as LogCapabilities }
     expect(logConformance(ofLog).length).toBeGreaterThan(50)
   })
+})
+
+test('consoles', async () => {
+  await using althing = await open('memory:')
+  honoConsole({ althing, authorize: () => false, ...none('ConsoleOptions'), ...none('MountConsoleOptions') })
+  const { url } = await serveConsole({ althing, ...none('ServeConsoleOptions'), listen: '127.0.0.1:0' })
+  expect((await fetch(`${url}health`)).status).toBe(200)
 })
 
 test('simulate', async () => {
