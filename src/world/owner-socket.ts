@@ -53,7 +53,8 @@ export class MessageSocket {
       const problem = decoder.push(chunk as Buffer, (frame) => frames.push(frame) > 0)
       if (problem !== undefined) throw new Error(problem)
       for (const frame of frames) {
-        if (pieces.push(frame) > framesMax) throw new Error(`a message is over ${framesMax} MiB`)
+        if (pieces.push(frame) > framesMax)
+          throw new Error(`a message on the data folder's control socket is over ${framesMax} MiB`)
         if (frame.length < frameBytes) yield Buffer.concat(pieces.splice(0))
       }
     }
@@ -84,7 +85,10 @@ export async function listenAsOwner(
     // What a crashed owner left behind may have other permissions by now.
     await fs.rm(folder, { recursive: true, force: true })
     await fs.mkdir(folder, { mode: 0o700 })
-    if (!(await isPrivate(folder))) throw new Error('the file system does not enforce permissions')
+    if (!(await isPrivate(folder)))
+      throw new Error(
+        'the file system does not enforce permissions, so the control socket cannot be kept private',
+      )
     await once(server.listen({ path: path.join(folder, socketName), exclusive: true }), 'listening')
   } catch (error) {
     await close()

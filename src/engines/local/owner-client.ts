@@ -107,7 +107,10 @@ function jobMethods(link: OwnerLink): Partial<JobStore> {
       return stop
     },
     isAbsent: () => {
-      throw refusal('internal', 'the queues build this condition themselves, since it needs no call')
+      throw refusal(
+        'internal',
+        'internal error: a queue condition must be built locally, not requested from the process that owns the data folder',
+      )
     },
   }
 }

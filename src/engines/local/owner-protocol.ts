@@ -113,7 +113,7 @@ export async function sendItems(
 export async function* receiveItems(socket: MessageSocket): AsyncGenerator<unknown> {
   for (;;) {
     const { value } = await socket.messages.next()
-    if (value === undefined) throw new Error('the connection closed')
+    if (value === undefined) throw new Error("the connection to the data folder's control socket was closed")
     const message = decode(value) as Message
     if (message[0] === 'end') return
     if (message[0] !== 'item') throw errorFromJson(message[1])

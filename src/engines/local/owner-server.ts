@@ -127,7 +127,12 @@ async function* notices(
   )
   const stop = await listen((notice) => {
     if (!heard.push(notice))
-      heard.destroy(refusal('overloaded', `the listener is ${noticesMax} messages behind`))
+      heard.destroy(
+        refusal(
+          'overloaded',
+          `a client of the data folder's control socket reads too slowly, and is ${noticesMax} messages behind`,
+        ),
+      )
   })
   try {
     yield true

@@ -25,9 +25,13 @@ export async function shareStore(
       },
     }
   } catch (error) {
-    logger.log('warn', 'the althing command cannot reach this store while it is open', {
-      error: errorText(error),
-    })
+    logger.log(
+      'warn',
+      "could not open the data folder's control socket; the store works, but the althing command cannot reach it while this process runs",
+      {
+        error: errorText(error),
+      },
+    )
     return undefined
   }
 }
