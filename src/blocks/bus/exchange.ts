@@ -1,3 +1,4 @@
+import { warnOfIgnoredOption } from '../../core/contracts/known-options.ts'
 import { oneOf } from '../../core/contracts/one-of.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
@@ -100,6 +101,7 @@ export class Exchange {
   /** Atomically adds a job to every queue with a matching binding. Each job has the subject in its header. */
   async publish(subject: string, data: unknown, options: RouteOptions = {}): Promise<Routed> {
     const { headers = {}, signal, timeoutMs, fence } = options
+    warnOfIgnoredOption('exchange.publish', options)
     wordsOf('subject', subject, false)
     checkedHeaders('headers', headers)
     const key = exchangeKey(this.name)

@@ -1,4 +1,4 @@
-import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import { warnOfIgnoredOption, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { AlthingError, invalidArgument, refusal, isAlthingError } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
@@ -116,7 +116,9 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     else await this.#changing(key, () => shared.put(key, entry, undefined, { signal, fence }))
   }
 
-  async delete(key: string, { signal, fence }: WriteOptions = {}): Promise<boolean> {
+  async delete(key: string, options: WriteOptions = {}): Promise<boolean> {
+    const { signal, fence } = options
+    warnOfIgnoredOption('cache.delete', options)
     this.#assertOpen()
     let isDeleted = false
     await this.#changing(key, async () => {
@@ -127,12 +129,16 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     return isDeleted
   }
 
-  async invalidateTag(tag: string, { signal, fence }: WriteOptions = {}): Promise<number> {
+  async invalidateTag(tag: string, options: WriteOptions = {}): Promise<number> {
+    const { signal, fence } = options
+    warnOfIgnoredOption('cache.invalidateTag', options)
     this.#assertOpen()
     return await this.#changingAll(() => this.#parts.shared.deleteTagged(tag, { signal, fence }))
   }
 
-  async clear({ signal, fence }: WriteOptions = {}): Promise<void> {
+  async clear(options: WriteOptions = {}): Promise<void> {
+    const { signal, fence } = options
+    warnOfIgnoredOption('cache.clear', options)
     this.#assertOpen()
     await this.#changingAll(() => this.#parts.shared.clear({ signal, fence }))
   }

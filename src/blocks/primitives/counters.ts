@@ -1,3 +1,4 @@
+import { warnOfIgnoredOption } from '../../core/contracts/known-options.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -68,6 +69,7 @@ export class Counters extends Service {
   async add(name: string, delta: bigint | number = 1n, options: WriteOptions = {}): Promise<bigint> {
     const key = counterKey(name)
     const by = integer('delta', delta)
+    warnOfIgnoredOption('counters.add', options)
     this.assertOpen()
     // With a fence, or a time limit of its own, it cannot be made with those of others.
     if (options.fence !== undefined || options.timeoutMs !== undefined) {

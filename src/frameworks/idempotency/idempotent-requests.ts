@@ -99,7 +99,7 @@ export class IdempotentRequests<Native> {
     if (althing?.transactions === undefined)
       throw invalidArgument('althing', althing, 'the result of `open()`')
     if (typeof caller !== 'function')
-      throw invalidArgument('caller', caller, 'a function that says who sends the request')
+      throw invalidArgument('caller', caller, 'a function that returns the id of the requesting user')
     this.#options = options
     this.#times = {
       keepFor: durationArgument('keepFor', keepFor, 1_000),
@@ -179,7 +179,10 @@ export class IdempotentRequests<Native> {
       if (hasRun) return undefined
       // The server lacks the right, not its client, and no retry helps. Only the log names the keys.
       if (error.code === 'permission-denied' || error.code === 'unauthenticated')
-        return refuse(500, refusal(error.code, 'this server may not store an Idempotency-Key: see its log'))
+        return refuse(
+          500,
+          refusal(error.code, 'this server lacks permission to store an Idempotency-Key; see its log'),
+        )
       return refuse(503, refusal('unavailable', 'the Idempotency-Key cannot be checked now'))
     }
   }
@@ -243,7 +246,7 @@ function storable({ status, headers, body, isCut }: Answer): StoredAnswer {
 
 function replayOf({ status, headers, body, isCut }: StoredAnswer): HttpResponse {
   if (isCut) return refuse(410, interrupted(status))
-  const lost = `the request was done with status ${status}, but its answer was too large to keep`
+  const lost = `the first request with this idempotency key was handled with status ${status}, but its response exceeded 256 KiB and cannot be replayed`
   if (body === null) return refuse(410, refusal('too-large', lost))
   return { status, headers: { ...headers, 'idempotent-replayed': 'true' }, body: Buffer.from(body, 'base64') }
 }

@@ -138,6 +138,13 @@ class EventWorkload extends Workload {
     }
     if (version === undefined) return void (mayBeStored || this.#refused.add(id))
     this.#saw(user, stream, [...(decidedOn.get(version - names.length) ?? ['nothing']), ...names])
+    if (names.length > 1 && user.random.chance(0.3)) {
+      const redelivered = names.map((data) => ({ type: 'noted' as const, data }))
+      const options = { id, expectedVersion: version }
+      const again = await tried(user, () => events.append(stream, redelivered, options), ['conflict'])
+      if (again !== undefined && again !== version)
+        user.observations.violated('one-history', `${id} was stored at versions ${version} and ${again}`)
+    }
     this.counts.commands++
     this.rounds++
     await tried(user, () => this.#load(user, events, stream, history))

@@ -144,7 +144,7 @@ export class Commit {
       this.#saga.step(`precommit ${party}`, ask(party), { timeout: this.#timeout }),
     )
     if ((await Promise.all(answers)).includes(false))
-      this.#saga.turnBack('a party had given up waiting for the coordinator')
+      this.#saga.turnBack('a participant timed out waiting for the coordinator, and aborted')
   }
 
   async #call(party: string, call: BranchCall, { token, signal }: StepContext): Promise<void> {

@@ -80,11 +80,15 @@ async function terminate(
   if (!states.has(party) || signal.aborted) return
   const alive = [...states.keys()]
   const decision = termination([...states.values()])
-  world.logger.log('warn', 'a three-phase commit is decided without its coordinator', {
-    branch: own.id,
-    decision,
-    alive,
-  })
+  world.logger.log(
+    'warn',
+    'the coordinator of a three-phase commit is silent; the participants decide without it',
+    {
+      branch: own.id,
+      decision,
+      alive,
+    },
+  )
   if (decision === 'commit') await ask(alive, (each, branch) => each.precommit?.(branch))
   await ask(alive, (each, branch) => each[decision](branch))
 }

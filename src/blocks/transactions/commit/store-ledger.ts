@@ -114,7 +114,7 @@ export class StoreLedger implements Ledger<StoreChanges> {
     }
     throw refusal(
       'overloaded',
-      `the keys of branch ${id} were changed by others ${conflictsMax} times in a row`,
+      `could not update branch ${id}: all ${conflictsMax} attempts conflicted with other writes`,
     )
   }
 

@@ -93,7 +93,10 @@ export class SqlSteps<Connection> {
     const [table, id] = [this.#table, digestOf(key)]
     if (await table.addNew(connection, { id, due_ms: table.inMs(fenceKeptMs) })) return undefined
     const [row] = (await table.query<Row>(connection, 'select result from TABLE where id = ?', id)).rows
-    if (row === undefined) throw new Error(`the row of this step in ${table.name} cannot be read`)
+    if (row === undefined)
+      throw new Error(
+        `could not read this step's row in ${table.name}; check that no row-level security policy hides it`,
+      )
     return row
   }
 }

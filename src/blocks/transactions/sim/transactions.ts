@@ -136,8 +136,9 @@ class TransactionWorkload extends Workload {
       ledgerParticipant(new StoreLedger(store.clientOf(user), user.world), storeBank)
     const parties = {
       home: service.storeParticipant(storeBank),
-      east: far(this.#far.east),
-      west: far(this.#far.west),
+      // These two are prepared in order, and `home` in parallel with them.
+      east: { ...far(this.#far.east), lockOrder: 'second' },
+      west: { ...far(this.#far.west), lockOrder: 'first' },
     }
     const steps = Object.fromEntries(banks.map((bank) => [bank, stepAt(bank, parties[bank])]))
     const approved = service.saga('approved', async (saga, transfer: Transfer) => {
