@@ -345,8 +345,8 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'append-ignores-repeated-id',
     file: 'blocks/topics/events/streams.ts',
-    find: 'if (repeated !== undefined) return repeated',
-    replace: '',
+    find: 'await this.versionOf(id, head, call).catch(unchanged)',
+    replace: 'undefined',
     source: 'a redelivered payment is booked twice',
     test: 'blocks/topics/events/event-store.test.ts',
   },
