@@ -24,20 +24,21 @@ export function openAgents(althing: Althing) {
     readOnly: ['history'],
     methods: {
       ask(self, turn: Turn) {
-        if (self.state.pending.length === 0) self.tell(self.id, 'answer')
+        if (self.state.pending.length === 0) self.tell(self.id, 'answer', turn.id)
         self.set('pending', [...self.state.pending, turn])
         self.timers.set('forget', { after: '30d', method: 'forget' })
       },
 
       // If the process is killed, this runs again on another one, and browsers get a `reset`.
-      async answer(self) {
+      async answer(self, id: string) {
         const [turn] = self.state.pending
-        if (turn === undefined) return
+        // The agent may have been deleted since the tell.
+        if (turn?.id !== id) return
         const turns = self.list<Turn>('turns')
         const messages = [...(await turns.slice(-20)), turn].flatMap(messagesOf)
-        const { answer, error } = await streamAnswer(self, outputOf(althing, self.id, turn.id), messages)
+        const { answer, error } = await streamAnswer(self, outputOf(althing, self.id, id), messages)
         turns.push({ ...turn, answer, error })
-        self.tell(self.id, 'finish', { id: turn.id, error })
+        self.tell(self.id, 'finish', { id, error })
       },
 
       // The stream ends only after the commit, so a browser always ends with the stored answer.
@@ -45,7 +46,8 @@ export function openAgents(althing: Althing) {
         await outputOf(althing, self.id, id).end({ error })
         if (self.state.pending[0]?.id !== id) return
         self.set('pending', self.state.pending.slice(1))
-        if (self.state.pending.length > 0) self.tell(self.id, 'answer')
+        const [next] = self.state.pending
+        if (next !== undefined) self.tell(self.id, 'answer', next.id)
       },
 
       async history(self) {
@@ -68,7 +70,7 @@ async function streamAnswer(self: Actor<object>, live: LiveStream, messages: Mod
   let error: string | undefined
   try {
     // The user may have stopped this turn while it waited.
-    if ((await live.read())?.state !== 'ended')
+    if ((await live.read())?.error !== 'stopped')
       await live.produce(
         self,
         async ({ write, signal }) => {
