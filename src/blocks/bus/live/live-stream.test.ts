@@ -170,12 +170,13 @@ describe('a live stream', () => {
     })
   })
 
-  test('stores a batch once when its reply is lost', async () => {
+  test('starts an attempt and stores a batch once when the reply is lost', async () => {
     await simulate(async (app) => {
-      let losses = 0
+      let losses = 1
       const txn: Store['txn'] = async (request) => {
         const reply = await app.store.txn(request)
-        if (losses-- > 0) throw new AlthingError('timeout', 'lost', { outcome: 'unknown' })
+        if (request.compare !== undefined && losses-- > 0)
+          throw new AlthingError('timeout', 'lost', { outcome: 'unknown' })
         return reply
       }
       await using bus = new BusService({ ...app, store: overriding(app.store, { txn }) })
@@ -183,7 +184,7 @@ describe('a live stream', () => {
       losses = 1
       output.write('once')
       expect(await finish()).toBeUndefined()
-      expect(await bus.live('a').read()).toMatchObject({ chunks: ['old', 'once'] })
+      expect(await bus.live('a').read()).toMatchObject({ attempt: 1, chunks: ['old', 'once'] })
     })
   })
 

@@ -63,7 +63,8 @@ export class LiveWriter {
     const { signal } = this.#aborted
     let renewals: Timer | undefined
     try {
-      await this.#unlessAborted(detached(() => insist(world, signal, () => this.#open())))
+      const id = randomId(world)
+      await this.#unlessAborted(detached(() => insist(world, signal, () => this.#open(id))))
       renewals = detached(() => every(world.timers, this.#retentionMs / 3, () => this.#renew()))
       const result = await work({ signal, write: (chunk) => this.#write(chunk), flush: () => this.#flush() })
       signal.throwIfAborted()
@@ -82,8 +83,8 @@ export class LiveWriter {
     }
   }
 
-  async #open(): Promise<void> {
-    const { store, world, reads, writes } = this.#parts
+  async #open(id: string): Promise<void> {
+    const { store, reads, writes } = this.#parts
     const { signal } = this.#aborted
     const key = this.#key
     const { lease } = await store.grantLease({ ttlMs: this.#retentionMs }, { signal })
@@ -94,9 +95,15 @@ export class LiveWriter {
       // Attempts in one process share a token. The earlier one's signal fires before the later one starts.
       signal.throwIfAborted()
       const former = stored && recordIn<Head>(stored)
+      if (stored !== undefined && former?.id === id) {
+        // An earlier try was applied although its reply was lost.
+        this.#revision = stored.modRevision
+        this.#lease = stored.lease
+        return
+      }
       if (token !== undefined && token < (former?.token ?? 0)) throw superseded()
       const attempt = (former?.attempt ?? 0) + 1
-      this.#head = { id: randomId(world), attempt, token: token ?? 0, state: 'open', start: 0 }
+      this.#head = { id, attempt, token: token ?? 0, state: 'open', start: 0 }
       const revision = await writes.write({
         compare: [...(former === undefined ? [isAbsent(key)] : belongsTo(key, former.id)), ...this.#fence()],
         then: [{ op: 'put', key, value: withChunks(this.#head, []), lease }],
