@@ -3,11 +3,14 @@ import { execFileSync } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Althing } from 'althing'
+import type { Actor } from 'althing/actors'
 import type { MapReduceJob } from 'althing/compute'
 import { openClusterNode } from 'althing/engines'
 import { clientSecretOf, createNodeWorld, NodeLogger, type TlsOptions } from 'althing/world'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { createDeferred } from '../../src/core/base/deferred.ts'
 import { TestAuthority } from '../../src/world/certificates.test-support.ts'
 import { packageFolder } from '../processes/support/package-folder.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
@@ -126,6 +129,46 @@ describe.each(['9de544b', 'e6541b5'])('beside release %s', { tags: 'long' }, (co
       expect(new Set(counts)).toEqual(new Set([round + 1]))
     }
     expect(hosts.map(({ awake }) => awake > 0)).toEqual([true, true])
+  })
+
+  test('tells cross releases, a slow method survives a rebalance, and a new method waits for the deploy', async () => {
+    const [before, after] = await openBoth('no security')
+    type Self = Actor<{ count: number }>
+    const gate = createDeferred<void>()
+    let starts = 0
+    const methods = {
+      get: (self: Self) => self.state.count,
+      add: (self: Self) => self.set('count', self.state.count + 1),
+      pass: (self: Self, to: string) => self.tell(to, 'add'),
+      slow: () => ++starts && gate.promise,
+    }
+    const shared = { state: { count: 0 }, partitions: 4 }
+    const older = before.actors.open('agents', { ...shared, methods })
+    const newer = after.actors.open('agents', {
+      ...shared,
+      timeout: '5m',
+      methods: { ...methods, fresh: methods.get },
+    })
+    const ids = Array.from({ length: 20 }, (_, id) => `id-${id}`)
+    await newer.host()
+    const slow = Promise.all(ids.map((id) => newer.call(id, 'slow')))
+    await expect.poll(() => starts).toBe(20)
+    const host = await older.host()
+    await sleep(7_000)
+    gate.resolve()
+    await slow
+    await expect.poll(() => host.partitions).toBe(2)
+    for (const [index, id] of ids.entries())
+      await Promise.all([
+        older.call(id, 'pass', ids.at(index - 1)),
+        newer.tell(id, 'add'),
+        newer.call(id, 'add'),
+      ])
+    await expect.poll(() => Promise.all(ids.map((id) => older.call(id, 'get')))).toEqual(ids.map(() => 3))
+    const fresh = Promise.all(ids.map((id) => newer.call(id, 'fresh')))
+    await Promise.all(ids.map((id) => newer.call(id, 'get')))
+    await host.close()
+    expect([await fresh, starts]).toEqual([ids.map(() => 3), 20])
   })
 
   test.each([undefined, outside])('each runs the map-reduce jobs of both, on %s', async (address) => {

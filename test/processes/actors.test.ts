@@ -120,6 +120,8 @@ test('every call and tell has its effect once, while hosts are killed, paused be
   const expected = payers.map(({ paid }, i) => ({ paid, received: payers.at(i - 1)?.paid }))
   await expect.poll(() => readAll(accounts), { timeout: patienceMs }).toMatchObject(expected)
   expect(payers.flatMap(({ wrong }) => wrong)).toEqual([])
+  const booked = () => Promise.all(ids.map((id) => accounts.call(id, 'booked', undefined, patiently)))
+  await expect.poll(booked, { timeout: patienceMs }).toEqual(payers.map(({ paid }) => Math.floor(paid / 10)))
 })
 
 test('a restored backup and a migrated store have the state, and carry out the tells that were owed', async () => {
@@ -134,12 +136,15 @@ test('a restored backup and a migrated store have the state, and carry out the t
         send: (self, to: string) => {
           self.set('sent', self.state.sent + 1)
           self.tell(to, 'receive')
+          self.list('sent').push(to)
+          self.timers.set('receive', { after: '1d' })
           return self.state.sent
         },
         receive: async (self) => {
           await receive()
           self.set('received', self.state.received + 1)
         },
+        sent: (self) => self.list('sent').slice(),
         read: ({ state, token }) => ({ ...state, token }),
       },
     })
@@ -182,7 +187,9 @@ test('a restored backup and a migrated store have the state, and carry out the t
     await after.host()
     const read = (id: string) => after.call(id, 'read', undefined, patiently)
     await expect.poll(() => read('bob'), { timeout: patienceMs }).toMatchObject({ received: 1 })
-    expect(await read('ada')).toMatchObject({ sent: 1 })
+    expect(await after.call('ada', 'sent', undefined, patiently)).toEqual(['bob'])
+    await after.skipTime('ada', '1d')
+    expect(await read('ada')).toMatchObject({ sent: 1, received: 1 })
     expect((await read('ada')).token).toBeGreaterThan(token)
   }
 })

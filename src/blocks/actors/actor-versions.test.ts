@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { putJson } from '../../core/block/key-operations.ts'
 import { type App, keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { ActorService } from './actor-service.ts'
 import { type Counter, hostScripted, idsOf, untilShared } from './actors.test-support.ts'
@@ -121,5 +122,47 @@ test('mistakes in a method name their cause, and store nothing', async () => {
     for (const [text, mistake] of mistakes) await expect(inside('a', mistake)).rejects.toThrow(text)
     await expect(counters.call('a', 'add', 1)).rejects.toThrow('readOnly')
     expect(await counters.list()).toEqual([])
+  })
+})
+
+test('collections, timers, effects and dead letters open in their first stored format', async () => {
+  const stored = {
+    kind: { partitions: 1, prefix: '/actors/counters/' },
+    'live/schema': { version: 2, parts: ['count', 'notes'] },
+    'ids/0/a': true,
+    'data/0/a\tlist\tx\t': [35, 37],
+    'data/0/a\tlist\tx\t0000000000z': 'first',
+    'data/0/a\tlist\tx\t00000000010': 'second',
+    'data/0/a\tmap\ty\tkey': 'value',
+    'data/0/newer\tversion': 2,
+    'timers/0/a': { due: '00000000001.t', timers: [{ name: 't', method: 'add', input: 1, atMs: 1 }] },
+    'due/0/00000000001.t': { id: 'a' },
+    'outbox/0/o': { id: 'b', type: 'send', target: 'counters', input: { id: 'a', method: 'add', input: 10 } },
+    'dead/0/a\td': {
+      actor: 'a',
+      type: 'tell',
+      target: 'add',
+      input: '100',
+      error: '',
+      attempts: 1,
+      atMs: 1,
+      tray: 'mail',
+    },
+    'data/0/a\tdead\td': { id: 'a', method: 'add', input: 100, from: 'b' },
+  }
+  await simulate(async (app) => {
+    await app.store.txn({
+      then: Object.entries(stored).map(([key, value]) => putJson(`/althing/actors/counters/${key}`, value)),
+    })
+    const { counters, inside } = await hostScripted(app, { partitions: 1 })
+    await counters.replayDeadLetter('a@d')
+    await sleep(app.world, 1_000)
+    const read = async (self: Counter) => [
+      self.state.count,
+      await self.list('x').slice(),
+      await self.map('y').get('key'),
+    ]
+    expect(await inside('a', read)).toEqual([111, ['first', 'second'], 'value'])
+    await expect(counters.call('newer', 'get')).rejects.toMatchObject({ code: 'conflict' })
   })
 })

@@ -10,6 +10,7 @@ import { ActorJournals, journalPrefix, type JournalState, type JournalView } fro
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import { epochMs } from '../../../testing/world/simulated-clock.ts'
 
 interface Change {
   readonly number: number
@@ -19,7 +20,7 @@ interface Change {
   readonly fails: boolean
   readonly tell?: { readonly id: string; readonly change: Change }
   /** Replaces a timer of the same name that must never fire. */
-  readonly timer?: { readonly afterMs: number; readonly change: Change; readonly replaced: Change }
+  readonly timer?: { readonly atMs: number; readonly change: Change; readonly replaced: Change }
   readonly addsJob: boolean
 }
 
@@ -250,7 +251,9 @@ class ActorWorkload extends Workload {
       const replaced = { number: ++this.#lastNumber, waitMs: 0, fails: false, addsJob: false }
       this.#check(() => this.#journals.forbid(replaced.number))
       this.counts.timers++
-      return { ...change, timer: { afterMs: random.pick([0, 50, 1_000]), change: told, replaced } }
+      // By the true time: a clock that has jumped ahead would set the timer beyond the end of the run.
+      const atMs = epochMs + user.nowMs() + random.pick([0, 50, 1_000])
+      return { ...change, timer: { atMs, change: told, replaced } }
     }
     this.counts.tells++
     return { ...change, tell: { id: random.pick(ids), change: told } }
@@ -296,7 +299,7 @@ function applied(
   if (tell !== undefined) self.tell(tell.id, 'change', tell.change)
   if (timer !== undefined)
     for (const input of [timer.replaced, timer.change])
-      self.timers.set(String(number), { after: timer.afterMs, method: 'change', input })
+      self.timers.set(String(number), { at: timer.atMs, method: 'change', input })
   self.list('journal').push(number)
   self.set('head', { length, token: self.token })
   if (fails) throw refusal('conflict', `change ${number} fails on purpose`)
