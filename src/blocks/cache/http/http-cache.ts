@@ -34,7 +34,8 @@ export interface HttpCacheOptions {
 export const httpCacheDefaults = {
   bytesMax: 64 * 1024 * 1024,
   bodyBytesMax: 1024 * 1024,
-  loadWait: '5m',
+  /** @deprecated The default of earlier releases. It is now `'5m'`. */
+  loadWait: '10s',
 } as const
 
 /** Keeps responses for as long as their own `Cache-Control` says (RFC 9111), for all clients. */
@@ -64,7 +65,7 @@ export function createHttpCache(given: HttpCacheOptions): HttpCache {
     cache === undefined ? memoryStorage(world, bytesMax) : sharedStorage(cache),
     {
       bodyBytesMax: wholeNumber('bodyBytesMax', options.bodyBytesMax, 0, 2 ** 30),
-      loadWaitMs: durationArgument('loadWait', options.loadWait),
+      loadWaitMs: durationArgument('loadWait', given.loadWait ?? '5m'),
     },
   )
   return {
