@@ -82,6 +82,14 @@ export interface DoorWork {
 const queueOperations = ['done', 'add', 'delay', 'serial', 'mixed'] as const
 export type QueueOperation = (typeof queueOperations)[number]
 
+export const actorOperations = ['redis', 'http', 'release', 'history', 'awake', 'timers'] as const
+export type ActorOperation = (typeof actorOperations)[number]
+
+interface ActorWork {
+  readonly operations: readonly ActorOperation[]
+  readonly timers: number
+}
+
 interface QueueWork {
   readonly operations: readonly QueueOperation[]
   /** The large backlog of `queue-size`. */
@@ -140,6 +148,8 @@ export interface BenchOptions {
   readonly agora?: AgoraOptions
   /** Of areas `queue` and `queue-size`. */
   readonly queue?: QueueWork
+  /** Of area `actors`. */
+  readonly actors?: ActorWork
   /** Of area `store-size`. */
   readonly storeSize?: StoreSizeWork
   /** Of area `overload`; absent: all. */
@@ -163,7 +173,7 @@ Areas
   workflows           sagas beside DBOS on one PostgreSQL; the cost of step 5,000 beside step 5
   workflows-asleep    a worker's memory and CPU beside a million sleeping sagas, or --jobs of them
   workflows-search    finding ten parked workflows among a million, or --jobs of them, beside among 10,000
-  actors              durable counters beside Durable Objects on workerd and code by hand on Redis; cost by awake actors
+  actors              counters and appends beside workerd, Restate, Redis and version 0.2; the cost of long histories and of timers
   shards              single keys by number of shards and by style, beside Redis Cluster; 100 machines in the simulator
   files               erasure; then large and small files, written and read, beside plain files and an S3 server on the same disk
   files-size          a million small files on one node: rate, memory, listing and restart
@@ -228,6 +238,7 @@ Options
   --operation NAME[,NAME]  of area store: ${measurements.join(', ')} (default all)
                      of area engines: ${engineMeasurements.join(', ')} (default all)
                      of area front-doors: ${doorOperations.etcd.join(', ')} (etcd); ${doorOperations.zookeeper.join(', ')} (ZooKeeper)
+                     of area actors: ${actorOperations.join(', ')} (default all but timers, whose number is --jobs)
                      of area queue: ${queueOperations.join(', ')} (default all)
   --engine NAME[,NAME]  of areas engines, queue, queue-size and transactions: ${engineNames.join(', ')} (default all)
   --clients N[,N]    closed-loop clients of put (default 1,16,64,256; beside NATS 1,64,256; areas protocols and front-doors 1,64),
@@ -320,9 +331,10 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     ...operationsOf(
       area,
       peer,
-      isOfDoors || isOfQueues || area === 'store-size' ? undefined : values.operation,
+      isOfDoors || isOfQueues || area === 'store-size' || area === 'actors' ? undefined : values.operation,
     ),
     ...(isOfQueues && { queue: queueOf(values) }),
+    ...(area === 'actors' && { actors: actorsOf(values) }),
     ...(isOfDoors && { doors: doorsOf(values.peer, values.operation) }),
     engines:
       values.engine === undefined
@@ -344,6 +356,15 @@ function storeSizeOf(values: Partial<Record<keyof typeof texts | 'data', string>
       .sort((a, b) => a - b),
     minutes: minutes === undefined ? undefined : wholeNumber('--minutes', minutes, 1_440),
     dataFolder: data,
+  }
+}
+
+function actorsOf({ operation, jobs = '1000000' }: Partial<Record<keyof typeof texts, string>>): ActorWork {
+  return {
+    operations:
+      operation?.split(',').map((each) => oneOf('--operation', each, actorOperations)) ??
+      actorOperations.filter((each) => each !== 'timers'),
+    timers: wholeNumber('--jobs', jobs, 100_000_000, 1_000),
   }
 }
 

@@ -1,6 +1,6 @@
 /** What callers do to counters, each of which is an actor with a note of 100 bytes. */
 export interface CounterLoad {
-  readonly method: 'add' | 'get'
+  readonly method: 'add' | 'get' | 'append' | 'length'
   readonly counters: number
   readonly callers: number
   readonly ms: number
@@ -16,15 +16,16 @@ export interface CounterSide {
   readonly description: string
   run(load: CounterLoad): Promise<Counted>
   /** Of the first so many counters. */
-  sum(counters: number): Promise<number>
+  sum(counters: number, method?: 'get' | 'length'): Promise<number>
   stop(): Promise<void>
 }
 
 export type CallCounter = (id: string, method: CounterLoad['method']) => Promise<number>
 
 export const note = 'x'.repeat(100)
+export const message = { role: 'user', text: 'x'.repeat(500) }
 
-/** Each caller waits for its answer. It runs in workerd too, from its text, so it uses nothing else of this file. */
+/** Each caller waits for its answer. */
 export async function keepCalling(call: CallCounter, load: CounterLoad): Promise<Counted> {
   const startMs = performance.now()
   let [calls, next] = [0, 0]
@@ -39,7 +40,7 @@ export async function keepCalling(call: CallCounter, load: CounterLoad): Promise
   return { calls, ms: performance.now() - startMs }
 }
 
-/** Calls each counter once, and adds the answers. It runs in workerd too. */
+/** Calls each counter once, and adds the answers. */
 export async function callEach(
   call: CallCounter,
   method: CounterLoad['method'],
@@ -61,7 +62,7 @@ export function sideOf(description: string, call: CallCounter, stop: () => Promi
   return {
     description,
     run: (load) => keepCalling(call, load),
-    sum: (counters) => callEach(call, 'get', counters),
+    sum: (counters, method = 'get') => callEach(call, method, counters),
     stop,
   }
 }

@@ -1,19 +1,37 @@
-import { type Althing, open } from 'althing'
+import { fileURLToPath } from 'node:url'
+import { open } from 'althing'
+import { reservePorts } from '../../test/engines/servers/reserve-ports.ts'
+import { ServerProcess } from '../../test/engines/servers/server-process.ts'
 import { engineTable } from '../engines/engine-table.ts'
-import { type CounterSide, note, sideOf } from './counters.ts'
+import { openCounters } from './counter-actors.ts'
+import { type Counted, type CounterSide, sideOf } from './counters.ts'
+import { startHttpSide } from './http-side.ts'
 
-export function openCounters({ actors }: Althing) {
-  return actors.open('counters', {
-    state: { counter: { count: 0, note } },
-    methods: {
-      get: (self) => self.state.counter.count,
-      add: (self) => {
-        const count = self.state.counter.count + 1
-        self.set('counter', { count, note })
-        return count
-      },
-    },
+/** A host on the embedded engine, in a process of its own. `entry` is the module that exports `open`. */
+export async function startCounterHost(
+  callers: 'over HTTP' | 'in the host',
+  entry = 'althing',
+): Promise<CounterSide> {
+  const engine = await engineTable.file.start()
+  const port = String((await reservePorts(1))[0])
+  const program = fileURLToPath(new URL('./counter-host.js', import.meta.url))
+  const side = await startHttpSide(`one process, every write synced to the disk, callers ${callers}`, {
+    address: `127.0.0.1:${port}`,
+    processes: [new ServerProcess(process.execPath, [program, entry, engine.url, port])],
+    cleanUp: () => engine.stop(),
   })
+  if (callers === 'over HTTP') return side
+  return {
+    ...side,
+    async run(load) {
+      const reply = await fetch(`http://127.0.0.1:${port}/load`, {
+        method: 'POST',
+        body: JSON.stringify(load),
+      })
+      if (!reply.ok) throw new Error(await reply.text())
+      return (await reply.json()) as Counted
+    },
+  }
 }
 
 /** On `file` the callers are in the host. Elsewhere they have a client of their own, and reach the host over TCP. */

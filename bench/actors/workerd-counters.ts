@@ -2,8 +2,9 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { reservePorts } from '../../test/engines/servers/reserve-ports.ts'
-import { eventually, ServerProcess, temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import { callEach, type Counted, type CounterSide, keepCalling, note } from './counters.ts'
+import { ServerProcess, temporaryFolder } from '../../test/engines/servers/server-process.ts'
+import { type CounterSide, note } from './counters.ts'
+import { startHttpSide } from './http-side.ts'
 
 interface WorkerdPackage {
   /** The path of the program. */
@@ -14,12 +15,19 @@ interface WorkerdPackage {
 
 const installed = resolve('.cache/workerd/node_modules/workerd')
 
-/** The callers run inside workerd, so that HTTP is not measured. */
 const worker = `
 import { DurableObject } from 'cloudflare:workers'
 
 export class Counter extends DurableObject {
   counter = this.ctx.storage.kv.get('counter') ?? { count: 0 }
+  table = this.ctx.storage.sql.exec('create table if not exists messages (body text)')
+  append(message) {
+    this.ctx.storage.sql.exec('insert into messages values (?)', JSON.stringify(message))
+    return 1
+  }
+  length() {
+    return this.ctx.storage.sql.exec('select count(*) as n from messages').one().n
+  }
   get() {
     return this.counter.count
   }
@@ -32,13 +40,9 @@ export class Counter extends DurableObject {
 
 export default {
   async fetch(request, { counters }) {
-    const { load, sum } = await request.json()
-    const stubs = new Map()
-    const call = (id, method) => {
-      if (!stubs.has(id)) stubs.set(id, counters.getByName(id))
-      return stubs.get(id)[method]()
-    }
-    return Response.json(load ? await (${keepCalling})(call, load) : await (${callEach})(call, 'get', sum))
+    const [id, method] = request.url.split('/').slice(-2)
+    const input = method === 'append' ? await request.json() : undefined
+    return Response.json(await counters.getByName(id)[method](input))
   },
 }`
 
@@ -73,18 +77,9 @@ export async function startWorkerdCounters(): Promise<CounterSide> {
   mkdirSync(data)
   writeFileSync(join(folder.path, 'worker.js'), worker)
   writeFileSync(config, configOf(address, data, workerd.compatibilityDate))
-  const server = new ServerProcess(workerd.default, ['serve', config])
-  server.start()
-  const ask = async <T>(question: object): Promise<T> => {
-    const reply = await fetch(`http://${address}/`, { method: 'POST', body: JSON.stringify(question) })
-    if (!reply.ok) throw new Error(`workerd answered ${reply.status}:\n${server.log}`)
-    return (await reply.json()) as T
-  }
-  await eventually('workerd serves', 30_000, () => ask({ sum: 1 }))
-  return {
-    description: `Durable Objects on workerd ${workerd.version}, SQLite on this disk`,
-    run: (load) => ask<Counted>({ load }),
-    sum: (sum) => ask<number>({ sum }),
-    stop: () => server.kill().then(folder.remove),
-  }
+  return await startHttpSide(`Durable Objects on workerd ${workerd.version}, SQLite on this disk`, {
+    address,
+    processes: [new ServerProcess(workerd.default, ['serve', config])],
+    cleanUp: folder.remove,
+  })
 }

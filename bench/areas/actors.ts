@@ -1,13 +1,20 @@
-import { open } from 'althing'
+import { pathToFileURL } from 'node:url'
+import { type Althing, open } from 'althing'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import { type CounterRates, measureCounters } from '../actors/counter-rates.ts'
+import { cachedRelease } from '../../test/processes/support/previous-release.ts'
+import { openCounters } from '../actors/counter-actors.ts'
+import { appendLoads, counterLoads, type Loads, measureCounters } from '../actors/counter-rates.ts'
 import { type CallCounter, callEach, type CounterSide, keepCalling } from '../actors/counters.ts'
-import { openCounters, startOurCounters } from '../actors/our-counters.ts'
+import { measureHistory } from '../actors/long-history.ts'
+import { startCounterHost, startOurCounters } from '../actors/our-counters.ts'
+import { measureTimers } from '../actors/pending-timers.ts'
 import { startRedisCounters } from '../actors/redis-counters.ts'
+import { restateUnavailable, startRestateCounters } from '../actors/restate-counters.ts'
 import { startWorkerdCounters, workerdUnavailable } from '../actors/workerd-counters.ts'
+import type { EngineName } from '../engines/engine.ts'
 import { engineTable } from '../engines/engine-table.ts'
 import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'
-import type { BenchOptions } from '../options.ts'
+import { type ActorOperation, actorOperations, type BenchOptions } from '../options.ts'
 import { type AreaResult, formatNumber, formatTable } from '../report.ts'
 import { heapMebibytesInUse } from '../scale/heap-in-use.ts'
 import { rounded } from '../statistics.ts'
@@ -19,55 +26,144 @@ const sides = {
   'three nodes': { unavailable: engineTable.cluster.unavailable, start: () => startOurCounters('cluster') },
   Redis: { unavailable: engineTable.redis.unavailable, start: startRedisCounters },
   workerd: { unavailable: workerdUnavailable, start: startWorkerdCounters },
+  Restate: { unavailable: restateUnavailable, start: startRestateCounters },
+  'over HTTP': { unavailable: () => undefined, start: () => startCounterHost('over HTTP') },
+  now: { unavailable: () => undefined, start: () => startCounterHost('in the host') },
+  '0.2': { unavailable: () => undefined, start: startRelease },
 }
 type SideName = keyof typeof sides
 
-const pairs: readonly (readonly [ours: SideName, peer: SideName])[] = [
-  ['embedded', 'Redis'],
-  ['embedded', 'workerd'],
-  ['three nodes', 'Redis'],
-]
+type Print = (text: string) => void
 
-/** Durable counters as actors, beside Durable Objects and beside a Redis script; then the cost by the number of awake actors. */
-export async function benchActors(options: BenchOptions, print: (text: string) => void): Promise<AreaResult> {
-  const running = new Map<string, CounterSide>()
-  let figures: Figure[]
-  try {
-    for (const [name, { unavailable, start }] of Object.entries(sides)) {
-      const missing = unavailable()
-      if (missing === undefined) running.set(name, await start())
-      print(`${name}: ${missing ?? running.get(name)?.description}`)
-    }
-    figures = (await measureCounters(running, options)).flatMap(figuresOf)
-  } finally {
-    for (const side of running.values()) await side.stop()
+interface Match {
+  readonly pairs: readonly (readonly [ours: SideName, peer: SideName])[]
+  readonly loads: readonly Loads[]
+  readonly goal?: Figure['goal']
+}
+
+const matches = {
+  http: {
+    pairs: [
+      ['over HTTP', 'workerd'],
+      ['over HTTP', 'Restate'],
+    ],
+    loads: [counterLoads, appendLoads],
+    goal: { must: 2 },
+  },
+  redis: {
+    pairs: [
+      ['embedded', 'Redis'],
+      ['three nodes', 'Redis'],
+    ],
+    loads: [counterLoads],
+  },
+  release: { pairs: [['now', '0.2']], loads: [counterLoads], goal: { must: 0.9 } },
+} satisfies Record<string, Match>
+
+/** Durable actors beside their peers and version 0.2, and their cost as histories, timers and awake actors grow. */
+export async function benchActors(options: BenchOptions, print: Print): Promise<AreaResult> {
+  const figures: Figure[] = []
+  const described: Record<string, string> = {}
+  const describe = (side: string, text: string): void => {
+    described[side] = text
+    print(`${side}: ${text}`)
   }
-  print(tableOfFigures(figures))
   const costs = []
-  for (const awake of sizes) costs.push(await costsAt(awake, options.seconds))
+  for (const operation of options.actors?.operations ?? actorOperations) {
+    if (operation === 'awake') for (const awake of sizes) costs.push(await costsAt(awake, options.seconds))
+    else figures.push(...(await measure(operation, options, describe)))
+  }
+  if (figures.length > 0) print(tableOfFigures(figures))
   const head = ['awake actors', 'wake, µs of CPU', 'write, µs of CPU', 'read, µs of CPU', 'bytes each, awake']
-  print(
-    formatTable(
-      head,
-      costs.map((each) => Object.values(each).map(formatNumber)),
-    ),
-  )
-  const [ours, peer] = [running.get('embedded')?.description, running.get('Redis')?.description]
+  if (costs.length > 0)
+    print(
+      formatTable(
+        head,
+        costs.map((each) => Object.values(each).map(formatNumber)),
+      ),
+    )
+  const [ours = 'embedded', peer = 'none'] = Object.values(described)
   return {
     area: 'actors',
-    ...headlineOf(figures[0] as Figure),
-    setup: { ours, peer: peer ?? 'not installed', figures: figures.map(reportOf), costs },
+    ...headlineOf(figures[0]),
+    setup: { ours, peer, sides: described, figures: figures.map(reportOf), costs },
   }
 }
 
-function figuresOf({ title, rates }: CounterRates): Figure[] {
-  return pairs.map(([ours, peer]) => ({
-    name: `${title}: ${ours} / ${peer}`,
-    unit: '1/s',
-    better: 'more',
-    ours: rates.get(ours) ?? [],
-    peer: rates.get(peer) ?? [],
-  }))
+type Describe = (side: string, text: string) => void
+
+function measure(
+  operation: Exclude<ActorOperation, 'awake'>,
+  options: BenchOptions,
+  describe: Describe,
+): Promise<Figure[]> {
+  const { engines, rounds, actors } = options
+  if (operation === 'history')
+    return onEngines(engines ?? ['file'], describe, (althing) => measureHistory(althing, rounds))
+  if (operation === 'timers')
+    return onEngines(engines ?? ['postgres'], describe, (althing) =>
+      measureTimers(althing, actors?.timers ?? 1_000_000),
+    )
+  return compare(matches[operation], options, describe)
+}
+
+async function compare(
+  { pairs, loads, goal }: Match,
+  options: BenchOptions,
+  describe: Describe,
+): Promise<Figure[]> {
+  const running = new Map<string, CounterSide>()
+  const figures: Figure[] = []
+  try {
+    for (const name of new Set(pairs.flat())) {
+      const missing = sides[name].unavailable()
+      if (missing === undefined) running.set(name, await sides[name].start())
+      describe(name, missing ?? running.get(name)?.description ?? '')
+    }
+    for (const each of loads)
+      for (const { title, rates } of await measureCounters(running, each, options))
+        for (const pair of pairs) {
+          const [ours = [], peer = []] = pair.map((name) => rates.get(name))
+          figures.push({
+            name: `${title}: ${pair.join(' / ')}`,
+            unit: '1/s',
+            better: 'more',
+            ours,
+            peer,
+            goal,
+          })
+        }
+  } finally {
+    for (const side of running.values()) await side.stop()
+  }
+  return figures
+}
+
+async function onEngines(
+  names: readonly EngineName[],
+  describe: Describe,
+  run: (althing: Althing) => Promise<Figure[]>,
+): Promise<Figure[]> {
+  const figures: Figure[] = []
+  for (const name of names) {
+    const missing = engineTable[name].unavailable()
+    const engine = missing === undefined ? await engineTable[name].start() : undefined
+    describe(name, missing ?? engine?.description ?? '')
+    if (engine === undefined) continue
+    try {
+      await using althing = await open(engine.url)
+      for (const figure of await run(althing)) figures.push({ ...figure, name: `${name}, ${figure.name}` })
+    } finally {
+      await engine.stop()
+    }
+  }
+  return figures
+}
+
+async function startRelease(): Promise<CounterSide> {
+  const release = await cachedRelease('e6541b5')
+  if ('missing' in release) throw new Error(release.missing)
+  return await startCounterHost('in the host', pathToFileURL(release.entry).href)
 }
 
 /** On the embedded engine, whose work is part of each figure. Its copy of the keys is not part of the memory. */
