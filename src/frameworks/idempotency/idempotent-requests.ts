@@ -74,7 +74,7 @@ export const bodyBytesMax = 256 * 1024
 const safeMethods = ['GET', 'HEAD', 'OPTIONS']
 const notStored = ['set-cookie', 'date', 'connection', 'keep-alive', 'transfer-encoding']
 const statuses: Readonly<Record<string, number>> = { running: 409, mismatch: 422, 'not-stored': 410 }
-const unsuccessful = new Error('failures are not stored')
+const unsuccessful = new Error('the response is a failure, so it is not stored under its idempotency key')
 const lateOperation = 'http, answered late'
 /** For whom a request has taken its key. It may pass the middleware twice: for all routes, and for its own. */
 const holders = new WeakMap<object, string>()
@@ -125,7 +125,13 @@ export class IdempotentRequests<Native> {
       return refuse(400, invalidArgument('Idempotency-Key', key, '1 to 255 printable ASCII characters'))
     const caller: unknown = (await this.#options.caller(native)) ?? ''
     if (caller === '')
-      return refuse(401, refusal('unauthenticated', 'an Idempotency-Key needs a known caller'))
+      return refuse(
+        401,
+        refusal(
+          'unauthenticated',
+          'a request with an Idempotency-Key needs a known caller: authenticate first',
+        ),
+      )
     // As text, all objects would be the same caller.
     if (typeof caller !== 'string' && typeof caller !== 'number')
       throw invalidArgument('the result of caller', typeof caller, 'a string or a number')
@@ -175,7 +181,11 @@ export class IdempotentRequests<Native> {
       const status = statuses[String(error.details?.['idempotency'])]
       if (!hasRun && status !== undefined) return refuse(status, error)
       if (thrown !== unsuccessful)
-        world.logger.log('warn', 'an idempotency key could not be stored', { error: errorText(thrown) })
+        world.logger.log(
+          'warn',
+          'could not check or store an idempotency key; the request is rejected unless its handler has already run',
+          { error: errorText(thrown) },
+        )
       if (hasRun) return undefined
       // The server lacks the right, not its client, and no retry helps. Only the log names the keys.
       if (error.code === 'permission-denied' || error.code === 'unauthenticated')
@@ -183,7 +193,13 @@ export class IdempotentRequests<Native> {
           500,
           refusal(error.code, 'this server lacks permission to store an Idempotency-Key; see its log'),
         )
-      return refuse(503, refusal('unavailable', 'the Idempotency-Key cannot be checked now'))
+      return refuse(
+        503,
+        refusal(
+          'unavailable',
+          'the Idempotency-Key cannot be checked now, because the store is unavailable; retry later',
+        ),
+      )
     }
   }
 
@@ -209,9 +225,13 @@ export class IdempotentRequests<Native> {
       )
     }
     handling.then(storeLate).catch((error: unknown) => {
-      world.logger.log('warn', 'could not store a late response for an idempotency key', {
-        error: errorText(error),
-      })
+      world.logger.log(
+        'warn',
+        'could not store the response of a slow request under its idempotency key; a retry will not get that response',
+        {
+          error: errorText(error),
+        },
+      )
     })
     if (freesKey) throw unanswered()
     return { ...storable(begun ?? refuse(409, unanswered())), isPending: true }
@@ -224,7 +244,7 @@ function interrupted(status: number): AlthingError {
 }
 
 function unanswered(): AlthingError {
-  return refusal('timeout', 'the first request with this idempotency key has not answered', {
+  return refusal('timeout', 'the first request with this idempotency key has not produced a response', {
     idempotency: 'running',
   })
 }
