@@ -30,7 +30,7 @@ export const consoleMutations: readonly Mutation[] = [
   {
     name: 'owner-stores-a-broken-body',
     file: 'engines/local/owner-protocol.ts',
-    find: "throw new Error('the connection closed')",
+    find: `throw new Error("the connection to the data folder's control socket was closed")`,
     replace: 'return',
     source: 'a command that is killed during an upload',
     test: 'engines/local/owner-client.test.ts',
