@@ -79,7 +79,7 @@ export async function listenAsOwner(
     for (const socket of sockets) socket.destroy()
     await new Promise((resolve) => server.close(resolve))
     await fs.rm(folder, { recursive: true, force: true }).catch(() => {})
-    await place.close()
+    await place.close().catch(() => {})
   }
   try {
     // What a crashed owner left behind may have other permissions by now.

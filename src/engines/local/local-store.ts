@@ -137,7 +137,7 @@ export async function startLocalStore(
       world,
       host,
       durability,
-      () => shared?.close().finally(() => node.close()) ?? node.close(),
+      () => shared?.close().then(() => node.close()) ?? node.close(),
       localLog && (() => localLog({ ...options, node, durability, failed })),
       localBlobs && (() => localBlobs(options)),
       localJobs,

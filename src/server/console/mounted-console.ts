@@ -53,7 +53,7 @@ export class MountedConsole<Native> {
     const permission = await authorize(native)
     if (permission !== true && permission !== 'read-only') return undefined
     return {
-      name: String(user?.(native) ?? ''),
+      name: user?.(native) ?? '',
       isReadOnly: readOnly || permission === 'read-only',
       isAmbient: true,
     }
