@@ -1,4 +1,5 @@
 import { applying } from './sql/applying.ts'
+import { inlinedWrites } from './sql/inlined-writes.ts'
 import { keeping } from './sql/keeping.ts'
 import { putting } from './sql/putting.ts'
 import { reading } from './sql/reading.ts'
@@ -40,4 +41,4 @@ const migrations: readonly Migration[] = [
   { version: 2, name: 'puts by a function of their own', sql: putting },
 ]
 
-export const storeSchema: MigrationSeries = { table: 'migrations', migrations }
+export const storeSchema: MigrationSeries = { table: 'migrations', migrations, patch: inlinedWrites }

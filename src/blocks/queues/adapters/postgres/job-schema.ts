@@ -2,6 +2,7 @@ import type { MigrationSeries } from '../../../../engines/postgres/migrations.ts
 import { bookkeeping } from './sql/bookkeeping.ts'
 import { changing } from './sql/changing.ts'
 import { claiming } from './sql/claiming.ts'
+import { loneJobs } from './sql/lone-jobs.ts'
 import { lookups } from './sql/lookups.ts'
 import { notedDeliveries } from './sql/noted-deliveries.ts'
 import { plainCalls } from './sql/plain-calls.ts'
@@ -30,5 +31,5 @@ export const jobSchema: MigrationSeries = {
       sql: (schema) => `set local search_path = ${schema}, pg_temp;${lookups}${plainCalls(schema)}`,
     },
   ],
-  patch: notedDeliveries,
+  patch: (schema) => `${notedDeliveries(schema)};${loneJobs()}`,
 }

@@ -1,0 +1,91 @@
+import { hexOf } from '../command-json.ts'
+
+const queueKeys = hexOf('/althing/queues/')
+
+/** Wraps SQL that replaces a function by an equivalent one. It runs once, and only for the function's owner. */
+export const replacingOnce = (name: string, mark: string, sql: string): string => `
+do $patch$ begin
+  if obj_description('${name}'::regproc, 'pg_proc') is not null then return; end if;
+  if not (select pg_has_role(proowner, 'usage') from pg_proc where oid = '${name}'::regproc) then return; end if;
+  ${sql}
+  comment on function ${name} is '${mark}';
+end $patch$;`
+
+/**
+ * `apply_txn` with the common cases inline: equal revisions or values, and puts and deletes without a lease or `previous`.
+ * PL/pgSQL sets up each expression again in every transaction, so a lone write spent most of its time in the general functions.
+ * Keys of queues may be in other tables, which only `compares_hold` knows.
+ */
+export const inlinedWrites = (schema: string): string =>
+  replacingOnce(
+    `${schema}.apply_txn`,
+    'Plain writes are inline',
+    `
+create or replace function ${schema}.apply_txn(p_txn jsonb, p_meta ${schema}.meta, p_budget bigint) returns jsonb language plpgsql volatile as $$
+declare
+  v_held boolean := true;
+  v_branch jsonb;
+  v_next bigint := p_meta.revision + 1;
+  v_changed boolean;
+  v_is_plain boolean;
+  v_item jsonb;
+  v_key bytea;
+  v_number bigint;
+  v_reply jsonb;
+  v_replies jsonb[] := '{}';
+begin
+  for i in 0 .. jsonb_array_length(p_txn->'compare') - 1 loop
+    v_item := p_txn->'compare'->i;
+    if v_item @> '["modRevision", "="]' and not starts_with(v_item->>1, '${queueKeys}') then
+      v_key := decode(v_item->>1, 'hex');
+      select mod_revision into v_number from ${schema}.keys where key = v_key;
+      v_held := coalesce(v_number, 0) = (v_item->3)::numeric;
+      exit when not v_held;
+    elsif v_item @> '["value", "="]' and not starts_with(v_item->>1, '${queueKeys}') then
+      perform from ${schema}.keys where key = decode(v_item->>1, 'hex') and value = decode(v_item->>3, 'hex');
+      v_held := found;
+      exit when not v_held;
+    else
+      v_held := ${schema}.compares_hold(p_txn->'compare');
+      exit;
+    end if;
+  end loop;
+  v_branch := p_txn->(case when v_held then 'then' else 'else' end);
+  v_is_plain := not v_branch @? '$[*] ? (@.op == "range" || exists(@.lease) || exists(@.previous))';
+  if not v_is_plain then
+    v_reply := ${schema}.refusal_of_branch(v_branch, p_meta, p_budget);
+    if v_reply ? 'refused' then return v_reply; end if;
+    p_budget := (v_reply->>'budget')::bigint;
+  end if;
+  for i in 0 .. jsonb_array_length(v_branch) - 1 loop
+    v_item := v_branch->i;
+    if v_is_plain and v_item->>'op' = 'put' then
+      with written as (
+        insert into ${schema}.keys as k values (decode(v_item->>'from', 'hex'), decode(v_item->>'value', 'hex'), v_next, v_next, 1, 0)
+        on conflict (key) do update set value = excluded.value, mod_revision = excluded.mod_revision, version = k.version + 1, lease = 0
+        returning key, create_revision, version, value
+      )
+      insert into ${schema}.history select v_next, key, create_revision, version, 0, value from written;
+      v_reply := '{}';
+      v_changed := true;
+    elsif v_is_plain and v_item->>'end' = (v_item->>'from') || '00' then
+      with gone as (delete from ${schema}.keys where key = decode(v_item->>'from', 'hex') returning key)
+      insert into ${schema}.history select v_next, key, 0, 0, 0, null from gone;
+      v_reply := jsonb_build_object('deleted', found::int);
+      v_changed := v_changed or found;
+    elsif v_item->>'op' = 'put' then
+      v_reply := ${schema}.put_key(v_item, v_next);
+      v_changed := true;
+    elsif v_item->>'op' = 'delete' then
+      v_reply := ${schema}.delete_keys(v_item, v_next);
+      v_changed := v_changed or (v_reply->>'deleted')::bigint > 0;
+    else
+      v_reply := ${schema}.range_reply(v_item, p_budget);
+      p_budget := p_budget - (v_reply->>'bytes')::bigint;
+    end if;
+    v_replies := v_replies || v_reply;
+  end loop;
+  return jsonb_build_object('revision', case when v_changed then v_next else p_meta.revision end,
+    'succeeded', v_held, 'replies', to_jsonb(v_replies));
+end $$;`,
+  )
