@@ -22,7 +22,7 @@ export class CrashingJobs implements SagaJobs {
   readonly #random: Random
   readonly #hooks: JobHooks
   readonly #jobs = new Set<Job>()
-  #handle: ((job: SagaJob) => Promise<void>) | undefined
+  readonly #workers: ((job: SagaJob) => Promise<void>)[] = []
   #ids = 0
   #commits = 0
   #isDraining = false
@@ -60,7 +60,12 @@ export class CrashingJobs implements SagaJobs {
   }
 
   work(_queue: string, _concurrency: number, handle: (job: SagaJob) => Promise<void>): void {
-    this.#handle = handle
+    this.#workers.push(handle)
+  }
+
+  /** Ends a rolling deploy. */
+  keepFirstWorker(): void {
+    this.#workers.length = 1
   }
 
   async committing<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome> {
@@ -119,7 +124,7 @@ export class CrashingJobs implements SagaJobs {
     job.lost = new AbortController()
     const { revision: token } = await this.#store.txn({ then: [{ op: 'put', key, value: new Uint8Array() }] })
     try {
-      await this.#handle?.({
+      await this.#workers[Math.floor(this.#random.float() * this.#workers.length)]?.({
         id: job.id,
         data: job.path,
         attempt: ++job.attempt,

@@ -1,4 +1,5 @@
 // Checks generated workflows against a ledger. `--build` names another built checkout, such as an earlier release.
+// `--beside` adds a worker of such a checkout, as in a rolling deploy. Its own faults then show up too.
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
@@ -10,20 +11,26 @@ const { values } = parseArgs({
     programs: { type: 'string', default: '10000' },
     seed: { type: 'string', default: '1' },
     build: { type: 'string', default: '.' },
+    beside: { type: 'string' },
   },
 })
 const programs = wholeNumber('--programs', Number(values.programs), 1, 1e9)
 const first = wholeNumber('--seed', Number(values.seed), 0, 1e15)
-const load = (entry: string): Promise<object> =>
-  import(pathToFileURL(resolve(values.build, `dist/src/${entry}/index.js`)).href)
-const build = { ...(await load('engines')), ...(await load('blocks/transactions')) } as Build
+async function buildIn(checkout: string): Promise<Build> {
+  const load = (entry: string): Promise<object> =>
+    import(pathToFileURL(resolve(checkout, `dist/src/${entry}/index.js`)).href)
+  return { ...(await load('engines')), ...(await load('blocks/transactions')) } as Build
+}
+
+const build = await buildIn(values.build)
+const earlier = values.beside === undefined ? undefined : await buildIn(values.beside)
 
 // Stack traces are a large part of the cost.
 if (programs > 1) Error.stackTraceLimit = 0
 const faults = new Map<string, { readonly seeds: Set<number>; readonly detail: string }>()
 let [runs, crashes] = [0, 0]
 for (let seed = first; seed < first + programs; seed++) {
-  const { program, ledger } = await runProgram(build, seed).catch((cause: unknown) =>
+  const { program, ledger } = await runProgram(build, seed, earlier).catch((cause: unknown) =>
     Promise.reject(new Error(`seed ${seed} failed`, { cause })),
   )
   runs += ledger.runs.size

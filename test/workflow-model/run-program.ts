@@ -18,10 +18,11 @@ export interface Build {
 const endedPrefix = '/althing/transactions/ended/flow/'
 const horizonMs = 200_000
 
-/** Generates the program of this seed, runs it and checks its ledger. */
+/** Generates the program of this seed, runs it and checks its ledger. A worker of the `earlier` release takes half of the first jobs. */
 export async function runProgram(
   build: Build,
   seed: number,
+  earlier?: Build,
 ): Promise<{ readonly program: Program; readonly ledger: Ledger }> {
   const random = new SeededRandom(seed)
   const loop = new VirtualLoop(random)
@@ -36,7 +37,7 @@ export async function runProgram(
   const store = await loop.run(build.openLocalStore({ world }))
   // This store outlives every worker.
   Object.defineProperty(store, 'capabilities', { value: { ...store.capabilities, durability: 'disk' } })
-  const scene = new Scene(build, { store, world }, loop, program)
+  const scene = new Scene(earlier === undefined ? [build] : [build, earlier], { store, world }, loop, program)
   await loop.run(scene.play())
   scene.ledger.check()
   return { program, ledger: scene.ledger }
@@ -51,7 +52,7 @@ class Scene {
   #release = 1
 
   constructor(
-    build: Build,
+    builds: readonly Build[],
     parts: { readonly store: Store; readonly world: World },
     loop: VirtualLoop,
     program: Program,
@@ -68,17 +69,17 @@ class Scene {
         if (end !== undefined) ledger.ended(await this.#handle.history(end.key.slice(endedPrefix.length)))
       },
     })
-    this.#handle = new build.TransactionService(parts, this.#jobs).saga('flow', (saga, name: string) => {
-      const deployment = {
-        ledger,
-        loop,
-        flows,
-        handle: this.#handle,
-        release: this.#release,
-        reject: build.reject,
-      }
-      return new Interpreter(saga, deployment).run(flows.get(name) as Flow)
+    const handles = builds.map((build) => {
+      const handle: SagaHandle<string, string> = new build.TransactionService(parts, this.#jobs).saga(
+        'flow',
+        (saga, name: string) => {
+          const deployment = { ledger, loop, flows, handle, release: this.#release, reject: build.reject }
+          return new Interpreter(saga, deployment).run(flows.get(name) as Flow)
+        },
+      )
+      return handle
     })
+    this.#handle = handles[0] as SagaHandle<string, string>
   }
 
   async play(): Promise<void> {
@@ -93,6 +94,7 @@ class Scene {
       if (open.length + ledger.running === 0 && this.#jobs.isEmpty) return
       // An operator deploys the fixes, and retries what is parked.
       this.#release = lastRelease
+      this.#jobs.keepFirstWorker()
       for (const [id] of open)
         if ((await this.#handle.status(id)).parked !== undefined) await this.#handle.retry(id)
     }

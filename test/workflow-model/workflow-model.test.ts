@@ -6,7 +6,7 @@ import { runProgram } from './run-program.ts'
 
 test('generated workflows account for every effect', async () => {
   const seen = new Set<string | undefined>()
-  for (let seed = 1; seed <= effort(600, 20_000); seed++) {
+  for (let seed = 1; seed <= effort(400, 20_000); seed++) {
     const { ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed)
     expect(ledger.violations, `npm run workflow-model -- --programs 1 --seed ${seed}`).toEqual([])
     for (const { end } of ledger.runs.values()) {

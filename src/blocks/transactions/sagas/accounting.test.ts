@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { putJson, readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import { eventually, keysUnder, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { replaySaga } from '../../../testing/sagas/replay-saga.ts'
 import { testSaga } from '../../../testing/sagas/test-saga.ts'
 import { reject } from '../../queues/job-errors.ts'
@@ -175,4 +176,40 @@ test('a large store is searched by its index, which catches up with workers that
     expect(await parked()).toEqual(['d'])
     expect((await store.range(prefixRange(`${keys.index}parked/`))).count).toBe(1)
     expect((await service.search({ state: 'terminated' })).transactions).toMatchObject([{ id: 'c' }])
+  }))
+
+test.each([true, false])('a workflow whose past sleep version 0.2 refused goes on (caught: %s)', (isCaught) =>
+  testSaga(async ({ althing: { workflows }, sleep: skip }) => {
+    let isOld = true
+    const order = workflows.saga('order', async (saga) => {
+      const remind = async () => await saga.sleep('remind', isOld ? durationArgument('duration', -1) : -1)
+      await saga.step('charge', () => {})
+      if (isCaught) await remind().catch(() => {})
+      await Promise.all([isCaught ? Promise.resolve() : remind(), saga.waitFor('go')])
+    })
+    await order.start(null, { id: '1' })
+    await skip('1s')
+    isOld = false
+    await order.signal('1', 'go')
+    await skip('1m')
+    expect((await order.status('1')).state).toBe('completed')
+  }),
+)
+
+test("a rollback is parked while the code lacks a child's compensation", () =>
+  testSaga(async ({ althing: { workflows }, sleep: skip }) => {
+    let [hasRefund, refunds] = [true, 0]
+    const pay = workflows.saga('pay', async () => 'paid')
+    const order = workflows.saga('order', async (saga) => {
+      await saga.child('pay', pay, null, hasRefund ? { compensate: () => refunds++ } : {})
+      await saga.waitFor('shipped')
+    })
+    await order.start(null, { id: '1', timeout: '1h' })
+    await skip('1m')
+    hasRefund = false
+    await skip('2h')
+    hasRefund = true
+    expect(await order.retry('1')).toBe(true)
+    await skip('1m')
+    expect([(await order.status('1')).state, refunds]).toEqual(['aborted', 1])
   }))

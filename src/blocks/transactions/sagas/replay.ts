@@ -15,12 +15,14 @@ export class Replay {
   readonly #uses = new Map<string, number>()
   readonly #missing: Set<StepRecord>
   readonly #newest: StepRecord | undefined
+  readonly #wasParkedByPastTime: boolean
   readonly #unpatched = new Set<string>()
   readonly #held: { readonly name: string; begin(): void }[] = []
 
   /** `isChecked` is false where one function has only a part of the steps. */
   constructor(history: History, isChecked: boolean) {
-    const { steps, checkedFrom = 0 } = history.record
+    const { steps, checkedFrom = 0, bug } = history.record
+    this.#wasParkedByPastTime = /^(duration|timeout|waitTimeout) is -/.test(bug?.text ?? '')
     this.#history = history
     this.#missing = new Set(isChecked ? steps.slice(checkedFrom) : [])
     this.#newest = steps.at(-1)
@@ -63,8 +65,9 @@ export class Replay {
     return unique
   }
 
-  /** Whether an earlier pass got past this call without adding its step. */
+  /** Whether version 0.2 refused this wait for its negative duration, and the function caught the error and went on. */
   wasPassedOver(name: string): boolean {
+    if (this.#wasParkedByPastTime) return false
     return !this.isOver && this.#history.get(this.#nextName(name)[0]) === undefined
   }
 

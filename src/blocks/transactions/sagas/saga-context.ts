@@ -152,7 +152,15 @@ export class SagaContext implements Saga {
           }
     return this.calls.make(name, {
       kind: 'child',
-      reach: (step) => void this.undos.set(step, () => undo(step)),
+      reach: (step) => {
+        if (options.compensate !== undefined && step.hasCompensation !== true) {
+          // A deploy may have added it after the rollback passed this child.
+          const added = step.result === undefined ? undefined : newEffort()
+          this.#pass.change(step, { hasCompensation: true, undo: step.undo ?? added })
+        }
+        if (options.compensate !== undefined || step.hasCompensation !== true)
+          this.undos.set(step, () => undo(step))
+      },
       begin: (call) => this.children.run(call, { name: saga.name, form, input, id, timeout }),
       lose: (step) => this.children.cancel(step),
     })

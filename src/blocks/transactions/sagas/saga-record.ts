@@ -119,6 +119,8 @@ export interface StepRecord extends Effort {
   isUnused?: boolean
   /** For a step that is not done: whether an attempt may have taken effect. */
   isUncertain?: boolean
+  /** For a child: true once any version of the code has given it a compensation. */
+  hasCompensation?: boolean
   /** True if an attempt was never seen to end. */
   isAbandoned?: boolean
   /** True for the reply to an update, which is not an effect of the user's. */

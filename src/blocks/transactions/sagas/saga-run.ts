@@ -46,9 +46,9 @@ export class SagaRun {
     this.#record = record
     this.#definition = definition
     this.#earlierBug = record.bug
+    this.#replay = new Replay(journal.history, definition.isChecked)
     record.bug = undefined
     this.#pass = new Pass(journal)
-    this.#replay = new Replay(journal.history, definition.isChecked)
     this.#saga = new SagaContext(this.#pass, this.#replay, definition.parkAfter)
   }
 
@@ -217,6 +217,8 @@ export class SagaRun {
     if (step.attempts === 0 && step.state !== 'done') return this.#pass.change(step, { undo: undefined })
     if (step.queue !== undefined && step.queue !== record.queue) await saga.handTo(step.queue)
     await saga.children.end(step)
+    if (step.kind === 'child' && step.result === undefined)
+      return this.#pass.change(step, { undo: { ...undo, state: 'done' } })
     const work = saga.undos.get(step)
     if (work === undefined) {
       record.parked = `${step.name}: the code no longer reaches this step or has dropped its compensate function; restore it and retry, or undo the step by hand and skip it`
@@ -225,8 +227,7 @@ export class SagaRun {
     const needed = work()
     if (step.unended !== undefined && needed?.stopMs !== undefined) step.isAbandoned = true
     if (needed !== undefined) return await saga.efforts.undo(step, undo, needed)
-    const hasUndoneItself = step.kind === 'child' && step.result === undefined
-    this.#pass.change(step, { undo: hasUndoneItself ? { ...undo, state: 'done' } : undefined })
+    this.#pass.change(step, { undo: undefined })
   }
 }
 

@@ -35,3 +35,27 @@ test('a stored workflow with pages, mail, a patch and a child goes on', () =>
       'queued',
     ])
   }))
+
+test('a stored workflow with large values, an error, an update and a waiting next run goes on', () =>
+  testSaga(async ({ althing: { transactions, raw }, sleep }) => {
+    const packed = readFileSync(new URL('./testdata/large-workflow.json', import.meta.url), 'utf8')
+    const stored = JSON.parse(
+      packed.replace(/<x\*(\d+)>/g, (_, count) => 'x'.repeat(Number(count))),
+    ) as object
+    await raw.txn({ then: Object.entries(stored).map(([key, value]) => putJson(key, value)) })
+    const order = transactions.saga('order', async (saga, input: string) => {
+      if (input === 'next') return await saga.waitFor('late')
+      const code = await saga
+        .step('charge', () => 'ran again', { attempts: 1, compensate: () => {} })
+        .catch(({ cause }) => cause.code)
+      const copy = await saga.step('copy', () => 'ran again')
+      await saga.waitFor('go')
+      const update = await saga.waitForUpdate('ask')
+      await update.reply([code, input.length, copy.length, update.value])
+      return null
+    })
+    await order.signal('1', 'go')
+    await sleep('1m')
+    expect(await order.update('1', 'ask', 0, { key: 'k' })).toEqual(['declined', 70_000, 140_000, 7])
+    expect(await order.result('1')).toBe('carried')
+  }))
