@@ -32,7 +32,17 @@ async function startWorker(id: string): Promise<Child> {
 }
 
 async function startGateway(address: string): Promise<Child> {
-  const gateway = Child.command(['gateway', '--url', cluster.url, '--service', 'chat', '--listen', address])
+  const gateway = Child.command([
+    'gateway',
+    '--url',
+    cluster.url,
+    '--service',
+    'chat',
+    '--listen',
+    address,
+    '--grace',
+    '5s',
+  ])
   await gateway.event({ event: 'listening' })
   await eventually(`${address} knows the workers`, async () => (await ask(address, 'GET')) === 200)
   return gateway
