@@ -5,12 +5,12 @@ import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkedName, keySegment } from '../../core/block/names.ts'
 import { ActorKeys } from './actor-keys.ts'
-import type { ActorMethod, ActorMethods, ActorsOptions } from './actor-types.ts'
+import type { ActorContextMethods, ActorsOptions } from './actor-types.ts'
 import type { ActorTarget } from './effect-types.ts'
 import { RetryPolicy } from './retry-policy.ts'
 
 export type AnyState = Readonly<Record<string, unknown>>
-export type AnyOptions = ActorsOptions<AnyState, unknown, ActorMethods<AnyState, unknown>>
+export type AnyOptions = ActorsOptions<AnyState, unknown, ActorContextMethods<AnyState, unknown>>
 
 const partsMax = 32
 const partitionsMax = 1_024
@@ -38,7 +38,7 @@ export class ActorKind {
   readonly defaults: AnyState
   /** Each part, with the start of its keys. */
   readonly parts: ReadonlyMap<string, string>
-  readonly methods: ReadonlyMap<string, ActorMethod<AnyState, unknown>>
+  readonly methods: ReadonlyMap<string, AnyOptions['methods'][string]>
   readonly wake: AnyOptions['wake']
   readonly sleep: AnyOptions['sleep']
   /** The definition sets `timeout`. */

@@ -18,7 +18,7 @@ import type {
   ActorHost,
   ActorHostOptions,
   ActorKindOverview,
-  ActorMethods,
+  ActorContextMethods,
   ActorPageOptions,
   Actors,
   ActorTellOptions,
@@ -80,10 +80,10 @@ export class ActorService extends Service {
   open<
     State extends object,
     Memory = undefined,
-    Methods extends ActorMethods<State, Memory> = ActorMethods<State, Memory>,
+    Methods extends ActorContextMethods<State, Memory> = ActorContextMethods<State, Memory>,
   >(
     name: string,
-    options: ActorsOptions<State, Memory, Methods & ActorMethods<State, Memory>>,
+    options: ActorsOptions<State, Memory, Methods & ActorContextMethods<State, Memory>>,
   ): Actors<Methods> {
     this.assertOpen()
     const kind = new ActorKind(name, options as unknown as AnyOptions)

@@ -12,7 +12,7 @@ import type {
   ActorWorkflow,
 } from './effect-types.ts'
 
-/** The first argument of an actor's method. It is valid only until the method ends. */
+/** An actor's identity, state and tells. Methods receive an {@link ActorContext}, which extends it. */
 export interface Actor<State extends object, Memory = undefined> {
   /** The id that the actor was called with. */
   readonly id: string
@@ -32,11 +32,7 @@ export interface Actor<State extends object, Memory = undefined> {
    * Fires if the method is cancelled, exceeds its `timeout`, or its host loses the actor. The method's changes
    * are then discarded. Pass it to slow calls such as `fetch`.
    */
-  readonly signal: AbortSignal
-  /** Another name for {@link Actor.signal}. */
   readonly lost: AbortSignal
-  /** The actor's durable timers. */
-  readonly timers: ActorTimers
   /**
    * Replaces one field of the state; `undefined` deletes it. A call's changes are stored atomically, and
    * discarded if the method throws.
@@ -47,6 +43,17 @@ export interface Actor<State extends object, Memory = undefined> {
    * once, even if a host crashes.
    */
   tell(id: string, method: string, input?: unknown): void
+}
+
+/** The first argument of an actor's method. It is valid only until the method ends. */
+export interface ActorContext<State extends object, Memory = undefined> extends Actor<State, Memory> {
+  /**
+   * Fires if the method is cancelled, exceeds its `timeout`, or its host loses the actor. The method's changes
+   * are then discarded. Pass it to slow calls such as `fetch`.
+   */
+  readonly signal: AbortSignal
+  /** The actor's durable timers. */
+  readonly timers: ActorTimers
   /** Like {@link Actor.tell}, but type-checked, and for actors of any type in the same store. */
   send<
     Methods extends Readonly<Record<string, (self: never, input: never) => unknown>>,
@@ -86,11 +93,21 @@ export interface Actor<State extends object, Memory = undefined> {
 // oxlint-disable-next-line typescript/no-explicit-any -- each method declares its own input, which `unknown` would not allow.
 export type ActorMethod<State extends object, Memory> = (self: Actor<State, Memory>, input: any) => unknown
 
-/** An actor type's methods, by name. */
+/** Methods that use only {@link Actor}, by name. For collections and timers, see {@link ActorContextMethods}. */
 export type ActorMethods<State extends object, Memory> = Readonly<Record<string, ActorMethod<State, Memory>>>
 
+/** An actor type's methods, by name. Their inputs and results must be JSON. */
+export type ActorContextMethods<State extends object, Memory = undefined> = Readonly<
+  // oxlint-disable-next-line typescript/no-explicit-any -- as in `ActorMethod`.
+  Record<string, (self: ActorContext<State, Memory>, input: any) => unknown>
+>
+
 /** The definition of an actor type. */
-export interface ActorsOptions<State extends object, Memory, Methods extends ActorMethods<State, Memory>> {
+export interface ActorsOptions<
+  State extends object,
+  Memory,
+  Methods extends ActorContextMethods<State, Memory>,
+> {
   /**
    * Every field of the state, with its initial value. Each field is stored under its own key, so a change
    * writes only that field.

@@ -3,11 +3,11 @@ import { textFromBytes } from '../../core/base/bytes.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { type App, type Bed, eventually } from '../../core/block/test-bed.test-support.ts'
 import { ActorService } from './actor-service.ts'
-import type { Actor, ActorHost, ActorHostOptions, ActorsOptions } from './actor-types.ts'
+import type { ActorContext, ActorHost, ActorHostOptions, ActorsOptions } from './actor-types.ts'
 
 const state = { count: 0, notes: [] as readonly string[] }
 
-export type Counter = Actor<typeof state>
+export type Counter = ActorContext<typeof state>
 
 interface Hooks
   extends Pick<

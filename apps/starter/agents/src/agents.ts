@@ -1,7 +1,7 @@
 // Each agent is an actor. A turn takes three methods, each with its own commit: ask, answer and finish.
 import type { ModelMessage } from 'ai'
 import { type Althing, isAlthingError } from 'althing'
-import type { Actor } from 'althing/actors'
+import type { ActorContext } from 'althing/actors'
 import type { LiveStream } from 'althing/messaging'
 import { askModel } from './model.ts'
 
@@ -66,7 +66,7 @@ function messagesOf({ question, answer }: Turn): ModelMessage[] {
   return answer ? [asked, { role: 'assistant', content: answer }] : [asked]
 }
 
-async function streamAnswer(self: Actor<object>, live: LiveStream, messages: ModelMessage[]) {
+async function streamAnswer(self: ActorContext<object>, live: LiveStream, messages: ModelMessage[]) {
   let error: string | undefined
   try {
     // The user may have stopped this turn while it waited.

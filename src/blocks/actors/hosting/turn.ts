@@ -8,7 +8,7 @@ import { unchangedJson } from '../../../core/contracts/values.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import type { EffectRecord, MailRecord } from '../actor-keys.ts'
 import { type AnyState, frozenJson, kindsOfHandles } from '../actor-kind.ts'
-import type { Actor } from '../actor-types.ts'
+import type { ActorContext } from '../actor-types.ts'
 import type { ActorList, ActorMap, ActorTimers } from '../collection-types.ts'
 import type { ActorJobSettings, ActorMessageSettings, ActorTarget } from '../effect-types.ts'
 import { messageJson } from '../wire.ts'
@@ -23,7 +23,7 @@ import { Write } from './write.ts'
 const tracedHopsMax = 16
 
 /** What one run of a method sees and changes. The actor takes the changes over only when the method has succeeded. */
-export class Turn implements Actor<AnyState, unknown> {
+export class Turn implements ActorContext<AnyState, unknown> {
   readonly #cell: Cell
   readonly #rules: TurnRules
   readonly #hops: number

@@ -1,7 +1,7 @@
 import { ActorKeys } from '../actor-keys.ts'
 import { actorLimits } from '../actor-parts.ts'
 import { ActorService } from '../actor-service.ts'
-import type { Actor, ActorHost } from '../actor-types.ts'
+import type { ActorContext, ActorHost } from '../actor-types.ts'
 import type { ActorQueue } from '../effect-types.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -24,7 +24,7 @@ interface Change {
   readonly addsJob: boolean
 }
 
-type Self = Actor<JournalState>
+type Self = ActorContext<JournalState>
 type Journals = ReturnType<ActorWorkload['open']>
 
 const keys = new ActorKeys('journals')
