@@ -67,11 +67,16 @@ class ActorWorkload extends Workload {
   #lastNumber = 0
 
   async take(user: User): Promise<void> {
-    await this.#serveAll(user)
+    const actors = await this.#serveAll(user)
     const endMs = user.nowMs() + toldMsMax
     const hasKeys = (prefix: string): boolean =>
       this.stage.log.model.range({ ...prefixRange(prefix), countOnly: true }).count > 0
-    while (pending.some(hasKeys) && user.nowMs() < endMs) await pause(user.world, 100)
+    while (pending.some(hasKeys) && user.nowMs() < endMs) {
+      // Timers follow the host's clock, which a fault may have set back by hours.
+      const behindMs = epochMs + user.nowMs() - user.world.clock.wallMs()
+      if (behindMs > 500) await Promise.all(ids.map((id) => tried(user, () => actors.skipTime(id, behindMs))))
+      await pause(user.world, 100)
+    }
   }
 
   override async takeOver(user: User): Promise<void> {
