@@ -1,5 +1,5 @@
 import { stale } from './staging.ts'
-import { entrySettings } from './tables.ts'
+import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 
 /**
  * Lets a "repeatable read" transaction complete a job that has reported progress since its snapshot.

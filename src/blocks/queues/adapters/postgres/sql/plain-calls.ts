@@ -1,4 +1,5 @@
-import { entrySettings, is, jobJson, never, replyBytesMax } from './tables.ts'
+import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
+import { is, jobJson, never, replyBytesMax } from './tables.ts'
 
 const waiting = `q.counts[${is.waiting}]`
 

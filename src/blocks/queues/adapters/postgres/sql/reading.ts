@@ -1,4 +1,5 @@
-import { entrySettings, is, jobJson, never, replyBytesMax } from './tables.ts'
+import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
+import { is, jobJson, never, replyBytesMax } from './tables.ts'
 
 const eventBytesRead = 512 * 1024
 /** After a read of its events, every change of the queue is notified for at least this long. */

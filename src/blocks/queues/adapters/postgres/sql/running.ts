@@ -1,5 +1,6 @@
 import { storeLimits } from '../../../../../core/contracts/store.ts'
-import { entrySettings, is, jobJson } from './tables.ts'
+import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
+import { is, jobJson } from './tables.ts'
 
 const changingColumns =
   `tick token last_number counts head_rank head_seq turn prioritized retrying_waiting retrying_delayed starting added completed

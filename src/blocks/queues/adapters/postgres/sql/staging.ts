@@ -1,5 +1,5 @@
 import { entries, isInTheWay } from './changing.ts'
-import { entrySettings } from './tables.ts'
+import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 
 /** The SQLSTATEs of a delivery that has ended, and of a transaction in another database. */
 export const staleState = 'AL001'

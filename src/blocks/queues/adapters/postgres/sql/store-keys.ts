@@ -2,7 +2,7 @@ import { hexOf } from '../../../../../engines/postgres/command-json.ts'
 import { jobKeyPattern } from '../../../../../engines/postgres/key-bounds.ts'
 import { comparesHold, rangeReply } from '../../../../../engines/postgres/sql/reading.ts'
 import { queuesPrefix } from '../../../queue-keys.ts'
-import { entrySettings } from './tables.ts'
+import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 
 /** A read-only key of the store: `fence` exists during a delivery, and `job` while the job does. */
 export const jobKey = (kind: 'fence' | 'job', queue: string, id: string): string =>

@@ -1,3 +1,5 @@
+import { grantLikeKeys, oftenVacuumed } from '../../../../../engines/postgres/sql/block-terms.ts'
+
 /** States as they are stored. `none` is that of a job before it is added and after it is removed; `keyed` is `waiting` with a key. */
 export const is = {
   none: 0,
@@ -13,9 +15,6 @@ export const is = {
 
 /** Beyond every time, rank and place. */
 export const never = Number.MAX_SAFE_INTEGER
-
-/** Autovacuum's defaults would let a fifth of a large backlog lie dead. */
-const oftenVacuumed = 'autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_cost_limit = 2000'
 
 /** No two indexes of `jobs` share a column, so a query has one plan whatever the statistics say. */
 export const tables = `
@@ -112,22 +111,8 @@ create table job_staged (
 ) with (${oftenVacuumed});
 
 -- Roles get the privileges that they have on the store's keys.
-do $$
-declare v_grant record;
-begin
-  for v_grant in
-    select a.privilege_type, case a.grantee when 0 then 'public' else a.grantee::regrole::text end as role
-    from pg_class c, aclexplode(coalesce(c.relacl, acldefault('r', c.relowner))) a where c.oid = 'keys'::regclass
-  loop
-    execute format('grant %s on job_migrations, job_store, job_queues, jobs, job_lanes, job_starts, job_events, job_sessions, job_staged to %s',
-      v_grant.privilege_type, v_grant.role);
-  end loop;
-end $$;
+${grantLikeKeys('job_migrations, job_store, job_queues, jobs, job_lanes, job_starts, job_events, job_sessions, job_staged')}
 `
-
-/** Of functions that are called from outside. A queue's size changes faster than its statistics, so the planner is left no choice. */
-export const entrySettings = `set search_path from current set plan_cache_mode = force_generic_plan set jit = off
-set enable_seqscan = off set enable_bitmapscan = off set enable_hashjoin = off set enable_mergejoin = off`
 
 /** Small functions, which the planner inlines. */
 export const terms = `
