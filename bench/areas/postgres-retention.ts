@@ -7,7 +7,9 @@ import type { AreaResult } from '../report.ts'
 
 const batch = Array.from({ length: 100 }, () => ({ data: randomBytes(256) }))
 const batchEveryMs = 100
-const sizeQuery = `select round(sum(pg_total_relation_size(oid)) / 1048576, 1) as mib from pg_class
+/** Offset commits fill the store's history, which has its own bound. */
+const sizeQuery = `select round(sum(size) filter (where relname <> 'history'), 1) as mib, round(sum(size) filter (where relname = 'history'), 1) as history
+from pg_class, lateral (select pg_total_relation_size(oid) / 1048576.0 as size) s
 where relnamespace = 'althing'::regnamespace and relkind = 'r'`
 
 /** The size of all tables, minute by minute, while 1,000 messages a second are published, consumed and kept for a minute. */
@@ -38,8 +40,9 @@ export async function benchPostgresRetention(
         await topic.publishMany(batch, { timeoutMs: 300_000 })
         await wait(Math.max(0, beganMs + atMs - performance.now()))
         if (atMs % 60_000 !== 0) continue
-        sizes.push(Number((await server.query(sizeQuery))[0]?.['mib']))
-        print(`minute ${sizes.length}: ${sizes.at(-1)} MiB, ${consumed} messages consumed\n`)
+        const { mib, history } = (await server.query(sizeQuery))[0] as Record<string, string>
+        sizes.push(Number(mib))
+        print(`minute ${sizes.length}: ${mib} MiB and ${history} MiB of store history, ${consumed} consumed`)
       }
       over.abort()
     }
@@ -47,6 +50,12 @@ export async function benchPostgresRetention(
   } finally {
     await server.stop()
   }
-  const setup = { headline: 'largest size of the tables', messages: count, sizes }
+  const setup = {
+    headline: 'largest size of the tables',
+    ours: 'all tables but the history of keys',
+    peer: 'none',
+    messages: count,
+    sizes,
+  }
   return { area: 'postgres-retention', ours: Math.max(...sizes), peer: null, ratio: null, unit: 'MiB', setup }
 }

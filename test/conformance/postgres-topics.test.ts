@@ -1,6 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
 import { type Althing, type Blobs, open } from 'althing'
 import { Migration } from 'althing/migration'
 import { Kysely, PostgresDialect } from 'kysely'
@@ -11,7 +13,12 @@ import { migratePostgres } from '../../src/blocks/open-outside-stores.ts'
 import { all } from '../../src/blocks/topics/changed-log.test-support.ts'
 import type { Log } from '../../src/core/contracts/log.ts'
 import { bouncerUnavailable, PgBouncer } from '../engines/servers/pg-bouncer.ts'
-import { binaryFolder, PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import {
+  binaryFolder,
+  PostgresServer,
+  postgresUnavailable,
+  query,
+} from '../engines/servers/postgres-server.ts'
 
 let server: PostgresServer
 let schemas = 0
@@ -144,6 +151,17 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     expect(await stored(await openStore())).toEqual({ ...(await stored(memory)), writes: 110 })
   })
 
+  test('one batch of appends spans partitions, and a refused append affects no other', async () => {
+    const { topics } = await openStore()
+    const events = topics.events('e', { types, partitions: 3 })
+    await events.append('first', paid(0), { expectedVersion: 0 })
+    const append = (n: number) => events.append(`s${n >> 1}`, paid(n >> 1), { expectedVersion: 0 })
+    const results = await Promise.allSettled(upTo(60).map(append))
+    expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(30)
+    expect((await Promise.all(upTo(30).map((n) => dataOf(events.read(`s${n}`))))).flat()).toEqual(upTo(30))
+    expect(await dataOf(topics.topic('e').read({ until: 'end' }))).toHaveLength(31)
+  })
+
   test('racing writers, with and without a fence, each get one version', async () => {
     const stores = [await openStore(), await openStore(server.url, schemas)]
     await using lock = await stores[0]!.locks.acquire('l')
@@ -223,6 +241,13 @@ grant select, insert, update, delete on all tables in schema ${schema} to app`)
     const input = execFileSync(join(binaryFolder()!, 'pg_dump'), ['-Fc', '-n', `s${schemas}`, server.url])
     execFileSync(join(binaryFolder()!, 'pg_restore'), ['--exit-on-error', '-d', url], { input })
     await expectFilled(await openStore(url, schemas))
+  })
+
+  test('a stored dump of the first version of the tables still opens', async () => {
+    const url = await newDatabase('sample')
+    const dump = readFileSync(new URL('../compatibility/testdata/postgres-topics-1.sql.gz', import.meta.url))
+    await query(url, gunzipSync(dump).toString())
+    await expectFilled(await openStore(url, 0))
   })
 
   test('compaction drops a tombstone after a day, together with its value', async () => {

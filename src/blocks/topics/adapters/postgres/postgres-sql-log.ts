@@ -46,7 +46,8 @@ export class PostgresSqlLog implements SqlLog {
         },
         repliesOf: ([row]) => row?.reply as number[],
       },
-      { isMutation: true, sentMax: 1 },
+      // While the server works on one batch, the callers of the other prepare their next appends.
+      { isMutation: true, sentMax: 2, requestsMax: 32 },
     )
     closing.addEventListener('abort', () => this.#events.close())
   }
