@@ -10,5 +10,9 @@ export const streamInventory: BlockData = {
     { prefix: '/althing/streams/jobs/*/owners/', lifetime: 'process' },
     { prefix: '/althing/streams/jobs/*/pause', lifetime: 'process' },
   ],
+  offsetKeys: {
+    prefix: '/althing/streams/jobs/',
+    advice: 'the checkpoints of stream jobs hold offsets; remove the jobs with `althing streams remove NAME`',
+  },
   topics: 'stream.',
 }

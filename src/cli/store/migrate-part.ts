@@ -39,11 +39,9 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
       'invalid-argument',
       'topics move to Kafka in one step: stop your applications, and add --cut-over',
     )
-  if ((await raw.range({ ...prefixRange('/althing/streams/jobs/'), limit: 1 })).kvs.length > 0)
-    throw refusal(
-      'conflict',
-      'stream jobs cannot move to Kafka, because their checkpoints hold offsets: remove them first with `althing streams remove NAME`',
-    )
+  for (const { prefix, advice } of Object.values(declared('data')).flatMap((data) => data().offsetKeys ?? []))
+    if ((await raw.range({ ...prefixRange(prefix), limit: 1 })).kvs.length > 0)
+      throw refusal('conflict', `topics cannot move to Kafka: ${advice}`)
   const mover = declared('movers').log({ from: raw, to: raw, world, range, replace })
   const place = await declared('desk').pairedLog(options.to, world)
   const log = await place.openLog()

@@ -66,6 +66,8 @@ export type PlainData = { readonly prefix: string; readonly storePrefix: string 
 
 /** What data a block has, and where. Backup, migration, quotas and `doctor` work from this. */
 export interface BlockData {
+  /** Keys that hold topic offsets. While any exists, topics cannot move to a log that renumbers them. */
+  readonly offsetKeys?: { readonly prefix: string; readonly advice: string }
   /** The last family that matches a key describes it. */
   readonly keys: readonly KeyFamily[]
   /** Prefix of the names of its topics. Of several blocks, the longest prefix wins. */
