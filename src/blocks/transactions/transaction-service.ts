@@ -82,6 +82,14 @@ type Swept = Pick<Expiry, 'sweep'>
 
 const sweepMs = 10_000
 
+/** One loop for all, so that a store that refuses it is asked only once. */
+const sagaRecords: Swept = {
+  async sweep(store, nowMs, signal) {
+    for (const expiry of [endedSagas, endedHistories, sentSignals, updateReplies])
+      await expiry.sweep(store, nowMs, signal)
+  },
+}
+
 /** Sagas, commit protocols, idempotency keys, outbox and inbox. */
 export class TransactionService extends Service {
   readonly #driver: SagaDriver
@@ -423,8 +431,8 @@ export class TransactionService extends Service {
   #drive(place: SagaPlace, body: SagaDefinition['body'], options: SagaOptions, isChecked = false): void {
     assertKnownOptions(options, ['concurrency', 'parkAfter'])
     this.#driver.drive(place, { body, isChecked }, options)
-    for (const expiry of [endedSagas, endedHistories, sentSignals, updateReplies, indexUpkeep])
-      this.#keepSwept(expiry)
+    this.#keepSwept(sagaRecords)
+    this.#keepSwept(indexUpkeep)
   }
 
   #table<Connection>(

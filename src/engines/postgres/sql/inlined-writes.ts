@@ -11,10 +11,28 @@ do $patch$ begin
   comment on function ${name} is '${mark}';
 end $patch$;`
 
+/** Sets `v_held`. Keys of queues may be in other tables, which only `compares_hold` knows. */
+const compares = (schema: string): string => `
+  for i in 0 .. jsonb_array_length(p_txn->'compare') - 1 loop
+    v_item := p_txn->'compare'->i;
+    if v_item @> '["modRevision", "="]' and not starts_with(v_item->>1, '${queueKeys}') then
+      v_key := decode(v_item->>1, 'hex');
+      select mod_revision into v_number from ${schema}.keys where key = v_key;
+      v_held := coalesce(v_number, 0) = (v_item->3)::numeric;
+      exit when not v_held;
+    elsif v_item @> '["value", "="]' and not starts_with(v_item->>1, '${queueKeys}') then
+      perform from ${schema}.keys where key = decode(v_item->>1, 'hex') and value = decode(v_item->>3, 'hex');
+      v_held := found;
+      exit when not v_held;
+    else
+      v_held := ${schema}.compares_hold(p_txn->'compare');
+      exit;
+    end if;
+  end loop;`
+
 /**
  * `apply_txn` with the common cases inline: equal revisions or values, and puts and deletes without a lease or `previous`.
  * PL/pgSQL sets up each expression again in every transaction, so a lone write spent most of its time in the general functions.
- * Keys of queues may be in other tables, which only `compares_hold` knows.
  */
 export const inlinedWrites = (schema: string): string =>
   replacingOnce(
@@ -33,23 +51,7 @@ declare
   v_number bigint;
   v_reply jsonb;
   v_replies jsonb[] := '{}';
-begin
-  for i in 0 .. jsonb_array_length(p_txn->'compare') - 1 loop
-    v_item := p_txn->'compare'->i;
-    if v_item @> '["modRevision", "="]' and not starts_with(v_item->>1, '${queueKeys}') then
-      v_key := decode(v_item->>1, 'hex');
-      select mod_revision into v_number from ${schema}.keys where key = v_key;
-      v_held := coalesce(v_number, 0) = (v_item->3)::numeric;
-      exit when not v_held;
-    elsif v_item @> '["value", "="]' and not starts_with(v_item->>1, '${queueKeys}') then
-      perform from ${schema}.keys where key = decode(v_item->>1, 'hex') and value = decode(v_item->>3, 'hex');
-      v_held := found;
-      exit when not v_held;
-    else
-      v_held := ${schema}.compares_hold(p_txn->'compare');
-      exit;
-    end if;
-  end loop;
+begin${compares(schema)}
   v_branch := p_txn->(case when v_held then 'then' else 'else' end);
   v_is_plain := not v_branch @? '$[*] ? (@.op == "range" || exists(@.lease) || exists(@.previous))';
   if not v_is_plain then
