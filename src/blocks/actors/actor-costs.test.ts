@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { type App, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { Store } from '../../core/contracts/store.ts'
+import { open } from '../../index.ts'
 import { hostScripted, idsOf } from './actors.test-support.ts'
 
 /** Counts the traffic on keys that match. `keysInRange` is what an engine may have to scan. */
@@ -81,4 +82,15 @@ test('a host neither reads nor loads anything for timers that are not due', asyn
     const fired = await app.store.range({ key: '/actors/', end: '/actors0', countOnly: true })
     expect(fired.count).toBe(2_000)
   })
+})
+
+test('a host can commit more writes in a few seconds than one lease holds receipts', async () => {
+  await using althing = await open('memory:')
+  const counters = althing.actors.open('counters', {
+    state: { count: 0 },
+    methods: { add: (self) => self.set('count', self.state.count + 1), get: (self) => self.state.count },
+  })
+  await counters.host()
+  for (let left = 10_100; left > 0; left--) await counters.call('a', 'add')
+  expect(await counters.call('a', 'get')).toBe(10_100)
 })

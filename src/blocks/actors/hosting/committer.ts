@@ -23,6 +23,8 @@ interface RecordLeases {
   readonly results: LeaseId | undefined
 }
 
+/** Stores bound the keys on one lease, and a fast disk reaches that bound within seconds. */
+const receiptsPerLease = 4_000
 const pauses = { minMs: 20, maxMs: 500 }
 
 /**
@@ -37,7 +39,7 @@ export class Committer {
   readonly #gates = Array.from({ length: laneCount }, () => 0)
   readonly #resultLeases: EntryLeases
   #count = 0
-  #receiptLease: { readonly id: LeaseId; readonly askedMs: number } | undefined
+  #receiptLease: { readonly id: LeaseId; readonly askedMs: number; keysLeft: number } | undefined
   #granting: Promise<LeaseId> | undefined
 
   constructor(parts: ActorParts, options: CommitterOptions) {
@@ -61,7 +63,7 @@ export class Committer {
           resultCount > 0
             ? await this.#resultLeases.leaseFor(Math.max(...writes.map(({ keepMs }) => keepMs)), resultCount)
             : undefined
-        const receipts = this.#freshReceiptLease() ?? (await this.#grantReceiptLease())
+        const receipts = this.#freshReceiptLease(writes) ?? (await this.#grantReceiptLease())
         isSent = true
         const { succeeded, replies, revision } = await store.txn(
           this.#transaction(writes, lane, number, { receipts, results }),
@@ -132,10 +134,11 @@ export class Committer {
   }
 
   /** Receipts hang on leases that nobody renews, so the store removes them even when all hosts are gone. */
-  #freshReceiptLease(): LeaseId | undefined {
+  #freshReceiptLease(writes: readonly Write[]): LeaseId | undefined {
     if (this.#receiptLease === undefined) return undefined
     const ageMs = this.#parts.world.clock.monotonicMs() - this.#receiptLease.askedMs
-    if (ageMs > receiptStepMs) return undefined
+    this.#receiptLease.keysLeft -= 1 + writes.filter(({ fence }) => fence !== undefined).length
+    if (ageMs > receiptStepMs || this.#receiptLease.keysLeft < 0) return undefined
     // A busy host has the next one ready. If that fails, the write that needs it asks again.
     if (ageMs > receiptStepMs * 0.8) this.#grantReceiptLease().catch(() => {})
     return this.#receiptLease.id
@@ -147,7 +150,7 @@ export class Committer {
     this.#granting ??= store
       .grantLease({ ttlMs: actorLimits.receiptMs + receiptStepMs })
       .then(({ lease }) => {
-        this.#receiptLease = { id: lease, askedMs }
+        this.#receiptLease = { id: lease, askedMs, keysLeft: receiptsPerLease }
         return lease
       })
       .finally(() => {
