@@ -1,5 +1,6 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { counted } from '../../core/base/counted.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { Althing } from '../../blocks/althing.ts'
 import { declared } from '../../blocks/declared.ts'
@@ -39,7 +40,8 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
       'invalid-argument',
       'topics move to Kafka in one step: stop your applications, and add --cut-over',
     )
-  for (const { prefix, advice } of Object.values(declared('data')).flatMap((data) => data().offsetKeys ?? []))
+  const blocks: readonly (() => BlockData)[] = Object.values(declared('data'))
+  for (const { prefix, advice } of blocks.flatMap((data) => data().offsetKeys ?? []))
     if ((await raw.range({ ...prefixRange(prefix), limit: 1 })).kvs.length > 0)
       throw refusal('conflict', `topics cannot move to Kafka: ${advice}`)
   const mover = declared('movers').log({ from: raw, to: raw, world, range, replace })
