@@ -3,7 +3,11 @@ import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-txn.ts'
 import { resolveAliases } from '../../core/contracts/option-aliases.ts'
-import { assertKnownOptions, warnOfIgnoredOption, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import {
+  assertKnownOptions,
+  warnOfIgnoredOption,
+  warnOfUnknownOptions,
+} from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
