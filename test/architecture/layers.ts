@@ -7,8 +7,9 @@ const blockRows = [
   ['semaphores', 'tree', 'discovery', 'files'],
   ['config', 'sessions'],
   ['resilience', 'alerts'],
-  ['gateway', 'queues', 'topics'],
+  ['queues', 'topics'],
   ['bus', 'cache', 'transactions', 'compute', 'actors', 'streams'],
+  ['gateway'],
 ]
 
 const pure = ['core', 'protocols']

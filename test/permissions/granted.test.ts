@@ -1,6 +1,7 @@
 // What `althing access role grant --block` grants is enough for the block, and reaches no further than it says.
 import { open } from 'althing'
 import { expect, test } from 'vitest'
+import { OwnerMap } from '../../src/blocks/actors/owner-map.ts'
 import { type BlockName, blocks } from '../../src/blocks/services.ts'
 import { blockGrants, blockPermissions, reportKeys } from '../../src/cli/access/block-grants.ts'
 import type { Grant } from '../../src/cluster/access/grants.ts'
@@ -85,6 +86,23 @@ test('a grant reaches no other name or block, and readers cannot write', () =>
       () => store.get('mail'),
     ])
       await expect(call(), String(call)).rejects.toMatchObject({ code: 'permission-denied' })
+  }))
+
+test("actor-routing finds owners as soon as it is granted, and cannot read the hosts' secrets", () =>
+  withGuardedNode(async ({ world, token, rootToken, allow, logged }) => {
+    await using hosting = await open(url, { world, token: rootToken })
+    await hosting.actors.open('agent', { state: {}, methods: {} }).host({ instance: 'a' })
+    await allow(blockGrants(['gateway']))
+    await using gateway = await open(url, { world, token })
+    const owners = new OwnerMap({ store: gateway.raw, world }, 'agent')
+    await sleep(world, 3_000)
+    expect(logged).toEqual([expect.stringContaining('could not read the owners')])
+    await allow(blockGrants(['actor-routing:agent']))
+    await sleep(world, 10_000)
+    expect(owners.instanceOf('42')).toBe('a')
+    owners.close()
+    const hosts = gateway.raw.range(prefixRange('/althing/actors/agent/live/hosts/'))
+    await expect(hosts).rejects.toMatchObject({ code: 'permission-denied' })
   }))
 
 test('blocks run on a sharded store with --group', () =>

@@ -469,6 +469,7 @@ export const en = {
   'route.shared': 'another gateway sent it here',
   'route.balanced': 'chosen for a new session',
   'route.moved': 'session moved',
+  'route.owner': 'it hosts the actor',
   'route.panic': 'all instances are ejected or unhealthy, so one was chosen anyway',
   'route.retry': 'retried here',
   'route.hedge': 'sent here too, as the first took long',

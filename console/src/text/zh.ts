@@ -450,6 +450,7 @@ export const zh: Readonly<Record<TextKey, string>> = {
   'route.shared': '另一个网关送到这里',
   'route.balanced': '为新会话选中',
   'route.moved': '会话迁移',
+  'route.owner': '它承载着该 actor',
   'route.panic': '所有实例都被剔除或不健康，仍然选中',
   'route.retry': '在此重试',
   'route.hedge': '前一个较慢，同时发往此处',

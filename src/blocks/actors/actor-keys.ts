@@ -67,6 +67,8 @@ export interface HostRecord {
 
 export interface OwnerRecord {
   readonly host: string
+  /** The host's instance id in service discovery, for gateways. */
+  readonly instance?: string | undefined
 }
 
 export interface FiguresRecord {

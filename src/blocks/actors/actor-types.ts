@@ -182,6 +182,11 @@ export interface ActorHostOptions {
    */
   readonly advertise?: string
   /**
+   * This process's instance id in service discovery. A gateway rule with `actor` then sends requests straight
+   * to the instance that hosts their actor. Default: none.
+   */
+  readonly instance?: string
+  /**
    * The TTL of the host's lease. If the host hangs or becomes unreachable, its actors move within about this
    * time; if its process is killed, they usually move immediately. Default `'5s'`.
    */

@@ -11,7 +11,10 @@ export const actors = {
       create: (parts) => new ActorService(parts),
     },
   },
-  permissions: { actors: { write: ['actors/NAME/', '/actors/NAME/'] } },
+  permissions: {
+    actors: { write: ['actors/NAME/', '/actors/NAME/'] },
+    'actor-routing': { read: ['actors/NAME/kind', 'actors/NAME/live/owners/'] },
+  },
   data: { actors: () => actorInventory },
   reserve: {
     actors: { start: ['actors/*/(receipts|results)/'], upkeep: ['actors/*/(parts|live/|figures/|gates/)'] },

@@ -9,6 +9,7 @@ import { type ExchangeContext, GatewayExchange } from './requests/gateway-exchan
 import { GatewayCounters } from './gateway-metrics.ts'
 import type { RoutingConfig } from './gateway-options.ts'
 import type { GatewayPlan } from './rules/gateway-plan.ts'
+import { ActorOwners } from './balancing/actor-owners.ts'
 import { GatewayPolicy } from './balancing/gateway-policy.ts'
 import { fieldText } from './header-fields.ts'
 import { recordedPath, type RecentRoutes } from './requests/recent-routes.ts'
@@ -45,6 +46,7 @@ const holdMsMax = 2_000
 export class GatewayServices implements ProxyHandler {
   readonly counters = new GatewayCounters()
   readonly #parts: GatewayParts
+  readonly #owners: ActorOwners
   readonly #running = new Map<string, RunningService>()
   readonly #onAddresses: (addresses: ReadonlySet<string>) => void
   #plan: GatewayPlan | undefined
@@ -52,6 +54,7 @@ export class GatewayServices implements ProxyHandler {
   /** `onAddresses` is told the addresses of all instances whenever they may have changed. */
   constructor(parts: GatewayParts, onAddresses: (addresses: ReadonlySet<string>) => void) {
     this.#parts = parts
+    this.#owners = new ActorOwners(parts.sharing)
     this.#onAddresses = onAddresses
   }
 
@@ -82,6 +85,7 @@ export class GatewayServices implements ProxyHandler {
 
   /** From now on requests go by this plan. Services that stay keep their sessions, loads and health. */
   apply(plan: GatewayPlan): void {
+    this.#owners.follow(plan.actorTypes)
     const fresh = [...plan.services.keys()].filter((service) => !this.#running.has(service))
     // May throw: then nothing has changed.
     const liveSets = fresh.map((service) => [service, this.#parts.directory.watch(service)] as const)
@@ -104,6 +108,7 @@ export class GatewayServices implements ProxyHandler {
   }
 
   close(): void {
+    this.#owners.close()
     for (const running of this.#running.values()) stop(running)
   }
 
@@ -116,7 +121,7 @@ export class GatewayServices implements ProxyHandler {
     const counters = new GatewayCounters(this.counters)
     const gate =
       timers && new RequestGate({ clock, timers }, { place: 'gateway', sliceMs: Infinity, maxBurst: 9_500 })
-    const context = { policy, config, counters, recent, clock, logger, service, gate }
+    const context = { policy, config, counters, recent, clock, logger, service, gate, owners: this.#owners }
     const running: RunningService = { context, liveSet, sharing, addresses: [], unsubscribe: () => {} }
     this.#running.set(service, running)
     const followed = sharing?.start(policy).then((isOpen) => {

@@ -41,8 +41,8 @@ export interface GatewayDependencies {
   /** The source of service instances, usually `althing.discovery`. */
   readonly directory: Pick<ServiceDirectory, 'watch'>
   /**
-   * The store (`althing.raw`) through which gateways share session placement. Requires `world.timers`.
-   * Default: no sharing.
+   * The store (`althing.raw`) through which gateways share session placement and find the owners of actors.
+   * Requires `world.timers`. Default: none.
    */
   readonly store?: Store
 }
@@ -130,9 +130,10 @@ export interface Gateway extends AsyncDisposable {
   setRoutes(routes: readonly GatewayRule[]): void
   /**
    * Stops accepting connections, and waits for requests in flight. Closes what remains after `within`
-   * (default: `'30s'`).
+   * (default: `'30s'`). With `idle`, it checks at that interval for WebSockets and GET event streams that
+   * have carried no data, and closes them early.
    */
-  drain(options?: { readonly within?: Duration }): Promise<void>
+  drain(options?: { readonly within?: Duration; readonly idle?: Duration }): Promise<void>
   /** Closes all connections immediately. Safe to call more than once. */
   close(): Promise<void>
 }
@@ -328,8 +329,9 @@ class RunningGateway implements Gateway {
     })
   }
 
-  async drain(options: { readonly within?: Duration } = {}): Promise<void> {
-    await this.#server.drain(durationArgument('within', options.within ?? '30s'))
+  async drain(options: { readonly within?: Duration; readonly idle?: Duration } = {}): Promise<void> {
+    const idleMs = options.idle === undefined ? undefined : durationArgument('idle', options.idle, 1)
+    await this.#server.drain(durationArgument('within', options.within ?? '30s'), idleMs)
     this.#stopFollowing()
   }
 
@@ -349,10 +351,11 @@ class RunningGateway implements Gateway {
       const identity = identifyClient(withIds(asked, client, this.#config), this.#config.identity)
       return { identity, route: { kind: 'none', cause: 'no-rule' }, instances: [] }
     }
-    const { policy, config, service } = this.#services.contextOf(match.rule.service)
+    const { policy, config, service, owners } = this.#services.contextOf(match.rule.service)
     const identity = policy.identify(withIds(asked, client, config), this.#parts.clock.wallMs())
     const { isUpgrade } = asked
-    const question = { identity, isUpgrade, failedIds: new Set<string>(), keepSession: false }
+    const ownerId = owners.ownerOf(match.rule, withIds(asked, client, config), identity)
+    const question = { identity, isUpgrade, ownerId, failedIds: new Set<string>(), keepSession: false }
     const nowMs = this.#parts.clock.monotonicMs()
     const route = policy.route(question, nowMs)
     return { rule: match.rule.name, service, identity, route, instances: policy.view(nowMs) }

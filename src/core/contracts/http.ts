@@ -69,9 +69,10 @@ export interface HttpProxyServer {
   retain(addresses: ReadonlySet<string>): void
   /**
    * Stops accepting connections, and waits for the requests and tunnels in flight. Those left after
-   * `withinMs` are closed. Idempotent.
+   * `withinMs` are closed. Every `idleMs`, so are tunnels and GET event streams that have carried no data
+   * since the last check. Idempotent.
    */
-  drain(withinMs: number): Promise<void>
+  drain(withinMs: number, idleMs?: number): Promise<void>
   /** Closes all connections immediately. Idempotent. */
   close(): Promise<void>
 }

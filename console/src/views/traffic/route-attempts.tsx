@@ -10,6 +10,7 @@ export interface ShownAttempt {
 }
 
 const reasons = {
+  owner: 'route.owner',
   session: 'route.session',
   cookie: 'route.cookie',
   shared: 'route.shared',

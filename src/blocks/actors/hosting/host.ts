@@ -11,7 +11,7 @@ import { abortedError, pause, pollUntil, untilFired } from '../../../core/contra
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { Connection, Listener, PeerKey, Timer } from '../../../core/contracts/world.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
-import { leaseTtlMs, randomId } from '../../../core/block/names.ts'
+import { checkedName, leaseTtlMs, randomId } from '../../../core/block/names.ts'
 import { defaultPeerAddress, loopbackAddress } from '../../../core/peers/peer-address.ts'
 import type { HostRecord } from '../actor-keys.ts'
 import { type ActorParts, builtIn } from '../actor-parts.ts'
@@ -277,8 +277,17 @@ export class Host implements ActorHost, LocalHost {
 }
 
 function settingsOf(options: ActorHostOptions): Settings {
-  assertKnownOptions(options, ['listen', 'advertise', 'ttl', 'idle', 'awakeMax', 'linger', 'signal'])
-  const { listen, advertise, ttl = '5s', idle = '1m', awakeMax = 100_000 } = options
+  assertKnownOptions(options, [
+    'listen',
+    'advertise',
+    'instance',
+    'ttl',
+    'idle',
+    'awakeMax',
+    'linger',
+    'signal',
+  ])
+  const { listen, advertise, instance, ttl = '5s', idle = '1m', awakeMax = 100_000 } = options
   const lingerMs = durationArgument('linger', options.linger ?? '8ms')
   if (lingerMs > 1_000) throw invalidArgument('linger', options.linger, 'at most 1s')
   const bound = parseAddress(listen === undefined ? loopbackAddress : listen, 'listen')
@@ -292,6 +301,7 @@ function settingsOf(options: ActorHostOptions): Settings {
   return {
     listen,
     advertise,
+    instance: instance === undefined ? undefined : checkedName('instance', instance),
     ttlMs: leaseTtlMs('ttl', ttl),
     idleMs: durationArgument('idle', idle, 10),
     lingerMs,

@@ -32,6 +32,7 @@ export interface TenureSettings {
   readonly idleMs: number
   readonly awakeMax: number
   readonly lingerMs: number
+  readonly instance?: string | undefined
 }
 
 /** Between two steps of a handover to a joining host, and for each actor that the last step has put to sleep: it will wake over there. */
@@ -48,6 +49,7 @@ export class Tenure implements Receiver {
   readonly id: string
   readonly #parts: ActorParts
   readonly #lease: KeptLease
+  readonly #instance: string | undefined
   readonly #ended = sharedAbortController()
   readonly #stage: Stage
   readonly #postmen: readonly [tells: Postman, timers: Postman, effects: Postman]
@@ -70,12 +72,13 @@ export class Tenure implements Receiver {
   #isLeaving = false
   #isClosed = false
 
-  constructor(parts: ActorParts, lease: KeptLease, { idleMs, awakeMax, lingerMs }: TenureSettings) {
+  constructor(parts: ActorParts, lease: KeptLease, { idleMs, awakeMax, lingerMs, instance }: TenureSettings) {
     const { world, store, kind } = parts
     const { signal } = this.#ended
     this.id = randomId(world)
     this.#parts = parts
     this.#lease = lease
+    this.#instance = instance
     const reads = new OwnerReads(parts, signal)
     const rules: TurnRules = {
       ...parts,
@@ -370,7 +373,7 @@ export class Tenure implements Receiver {
     const { store, kind } = this.#parts
     const { txnOperationsMax } = limitsOf(store.capabilities)
     const keys = indexes.slice(0, txnOperationsMax).map((index) => kind.keys.owner(index))
-    const value = jsonBytes({ host: this.id } satisfies OwnerRecord)
+    const value = jsonBytes({ host: this.id, instance: this.#instance } satisfies OwnerRecord)
     await store.txn({
       compare: keys.map((key) => ({ target: 'version', key, op: '=', value: 0 })),
       then: keys.map((key) => ({ op: 'put', key, value, lease: this.#lease.id })),

@@ -17,7 +17,12 @@ export type { StickyCookieOptions } from '../../gateway/clients/sticky-cookie.ts
 export type { TokenOptions } from '../../gateway/clients/token-identity.ts'
 export type { InstanceView, MoveCause, Route, RouteReason } from '../../gateway/balancing/gateway-policy.ts'
 export type { ClientIdentity } from '../../gateway/clients/client-identity.ts'
-export type { FieldChanges, GatewayRule, ServiceRouting } from '../../gateway/rules/gateway-rule.ts'
+export type {
+  ActorRouting,
+  FieldChanges,
+  GatewayRule,
+  ServiceRouting,
+} from '../../gateway/rules/gateway-rule.ts'
 export { gatewayRules } from '../../gateway/rules/gateway-rule-schema.ts'
 export type { RequestExplanation, RouteAttempt, RouteRecord } from '../../gateway/requests/recent-routes.ts'
 export { HashRing, type HashRingOptions, hashRingDefaults } from '../../../protocols/ring/hash-ring.ts'

@@ -1,5 +1,6 @@
 import { SlotTable } from '../../../core/base/slot-table.ts'
 import type { ProxyExchange, ProxyHandler } from '../../../core/contracts/http.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
 import { Arrivals } from './arrivals.ts'
 import type { IncomingRequest, OutgoingReply } from './client.ts'
 import { PlainRequest, type ProxyContext } from './request.ts'
@@ -14,6 +15,8 @@ export interface Origin {
 
 /** What is under way and can be cut. */
 interface Abortable {
+  /** Bytes carried so far. Set only for open WebSockets and event streams, whose clients reconnect. */
+  readonly feedBytes: number | undefined
   abort(): void
 }
 
@@ -64,6 +67,23 @@ export class Exchanges {
       if (this.isIdle) resolve()
       else this.#waiting.push(resolve)
     })
+  }
+
+  /** Until cancelled, cuts the WebSockets and event streams that carry nothing for a whole interval. */
+  cutIdleFeeds(intervalMs: number): Timer {
+    const seen = new WeakMap<Abortable, number>()
+    let timer: Timer
+    const sweep = (): void => {
+      timer = this.context.timers.after(intervalMs, sweep)
+      for (const exchange of this.#open.values()) {
+        const { feedBytes } = exchange
+        if (feedBytes === undefined) continue
+        if (seen.get(exchange) === feedBytes) exchange.abort()
+        else seen.set(exchange, feedBytes)
+      }
+    }
+    sweep()
+    return { cancel: () => timer.cancel() }
   }
 
   cut(): void {

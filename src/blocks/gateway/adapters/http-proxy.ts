@@ -126,8 +126,8 @@ class NodeHttpProxyServer implements HttpProxyServer {
     this.#exchanges.context.instances.retain(addresses)
   }
 
-  drain(withinMs: number): Promise<void> {
-    this.#drained ??= this.#drain(withinMs)
+  drain(withinMs: number, idleMs?: number): Promise<void> {
+    this.#drained ??= this.#drain(withinMs, idleMs)
     return this.#drained
   }
 
@@ -137,8 +137,9 @@ class NodeHttpProxyServer implements HttpProxyServer {
     await drained
   }
 
-  async #drain(withinMs: number): Promise<void> {
+  async #drain(withinMs: number, idleMs: number | undefined): Promise<void> {
     this.#isDraining = true
+    const sweeps = idleMs === undefined ? undefined : this.#exchanges.cutIdleFeeds(idleMs)
     const { server } = this.#http1
     if (withinMs > 0) await acceptWaiting(server)
     // HTTP's own `close` would cut idle connections at once.
@@ -153,6 +154,7 @@ class NodeHttpProxyServer implements HttpProxyServer {
     this.#http2.closeIdle()
     await Promise.race([closed, late])
     clearTimeout(timer)
+    sweeps?.cancel()
     this.#cut()
     await Promise.all([closed, this.#exchanges.idle()])
     server.close()

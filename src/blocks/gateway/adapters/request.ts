@@ -53,6 +53,8 @@ export class PlainRequest implements HedgeOwner {
   /** The last part of the reply's body, which goes out with its end. */
   #rest: Buffer | undefined
   #hasBodyBegun = false
+  #replyHeaders: readonly string[] | undefined
+  #replyBytes = 0
   #isEnded = false
 
   constructor(
@@ -75,6 +77,12 @@ export class PlainRequest implements HedgeOwner {
     request.on('error', () => {})
     response.on('error', () => {})
     response.once('close', () => this.#clientLeft())
+  }
+
+  /** Events that answer a POST are work in flight, which the client cannot simply request again. */
+  get feedBytes(): number | undefined {
+    const type = fieldOf(this.#replyHeaders ?? [], 'content-type') ?? ''
+    return this.#request.method === 'GET' && /^text\/event-stream/i.test(type) ? this.#replyBytes : undefined
   }
 
   run(): void {
@@ -149,11 +157,13 @@ export class PlainRequest implements HedgeOwner {
       this.failed(error as Error)
       return
     }
+    this.#replyHeaders = rawHeaders
     this.#exchange.answered(status)
   }
 
   body(chunk: Buffer, isLast: boolean): void {
     this.#hasBodyBegun = true
+    this.#replyBytes += chunk.length
     if (isLast) this.#rest = chunk
     else this.#response.write(chunk)
   }

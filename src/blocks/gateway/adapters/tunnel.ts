@@ -28,7 +28,7 @@ export class Tunnel implements AttemptEvents {
   readonly #done: () => void
   #step: ForwardStep | undefined
   #attempt: Attempt | undefined
-  #instance: Duplex | undefined
+  #instance: Socket | undefined
   #isAnswered = false
   #isEnded = false
 
@@ -53,6 +53,10 @@ export class Tunnel implements AttemptEvents {
       // Without a tunnel, nothing passes the client's end on to the instance.
       if (this.#instance === undefined) this.#stream.destroy()
     })
+  }
+
+  get feedBytes(): number | undefined {
+    return this.#instance && this.#instance.bytesRead + this.#instance.bytesWritten
   }
 
   start(): void {
@@ -163,7 +167,7 @@ export class Tunnel implements AttemptEvents {
     this.#client.answer(statusCode, statusMessage, fields, isOpen)
   }
 
-  #carry(instance: Duplex): void {
+  #carry(instance: Socket): void {
     this.#instance = instance
     instance.on('error', () => instance.destroy())
     instance.pipe(this.#stream)

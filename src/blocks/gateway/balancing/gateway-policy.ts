@@ -32,6 +32,7 @@ export type MoveCause = 'gone' | 'ejected' | 'draining' | 'unhealthy' | 'full' |
 
 /**
  * Why the gateway chose an instance:
+ * - `owner`: it hosts the request's actor.
  * - `session`: it has the client's sticky session.
  * - `cookie`: the client's cookie names it.
  * - `shared`: another gateway placed the session there.
@@ -39,7 +40,7 @@ export type MoveCause = 'gone' | 'ejected' | 'draining' | 'unhealthy' | 'full' |
  * - `moved`: the session's previous instance was unusable.
  * - `panic`: all instances are ejected or unhealthy, so health was ignored.
  */
-export type RouteReason = 'session' | 'cookie' | 'shared' | 'balanced' | 'moved' | 'panic'
+export type RouteReason = 'owner' | 'session' | 'cookie' | 'shared' | 'balanced' | 'moved' | 'panic'
 
 export type Route =
   | {
@@ -62,6 +63,8 @@ export interface RouteQuestion {
   readonly keepSession: boolean
   /** Default `normal`. */
   readonly priority?: Priority
+  /** The instance that hosts the request's actor. */
+  readonly ownerId?: string | undefined
 }
 
 /** An instance as the gateway sees it now. */
@@ -225,6 +228,13 @@ export class GatewayPolicy {
 
   /** Where this request goes. Changes nothing: {@link commit} does. */
   route(question: RouteQuestion, nowMs: number): Route {
+    const owner = question.ownerId === undefined ? undefined : this.#instances.get(question.ownerId)
+    if (
+      owner !== undefined &&
+      isEligible(owner) &&
+      this.#obstacleTo(owner.id, 0, question, nowMs) === undefined
+    )
+      return { kind: 'to', instance: owner, reason: 'owner' }
     let movedFrom: { readonly instanceId: string; readonly cause: MoveCause } | undefined
     for (const { instanceId, tunnels, reason } of this.#placesOf(question.identity, nowMs)) {
       const obstacle = this.#obstacleTo(instanceId, tunnels, question, nowMs)
@@ -240,7 +250,7 @@ export class GatewayPolicy {
 
   /** The request is being sent along `route`: the session is there from now on, unless it only steps aside for this request. */
   commit(question: RouteQuestion, route: Route, nowMs: number): void {
-    if (!this.#config.sticky || route.kind === 'none') return
+    if (!this.#config.sticky || route.kind === 'none' || route.reason === 'owner') return
     const { key } = question.identity
     const { id } = route.instance
     const cause = route.movedFrom?.cause

@@ -7,7 +7,7 @@ import type { ServerCertificate } from '../../../core/contracts/http.ts'
 import { type BalancerName, balancerNames } from '../../discovery/balancing-policies.ts'
 import { operations } from '../server/gateway-operations.ts'
 import { type GatewayServerOptions, startGatewayServer } from './gateway-server.ts'
-import type { GatewayRule } from '../rules/gateway-rule.ts'
+import type { ActorRouting, GatewayRule } from '../rules/gateway-rule.ts'
 import { readPlainFile } from '../../../world/input-file.ts'
 import { namingOptions } from '../../../cli/address-options.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
@@ -23,6 +23,8 @@ const takes = {
   '--service <name>': 'name of the service to route requests to',
   '--routes <file>': 'JSON file with routing rules for several services (instead of --service)',
   '--config <name>': 'configuration that holds the routing rules, reloaded on change (instead of --service)',
+  '--actor <type>': 'with --service: send each request to the instance that hosts its actor of this type',
+  '--actor-id <source>': "where to find the actor's id: user (the default), path, header:NAME or query:NAME",
   '--listen <address>': ['address to listen on for requests', '127.0.0.1:7480'],
   '--cert <files...>': 'certificates for HTTPS and HTTP/2 (PEM), read again when they change',
   '--key <files...>': 'private keys of the certificates, in the same order',
@@ -103,7 +105,7 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
   return {
     listen,
     admin,
-    service,
+    ...serviceRouting(options),
     config,
     data,
     balancer: balancer satisfies BalancerName,
@@ -115,6 +117,18 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
     ...(cookieSecrets === undefined ? {} : { cookie: { secrets: linesOf(cookieSecrets) } }),
     ...(tokenKeys === undefined ? {} : { token: { keys: readPlainFile(tokenKeys) } }),
   }
+}
+
+function serviceRouting({
+  service,
+  actor,
+  actorId,
+}: Options): Pick<GatewayServerOptions, 'service' | 'routes'> {
+  if (actor === undefined && actorId === undefined) return { service }
+  if (actor === undefined) throw refusal('invalid-argument', '--actor-id requires --actor')
+  if (service === undefined)
+    throw refusal('invalid-argument', '--actor requires --service; otherwise set "actor" in a rule')
+  return { routes: [{ service, actor: { type: actor, idFrom: actorId ?? 'user' } as ActorRouting }] }
 }
 
 function tracesOf({ traces, headSampling }: Options): NonNullable<GatewayServerOptions['traces']> {

@@ -122,6 +122,8 @@ test.each([
 test.each([
   [['--service', 'a', '--config', 'b'], 'one of --service, --routes and --config'],
   [['--service', 'a', '--listen', '0.0.0.0:0'], '--cert and --key'],
+  [['--config', 'b', '--actor', 'agent'], '--actor requires --service'],
+  [['--service', 'a', '--actor', 'agent', '--actor-id', 'body'], 'header:NAME'],
   [['--service', 'a', '--cert', 'cert.pem'], '--key'],
   [['--service', 'a', '--admin', '0.0.0.0:0'], '--admin'],
 ])('%j is refused before anything starts', async (args, message) => {

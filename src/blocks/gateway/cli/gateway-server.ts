@@ -137,7 +137,7 @@ function openGateway(
           },
         ),
       )
-      await gateway.drain({ within: graceMs })
+      await gateway.drain({ within: graceMs, idle: '5s' })
       await registration?.deregister()
     } finally {
       await gateway.close()
@@ -157,9 +157,10 @@ function openGateway(
 }
 
 /** What it stands before, for those who look at its registration. */
-function upstreamOf({ service, config }: GatewayServerOptions): string {
+function upstreamOf({ service, routes, config }: GatewayServerOptions): string {
   return (
     service ??
+    (routes?.length === 1 ? routes[0]?.service : undefined) ??
     (config === undefined ? 'several services' : `several services, by the configuration ${config}`)
   )
 }

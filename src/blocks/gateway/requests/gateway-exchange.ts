@@ -19,6 +19,7 @@ import type { Priority } from '../admission/load-shedding.ts'
 import type { ClientIdentity } from '../clients/client-identity.ts'
 import { forwardedHeaders } from '../clients/forwarded-headers.ts'
 import type { RoutingConfig } from '../gateway-options.ts'
+import type { ActorOwners } from '../balancing/actor-owners.ts'
 import type { Route, RouteQuestion } from '../balancing/gateway-policy.ts'
 import { fieldText } from '../header-fields.ts'
 import { type AttemptContext, InstanceAttempt, reportEjection } from './instance-attempt.ts'
@@ -36,6 +37,7 @@ import { isRetrySafe, refusalAfter } from './retry-verdict.ts'
 export interface ExchangeContext extends AttemptContext {
   readonly config: RoutingConfig
   readonly recent: RecentRoutes
+  readonly owners: ActorOwners
   /** Absent in a world without timers. */
   readonly gate: RequestGate | undefined
   /** Set until the instances of the service are known, or discovery has been silent for too long. Never rejects. */
@@ -212,6 +214,7 @@ export class GatewayExchange implements ProxyExchange {
       identity: this.#identity,
       isUpgrade: this.#request.isUpgrade,
       failedIds: this.#failedIds,
+      ownerId: this.#context.owners.ownerOf(this.#match.rule, this.#request, this.#identity),
       keepSession:
         this.#last !== undefined &&
         this.#last.failure.kind !== 'refused' &&

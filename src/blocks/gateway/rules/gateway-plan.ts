@@ -15,6 +15,7 @@ import { cookieOfService } from '../clients/sticky-cookie.ts'
 export interface GatewayPlan {
   readonly table: RuleTable
   readonly services: ReadonlyMap<string, RoutingConfig>
+  readonly actorTypes: ReadonlySet<string>
 }
 
 /** Fields of a rule that say which requests it is for and what happens to them. All others are options of its service. */
@@ -31,6 +32,7 @@ const ownFields: ReadonlySet<string> = new Set([
   'setReplyHeaders',
   'replyTimeout',
   'priority',
+  'actor',
 ])
 
 /** Throws `invalid-argument`, naming the rule. `shared`: options for all services, which those of the rules go before. */
@@ -56,7 +58,8 @@ export function gatewayPlan(rules: readonly GatewayRule[], shared: RoutingOption
     const cookie = config.cookie && cookieOfService(config.cookie, service, own.size === 1)
     return [service, { ...config, cookie }] as const
   })
-  return { table: new RuleTable(rules), services: new Map(services) }
+  const actorTypes = new Set(rules.flatMap(({ actor }) => actor?.type ?? []))
+  return { table: new RuleTable(rules), services: new Map(services), actorTypes }
 }
 
 function configOf(service: string, options: RoutingOptions): RoutingConfig {

@@ -67,6 +67,7 @@ const rule = z.strictObject({
       setRequestHeaders: changes,
       setReplyHeaders: changes,
       replyTimeout: duration,
+      actor: z.strictObject({ type: z.string().min(1), idFrom: z.string().max(256).optional() }),
       priority: z.enum(priorities),
       ...serviceFields,
     })

@@ -17,6 +17,17 @@ export type ServiceRouting = {
 /** Header values by name. `null` removes the header. */
 export type FieldChanges = Readonly<Record<string, string | null>>
 
+/** Says which actor a request is for. */
+export interface ActorRouting {
+  /** The actor type's name, as passed to `althing.actors.open()`. */
+  readonly type: string
+  /**
+   * Where to find the actor's id: the path segment after the rule's `path`, the client's user id, a header or
+   * a query parameter. Default: `'path'`.
+   */
+  readonly idFrom?: 'path' | 'user' | `header:${string}` | `query:${string}`
+}
+
 /**
  * Routes matching requests to a service. The most specific rule wins, by host, then path, method and headers.
  * Routing options set in one rule apply to its whole service.
@@ -49,6 +60,11 @@ export interface GatewayRule extends ServiceRouting {
   readonly setRequestHeaders?: FieldChanges
   /** Headers to set on the response. `null` removes one. */
   readonly setReplyHeaders?: FieldChanges
+  /**
+   * Sends each request to the instance that hosts its actor, or balances it as usual if that instance is
+   * unknown or unavailable. Hosts must pass `instance` to `host()`, and the gateway needs `store`.
+   */
+  readonly actor?: ActorRouting
   /** The load-shedding priority of matching requests. Default: the gateway's. */
   readonly priority?: Priority
   /** How long to wait for response headers. Default: the gateway's `limits.replyTimeoutMs`. */

@@ -1,6 +1,7 @@
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { ProxyRequest } from '../../../core/contracts/http.ts'
+import { type ActorRule, actorRule } from './actor-rule.ts'
 import type { FieldChanges, GatewayRule } from './gateway-rule.ts'
 import { fieldText } from '../header-fields.ts'
 import type { Priority } from '../admission/load-shedding.ts'
@@ -16,6 +17,7 @@ export interface Rule {
   readonly replyHeaders: Readonly<Record<string, string | undefined>>
   readonly replyTimeoutMs: number | undefined
   readonly priority: Priority | undefined
+  readonly actor: ActorRule | undefined
 }
 
 /** Where a request goes. `target`: for the instance, where it is not the client's. */
@@ -170,6 +172,7 @@ function entryOf(given: GatewayRule, field: string, key: string): Entry {
       },
       replyHeaders: changesOf(`${field}.setReplyHeaders`, given.setReplyHeaders),
       priority: given.priority,
+      actor: given.actor && actorRule(`${field}.actor`, given.actor, countSegments(key)),
       replyTimeoutMs:
         replyTimeout === undefined ? undefined : durationArgument(`${field}.replyTimeout`, replyTimeout, 1),
     },

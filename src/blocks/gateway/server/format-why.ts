@@ -5,6 +5,7 @@ import type { Sent } from '../../../core/block/operation.ts'
 import type { NextRoute, WhyAnswer } from './gateway-operations.ts'
 
 const reasons: Readonly<Record<string, string>> = {
+  owner: "it hosts the request's actor",
   session: "the client's session is there",
   cookie: "the client's cookie names it",
   shared: 'another gateway has the session there',
