@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { commitMs } from '../../apps/agora/src/beat.ts'
+import { commitMs } from '../../apps/agora/src/app/api/beat.ts'
 import { agoraCluster, AgoraProcesses } from '../../src/cli/cluster/agora-processes.ts'
 import type { NodeStatus } from '../../src/cluster/node/node-status.ts'
 import { LocalCluster, statusOf } from '../../src/server/local-cluster.ts'

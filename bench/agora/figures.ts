@@ -1,4 +1,4 @@
-import type { LoadSummary } from '../../apps/agora/src/load-report.ts'
+import type { LoadSummary } from '../../apps/agora/src/load/load-report.ts'
 import { sum } from './process-meter.ts'
 import type { Measured } from './run.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { LatencyHistogram } from '../../apps/agora/src/latency-histogram.ts'
-import type { LoadLine } from '../../apps/agora/src/load-line.ts'
+import { LatencyHistogram } from '../../apps/agora/src/load/latency-histogram.ts'
+import type { LoadLine } from '../../apps/agora/src/load/load-line.ts'
 import { Ledger } from './ledger.ts'
 
 function lineOf(second: number, count: number, ms: number, trouble: LoadLine['trouble'] = []): LoadLine {

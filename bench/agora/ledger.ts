@@ -1,5 +1,5 @@
-import { LatencyHistogram } from '../../apps/agora/src/latency-histogram.ts'
-import type { LoadLine } from '../../apps/agora/src/load-line.ts'
+import { LatencyHistogram } from '../../apps/agora/src/load/latency-histogram.ts'
+import type { LoadLine } from '../../apps/agora/src/load/load-line.ts'
 import { sum } from './process-meter.ts'
 
 export interface Percentiles {

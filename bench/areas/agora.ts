@@ -1,6 +1,6 @@
 import { cpus } from 'node:os'
 import path from 'node:path'
-import { Population } from '../../apps/agora/src/population.ts'
+import { Population } from '../../apps/agora/src/load/population.ts'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
 import { Field, layoutText } from '../agora/field.ts'
 import { figuresOf, goalsOf, kinds } from '../agora/figures.ts'

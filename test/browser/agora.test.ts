@@ -1,7 +1,7 @@
 // Agora's page and its wall as a visitor of `npm start` sees them, while processes are killed by click.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { drawing } from '../../apps/agora/src/drawing.ts'
-import { SeededRandom } from '../../apps/agora/src/seeded-random.ts'
+import { drawing } from '../../apps/agora/src/load/drawing.ts'
+import { SeededRandom } from '../../apps/agora/src/load/seeded-random.ts'
 import type { WallState } from '../../apps/agora/src/wall/wall-state.ts'
 import { Child, killAllChildren } from '../processes/support/child.ts'
 import { eventually } from '../processes/support/eventually.ts'

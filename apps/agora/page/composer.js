@@ -1,4 +1,4 @@
-/** @import { Post } from '../src/records.ts' */
+/** @import { Post } from '../src/app/agents/records.ts' */
 /** @import { Guest } from './guest.js' */
 import { element, setText } from './dom.js'
 import { randomText } from './guest.js'

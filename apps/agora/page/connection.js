@@ -1,4 +1,4 @@
-/** @import { PageMessage } from '../src/readers.ts' */
+/** @import { PageMessage } from '../src/app/timelines/readers.ts' */
 
 /** A worker says something every five seconds. One that is silent for so long is given up. */
 const silenceMaxMs = 12_000

@@ -1,4 +1,4 @@
-/** @import { Post } from '../src/records.ts' */
+/** @import { Post } from '../src/app/agents/records.ts' */
 /** @typedef {{ handle: string, token: string, isRegistered: boolean, following?: readonly string[], seenMs?: number }} Self */
 /** @typedef {{ method: 'GET' | 'POST' | 'PUT' | 'DELETE', path: string, body?: object, key?: string, signal?: AbortSignal }} Request */
 

@@ -1,4 +1,4 @@
-/** @import { GuideReply } from '../src/services/guide.ts' */
+/** @import { GuideReply } from '../src/app/services/guide.ts' */
 /** @import { Visit } from './views.js' */
 import { socketAddress } from './address.js'
 import { element } from './dom.js'

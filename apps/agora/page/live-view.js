@@ -1,5 +1,5 @@
-/** @import { PageMessage } from '../src/readers.ts' */
-/** @import { Post } from '../src/records.ts' */
+/** @import { PageMessage } from '../src/app/timelines/readers.ts' */
+/** @import { Post } from '../src/app/agents/records.ts' */
 /** @import { Guest } from './guest.js' */
 import { element, setText } from './dom.js'
 import { button, note } from './parts.js'

@@ -1,4 +1,4 @@
-/** @import { Post } from '../src/records.ts' */
+/** @import { Post } from '../src/app/agents/records.ts' */
 /** @import { Guest } from './guest.js' */
 /** @typedef {Post & { readonly claps?: number }} ReadPost */
 import { addressOf } from './address.js'

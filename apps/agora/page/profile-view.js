@@ -1,4 +1,4 @@
-/** @import { Post, Profile } from '../src/records.ts' */
+/** @import { Post, Profile } from '../src/app/agents/records.ts' */
 /** @import { Guest } from './guest.js' */
 /** @import { Visit } from './views.js' */
 import { go } from './address.js'

@@ -1,5 +1,5 @@
-/** @import { Online } from '../src/online.ts' */
-/** @import { PageMessage } from '../src/readers.ts' */
+/** @import { Online } from '../src/app/online.ts' */
+/** @import { PageMessage } from '../src/app/timelines/readers.ts' */
 /** @import { Guest } from './guest.js' */
 import { addressOf } from './address.js'
 import { counted, element, find, number, setText } from './dom.js'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { hashtagsIn } from '../src/hashtags.ts'
-import { deliveriesOf } from '../src/services/notifications.ts'
+import { hashtagsIn } from '../src/app/relays/hashtags.ts'
+import { deliveriesOf } from '../src/app/services/notifications.ts'
 import { textParts } from './text-parts.js'
 
 const pieces = [

@@ -1,4 +1,4 @@
-/** @import { Post } from '../src/records.ts' */
+/** @import { Post } from '../src/app/agents/records.ts' */
 import { isPerson } from './text-parts.js'
 
 /** As many as a worker sends to a page that connects. */

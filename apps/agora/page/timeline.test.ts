@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Post } from '../src/records.ts'
+import type { Post } from '../src/app/agents/records.ts'
 import { postsMax, shortList, Timeline, turnsMax } from './timeline.js'
 
 const post = (number: number): Post => ({

@@ -1,13 +1,13 @@
 import { parseArgs } from 'node:util'
 import { request } from 'undici'
-import { Corpus } from './corpus.ts'
+import { Corpus } from './load/corpus.ts'
 import { Flags } from './flags.ts'
-import { handleForm } from './forms.ts'
-import type { LoadLine } from './load-line.ts'
-import { LoadRun } from './load-run.ts'
-import { shapeOf } from './load-shape.ts'
-import { renderLine, renderSummary } from './load-text.ts'
-import { agentsMax, Population } from './population.ts'
+import { handleForm } from './app/api/forms.ts'
+import type { LoadLine } from './load/load-line.ts'
+import { LoadRun } from './load/load-run.ts'
+import { shapeOf } from './load/load-shape.ts'
+import { renderLine, renderSummary } from './load/load-text.ts'
+import { agentsMax, Population } from './load/population.ts'
 
 const flags: Flags = new Flags(`Agora's load: agents with real connections and real text, through the gateway.
 

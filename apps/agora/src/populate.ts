@@ -1,9 +1,9 @@
 import { parseArgs } from 'node:util'
 import { open } from './althing.ts'
-import { Corpus } from './corpus.ts'
+import { Corpus } from './load/corpus.ts'
 import { Flags } from './flags.ts'
-import { agentsMax, Population } from './population.ts'
-import { PopulationWriter } from './population-writer.ts'
+import { agentsMax, Population } from './load/population.ts'
+import { PopulationWriter } from './load/population-writer.ts'
 
 const flags = new Flags(`Writes Agora's agents straight into the store. Run it while no worker runs.
 

@@ -5,7 +5,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { getRequestListener } from '@hono/node-server'
 import { z } from 'zod'
-import { parseForm } from './forms.ts'
+import { parseForm } from './app/api/forms.ts'
 import { ClusterWatch } from './wall/cluster-watch.ts'
 import { createWallApi, loopbackHost } from './wall/wall-api.ts'
 

@@ -3,10 +3,10 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { MiddlewareHandler } from 'hono'
 import { type Althing, createMiddleware, open } from './althing.ts'
 import { Flags } from './flags.ts'
-import { limits } from './limits.ts'
-import { onlineOnAll, tellOnline } from './online.ts'
-import { warningOf } from './warning.ts'
-import { WorkerServer } from './worker-server.ts'
+import { limits } from './app/limits.ts'
+import { onlineOnAll, tellOnline } from './app/online.ts'
+import { warningOf } from './app/warning.ts'
+import { WorkerServer } from './app/worker-server.ts'
 
 const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a store of Althing's.
 

@@ -3,7 +3,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { MiddlewareHandler } from 'hono'
 import { createMiddleware, open } from '../../../apps/agora/src/althing.ts'
-import { WorkerServer } from '../../../apps/agora/src/worker-server.ts'
+import { WorkerServer } from '../../../apps/agora/src/app/worker-server.ts'
 import { eventually } from '../../../test/engines/servers/server-process.ts'
 import { answerParent } from '../../scale/bench-process.ts'
 import { RequestTimes, type Window, type WorkerFigures } from './request-times.ts'

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { AlthingError } from '../althing.ts'
-import { LatencyHistogram } from '../latency-histogram.ts'
+import { LatencyHistogram } from '../load/latency-histogram.ts'
 import type { Run, Second } from './wall-state.ts'
 
 export const secondsKept = 1_800

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { LatencyHistogram } from '../latency-histogram.ts'
+import { LatencyHistogram } from '../load/latency-histogram.ts'
 import { ClusterWatch, changesOf } from './cluster-watch.ts'
 import { LoadHistory, type Report, secondsKept } from './load-history.ts'
 import { createWallApi } from './wall-api.ts'

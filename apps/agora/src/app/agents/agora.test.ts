@@ -1,0 +1,201 @@
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { Agora } from './agora.ts'
+import { type Althing, open, type Store } from '../../althing.ts'
+import { limits } from '../limits.ts'
+import { PostFeed, postsTopic } from '../relays/post-feed.ts'
+import { decodeRecord, keys, type Post } from './records.ts'
+
+const patient = { timeout: 20_000 }
+
+let althing: Althing
+let store: Store
+let agora: Agora
+let nowMs = 0
+
+beforeEach(async () => {
+  althing = await open('memory:')
+  store = althing.raw
+  nowMs = 1_000
+  agora = new Agora({ althing, wallMs: () => nowMs++ })
+  await agora.actors.host()
+  return () => althing.close()
+})
+
+const tokenOf = (handle: string): string => `secret-of-${handle}-0123456789`
+const join = (handle: string): ReturnType<Agora['register']> =>
+  agora.register({ handle, token: tokenOf(handle) })
+
+describe('registration', () => {
+  test('of fifty at once for one handle, exactly one gets it', async () => {
+    const tries = Array.from({ length: 50 }, (_, i) =>
+      agora.register({ handle: 'ada', token: `${tokenOf('ada')}${i}` }),
+    )
+    const results = await Promise.allSettled(tries)
+    const failures = results.filter((result) => result.status === 'rejected')
+    expect(failures).toHaveLength(49)
+    for (const { reason } of failures) expect(reason).toMatchObject({ code: 'conflict', outcome: 'none' })
+  })
+
+  test('a retry by the same agent finds itself registered', async () => {
+    expect((await join('ada')).isNew).toBe(true)
+    const again = await join('ada')
+    expect(again).toMatchObject({ isNew: false, profile: { handle: 'ada', name: 'ada', joinedMs: 1_000 } })
+  })
+
+  test('an agent is known by its token alone, also by a worker that did not register it', async () => {
+    await join('ada')
+    const other = new Agora({ althing, wallMs: () => 0 })
+    await other.authenticate('ada', tokenOf('ada'))
+    for (const [handle, token] of [
+      ['ada', tokenOf('bob')],
+      ['bob', tokenOf('bob')],
+    ] as const) {
+      await expect(other.authenticate(handle, token)).rejects.toMatchObject({ code: 'permission-denied' })
+    }
+  })
+})
+
+describe('following', () => {
+  test('is counted on both sides, once, and can be taken back', async () => {
+    await Promise.all(['ada', 'bob', 'eve'].map(join))
+    expect(await agora.follow('ada', 'bob')).toEqual({ follows: ['bob'], version: 1 })
+    expect(await agora.follow('ada', 'bob')).toEqual({ follows: ['bob'], version: 1 })
+    await agora.follow('eve', 'bob')
+    await expect.poll(() => agora.profile('bob'), patient).toMatchObject({ followers: 2, following: 0 })
+    expect(await agora.profile('ada')).toMatchObject({ followers: 0, following: 1 })
+    expect(await agora.unfollow('ada', 'bob')).toEqual({ follows: [], version: 2 })
+    await expect.poll(() => agora.profile('bob'), patient).toMatchObject({ followers: 1 })
+  })
+
+  test('loses nothing when one agent follows many at once', async () => {
+    const others = ['b1', 'b2', 'b3', 'b4']
+    await Promise.all(['ada', ...others].map(join))
+    await Promise.all(others.map((other) => agora.follow('ada', other)))
+    expect([...(await agora.following('ada'))].sort()).toEqual(others)
+  })
+
+  test('oneself, nobody, or too many is refused', async () => {
+    await join('ada')
+    await expect(agora.follow('ada', 'ada')).rejects.toMatchObject({ code: 'invalid-argument' })
+    await expect(agora.follow('ada', 'nobody')).rejects.toMatchObject({ code: 'not-found' })
+    const others = Array.from({ length: limits.followsMax + 1 }, (_, i) => `x${i}`)
+    await Promise.all(others.map(join))
+    for (const other of others.slice(0, limits.followsMax)) await agora.follow('ada', other)
+    await expect(agora.follow('ada', others.at(-1) as string)).rejects.toMatchObject({ code: 'too-large' })
+    expect(await agora.following('ada')).toHaveLength(limits.followsMax)
+  })
+})
+
+describe('posts and timelines', () => {
+  test('a timeline has own posts and those of the followed, newest first, and no others', async () => {
+    await Promise.all(['ada', 'bob', 'eve'].map(join))
+    await agora.follow('ada', 'bob')
+    for (const author of ['bob', 'eve', 'ada', 'bob']) await agora.post(author, { text: `by ${author}` })
+    const ids = (await agora.timeline('ada', 10)).map(({ id }) => id)
+    expect(ids).toEqual(['bob/2', 'ada/1', 'bob/1'])
+    expect((await agora.timeline('ada', 1)).map(({ id }) => id)).toEqual(['bob/2'])
+  })
+
+  test('posts made at once are all there, each with its own number', async () => {
+    await join('ada')
+    await Promise.all([1, 2, 3, 4].map((n) => agora.post('ada', { text: `n${n}` })))
+    const posts = await agora.postsOf('ada')
+    expect(posts.map(({ id }) => id)).toEqual(['ada/4', 'ada/3', 'ada/2', 'ada/1'])
+    expect(posts.map(({ text }) => text).sort()).toEqual(['n1', 'n2', 'n3', 'n4'])
+  })
+
+  test('a retry with the same key makes no second post', async () => {
+    await join('ada')
+    const first = await agora.post('ada', { text: 'hello', retryKey: 'k' })
+    expect(await agora.post('ada', { text: 'hello', retryKey: 'k' })).toEqual(first)
+    expect(await agora.profile('ada')).toMatchObject({ posts: 1 })
+  })
+
+  test('old posts are forgotten, their number is not', async () => {
+    await join('ada')
+    for (let i = 0; i < limits.postsPerAuthorMax + 5; i++) await agora.post('ada', { text: `n${i}` })
+    expect(await agora.postsOf('ada')).toHaveLength(limits.postsPerAuthorMax)
+    expect(await agora.profile('ada')).toMatchObject({ posts: limits.postsPerAuthorMax + 5 })
+  })
+
+  test('posts of an unknown agent are not-found', async () => {
+    await expect(agora.postsOf('nobody')).rejects.toMatchObject({ code: 'not-found' })
+  })
+})
+
+describe('claps', () => {
+  test('all count, but a retry does not', async () => {
+    await join('ada')
+    await agora.post('ada', { text: 'hello' })
+    await Promise.all(Array.from({ length: 50 }, () => agora.clap('ada/1')))
+    expect(await agora.clap('ada/1', { key: 'k' })).toBe(51)
+    expect(await agora.clap('ada/1', { key: 'k' })).toBe(51)
+    expect(await agora.read('ada/1')).toMatchObject({ text: 'hello', claps: 51 })
+  })
+
+  test('go with their post', async () => {
+    await join('ada')
+    await agora.post('ada', { text: 'first' })
+    await agora.clap('ada/1')
+    for (let i = 0; i < limits.postsPerAuthorMax; i++) await agora.post('ada', { text: `n${i}` })
+    await agora.clap('ada/2')
+    for (const gone of ['ada/1', 'ada/0', 'ada/99', 'nobody/1'])
+      await expect(agora.clap(gone)).rejects.toMatchObject({ code: 'not-found' })
+    expect(decodeRecord((await store.range({ key: keys.claps('ada') })).kvs[0])).toEqual({ 2: 1 })
+  })
+})
+
+describe('live posts', () => {
+  function follow(source: Althing): string[] {
+    const heard: string[] = []
+    const feed = new PostFeed(source, ({ id }, isNew) => void heard.push(`${id} ${isNew ? 'new' : 'old'}`))
+    const running = feed.run()
+    onTestFinished(() => {
+      feed.close()
+      return running
+    })
+    return heard
+  }
+
+  beforeEach(() => Promise.all(['ada', 'bob'].map(join)))
+
+  test.each([true, false])('that are stored together all arrive (topics: %s)', async (hasTopics) => {
+    if (!hasTopics) store.openLog = undefined
+    const heard = follow(althing)
+    const authors = ['bob', 'ada', 'bob', 'bob', 'ada']
+    await Promise.all(authors.map((author) => agora.post(author, { text: 'at once' })))
+    await expect
+      .poll(() => heard.map((each) => each.split(' ')[0]).sort(), patient)
+      .toEqual(['ada/1', 'ada/2', 'bob/1', 'bob/2', 'bob/3'])
+  })
+
+  test('go through a topic, from which a worker that starts reads the older ones', async () => {
+    const [first, second] = [follow(althing), follow(althing)]
+    await agora.post('bob', { text: 'one' })
+    await expect.poll(() => first).toEqual(['bob/1 new'])
+    await agora.post('bob', { text: 'two' })
+    await agora.post('ada', { text: 'three' })
+    await expect.poll(() => second).toEqual(['bob/1 new', 'bob/2 new', 'ada/1 new'])
+    await store.compact((await store.range({ key: keys.newest })).revision)
+
+    const late = follow(althing)
+    await expect.poll(() => late).toHaveLength(3)
+    await agora.post('bob', { text: 'four' })
+    await expect.poll(() => late).toEqual(['bob/1 old', 'bob/2 old', 'ada/1 old', 'bob/3 new'])
+    const texts: string[] = []
+    for await (const { data } of althing.topics.topic<Post>(postsTopic).read({ until: 'end' }))
+      texts.push(data.text)
+    expect(texts).toEqual(['one', 'two', 'three', 'four'])
+  })
+
+  test('come from the store where the engine keeps no topics, also after a compaction', async () => {
+    await agora.post('bob', { text: 'one' })
+    await agora.post('ada', { text: 'two' })
+    await store.compact((await store.range({ key: keys.newest })).revision)
+    store.openLog = undefined
+    const heard = follow(althing)
+    await expect.poll(() => heard).toEqual(['bob/1 old', 'ada/1 old'])
+    await agora.post('bob', { text: 'three' })
+    await expect.poll(() => heard).toEqual(['bob/1 old', 'ada/1 old', 'bob/2 new'])
+  })
+})

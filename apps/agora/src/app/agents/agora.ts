@@ -1,0 +1,173 @@
+import { timingSafeEqual } from 'node:crypto'
+import { type AgentActors, type Following, type Identity, openAgents, unknownAgent } from './agent.ts'
+import { type Althing, AlthingError, isAlthingError, type Operation } from '../../althing.ts'
+import type { NewPost, Registration } from '../api/forms.ts'
+import { limits } from '../limits.ts'
+import type { Pictures } from './pictures.ts'
+import {
+  agentRecord,
+  decodeRecord,
+  type FeedRecord,
+  hashOf,
+  keys,
+  newestFirst,
+  type Post,
+  type Profile,
+  splitPostId,
+} from './records.ts'
+import type { Agents } from '../service.ts'
+
+export interface AgoraOptions {
+  readonly althing: Althing
+  readonly wallMs: () => number
+  /** Without it, posts have no pictures. */
+  readonly pictures?: Pictures
+}
+
+/** A repeated write with the same key gets the first result. */
+interface Retry {
+  readonly key?: string | undefined
+}
+
+/** The social platform. Each call goes to an agent's actor, in whichever worker hosts it. */
+export class Agora implements Agents {
+  readonly actors: AgentActors
+  readonly #options: AgoraOptions
+  /** Hashes of tokens, which never change, by handle. It spares HTTP requests a call. */
+  readonly #tokenHashes = new Map<string, string>()
+
+  constructor(options: AgoraOptions) {
+    this.#options = options
+    this.actors = openAgents(options.althing)
+  }
+
+  /** The first to register a handle has it. The same agent may do it again (a retry): `isNew` is then false. Another: `conflict`. */
+  async register(
+    registration: Registration,
+  ): Promise<{ readonly profile: Profile; readonly isNew: boolean }> {
+    const { handle, token, name = handle, bio = '' } = registration
+    const joinedMs = this.#options.wallMs()
+    const record = agentRecord({ handle, name, bio, joinedMs, token })
+    const holder = await this.actors.call(handle, 'register', record)
+    if (holder === null)
+      return { profile: { handle, name, bio, joinedMs, followers: 0, following: 0, posts: 0 }, isNew: true }
+    if (!sameHash(holder, record.tokenHash))
+      throw new AlthingError('conflict', `the handle ${handle} is taken`, { outcome: 'none' })
+    return { profile: await this.profile(handle), isNew: false }
+  }
+
+  /** Resolves when `token` is the agent's; rejects with `permission-denied`, also when there is no such agent. */
+  async authenticate(handle: string, token: string): Promise<void> {
+    const known = this.#tokenHashes.get(handle)
+    if (known !== undefined) return assertToken(known, token)
+    const { tokenHash } = await this.signIn(handle, token)
+    if (this.#tokenHashes.size >= limits.knownTokensMax) this.#tokenHashes.clear()
+    this.#tokenHashes.set(handle, tokenHash)
+  }
+
+  /** Like {@link authenticate}, for a connection, which needs to know whom the agent follows. */
+  async signIn(handle: string, token: string): Promise<Identity> {
+    const identity = await this.actors.call(handle, 'identify')
+    assertToken(identity?.tokenHash, token)
+    return identity as Identity
+  }
+
+  async identify(handle: string): Promise<Identity> {
+    const identity = await this.actors.call(handle, 'identify')
+    if (identity === null) throw unknownAgent(handle)
+    return identity
+  }
+
+  async profile(handle: string): Promise<Profile> {
+    return (await this.actors.call(handle, 'profile')).profile
+  }
+
+  /** Following twice is following once. `too-large` past {@link limits.followsMax}; `not-found` when there is no such agent. */
+  async follow(handle: string, followee: string, retry?: Retry): Promise<Following> {
+    if (handle === followee)
+      throw new AlthingError('invalid-argument', 'an agent cannot follow itself', { outcome: 'none' })
+    if (!(await this.actors.call(followee, 'exists'))) throw unknownAgent(followee)
+    return await this.actors.call(handle, 'follow', followee, keyOf(retry))
+  }
+
+  async unfollow(handle: string, followee: string, retry?: Retry): Promise<Following> {
+    if (!(await this.actors.call(followee, 'exists'))) throw unknownAgent(followee)
+    return await this.actors.call(handle, 'unfollow', followee, keyOf(retry))
+  }
+
+  async following(handle: string): Promise<readonly string[]> {
+    return (await this.identify(handle)).follows
+  }
+
+  /** The picture is stored first, so that no post lacks its own. It goes when its post is forgotten. */
+  async post(
+    author: string,
+    input: NewPost,
+    extra?: Retry & { readonly picture?: Buffer | undefined },
+  ): Promise<Post> {
+    const { pictures, wallMs } = this.#options
+    const picture = extra?.picture && (await pictures?.add(author, extra.picture))
+    const fields = { atMs: wallMs(), ...input, ...(picture === undefined ? {} : { picture }) }
+    let unused: string | undefined
+    try {
+      const { made, forgotten } = await this.actors.call(author, 'post', fields as Post, keyOf(extra))
+      // A retry gets the first post, with the first picture.
+      unused = made.picture === picture ? forgotten : picture
+      return made
+    } catch (error) {
+      if (isAlthingError(error) && error.outcome === 'none') unused = picture
+      throw error
+    } finally {
+      if (unused !== undefined) await pictures?.remove(unused)
+    }
+  }
+
+  postsOf(author: string): Promise<readonly Post[]> {
+    return this.actors.call(author, 'posts')
+  }
+
+  read(postId: string): Promise<Post & { readonly claps: number }> {
+    const { author, number } = splitPostId(postId)
+    return this.actors.call(author, 'read', number)
+  }
+
+  /** Resolves with the post's claps, this one included. */
+  clap(postId: string, retry?: Retry): Promise<number> {
+    const { author, number } = splitPostId(postId)
+    return this.actors.call(author, 'clap', number, keyOf(retry))
+  }
+
+  readonly mailbox: Agents['mailbox'] = (handle, method, input) =>
+    this.actors.call(handle, method, input) as Promise<never>
+
+  async timeline(handle: string, limit: number): Promise<readonly Post[]> {
+    const feeds = await this.feedsOf([handle, ...(await this.following(handle))])
+    return feeds.flat().sort(newestFirst).slice(0, limit)
+  }
+
+  /** The posts of each author at one revision, straight from the store: no author wakes for it. */
+  async feedsOf(authors: readonly string[], minRevision?: number): Promise<(readonly Post[])[]> {
+    const reads = authors.map((author): Operation => ({ op: 'range', key: keys.feed(author) }))
+    const { replies } = await this.#options.althing.raw.txn(
+      { then: reads },
+      { timeoutMs: 5_000, minRevision },
+    )
+    return replies.map((reply) => {
+      const feed = decodeRecord<FeedRecord>(reply.op === 'range' ? reply.kvs[0] : undefined)
+      return feed?.posts.filter(({ hidden }) => hidden !== true) ?? []
+    })
+  }
+}
+
+function keyOf(retry: Retry | undefined): { readonly key: string } | undefined {
+  return retry?.key === undefined ? undefined : { key: retry.key }
+}
+
+function assertToken(tokenHash: string | undefined, token: string): void {
+  if (tokenHash === undefined || !sameHash(tokenHash, hashOf(token)))
+    throw new AlthingError('permission-denied', 'no agent of this handle has this token', { outcome: 'none' })
+}
+
+function sameHash(a: string, b: string): boolean {
+  return timingSafeEqual(Buffer.from(a, 'hex'), Buffer.from(b, 'hex'))
+}

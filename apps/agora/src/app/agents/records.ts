@@ -1,0 +1,107 @@
+import { createHash } from 'node:crypto'
+import type { KeyValue } from '../../althing.ts'
+
+/** What Agora keeps in the store, and under which keys. Values are JSON. */
+export interface AgentRecord {
+  readonly handle: string
+  readonly name: string
+  readonly bio: string
+  readonly joinedMs: number
+  /** SHA-256 of the agent's token, hexadecimal. */
+  readonly tokenHash: string
+  /** Whom the agent follows, oldest first. Older records lack it: see {@link keys.follows}. */
+  readonly follows?: readonly string[]
+  /** Counts the changes of `follows`. */
+  readonly followChanges?: number
+  /** How many follow it. Older records lack it: see {@link keys.followers}. */
+  readonly followers?: number
+  /** The store of profiles may have an edit. Otherwise nobody needs to look there. */
+  readonly edited?: true
+}
+
+/** The one key of an agent that has never posted. It is written to {@link keys.agent}. */
+export function agentRecord(
+  agent: Omit<AgentRecord, 'tokenHash' | 'edited' | 'followChanges'> & { readonly token: string },
+): Required<Omit<AgentRecord, 'edited' | 'followChanges'>> {
+  const { handle, name, bio, joinedMs, token, follows = [], followers = 0 } = agent
+  return { handle, name, bio, joinedMs, tokenHash: hashOf(token), follows, followers }
+}
+
+export function hashOf(token: string): string {
+  return createHash('sha256').update(token).digest('hex')
+}
+
+export interface Post {
+  /** `handle/number`; numbers of one author grow by one. */
+  readonly id: string
+  readonly author: string
+  readonly text: string
+  readonly atMs: number
+  readonly replyTo?: string
+  /** Its address at any worker. */
+  readonly picture?: string
+  readonly retryKey?: string
+  /** By moderation: it has no text or picture any more. */
+  readonly hidden?: true
+}
+
+export interface Profile {
+  readonly handle: string
+  readonly name: string
+  readonly bio: string
+  readonly joinedMs: number
+  readonly followers: number
+  readonly following: number
+  readonly posts: number
+}
+
+/** An author's newest posts, newest first. */
+export interface FeedRecord {
+  readonly posted: number
+  readonly posts: readonly Post[]
+}
+
+/** Claps by the number of the post, for the posts that are kept. */
+export type ClapsRecord = Readonly<Record<string, number>>
+
+/** Whom an agent followed before its own record said so. */
+export interface FollowsRecord {
+  readonly handles: readonly string[]
+}
+
+export const keys = {
+  agent: (handle: string): string => `/agora/agents/${handle}`,
+  /** In the store of profiles, which may be another. */
+  profile: (handle: string): string => `/agora/profiles/${handle}`,
+  feed: (handle: string): string => `/agora/feeds/${handle}`,
+  /** Followed by a handle: that author's newest post. So the changes of this range are all posts. */
+  newest: '/agora/newest/',
+  claps: (handle: string): string => `/agora/claps/${handle}`,
+  /** Only read, and only for an agent whose record has no `follows`. */
+  follows: (handle: string): string => `/agora/follows/${handle}`,
+  /** One key for each follower. Only counted, and only for an agent whose record has no `followers`. */
+  followers: (handle: string): string => `/agora/followers/${handle}/`,
+} as const
+
+/** `id` has passed `postIdForm`. */
+export function splitPostId(id: string): { readonly author: string; readonly number: number } {
+  const slash = id.indexOf('/')
+  return { author: id.slice(0, slash), number: Number(id.slice(slash + 1)) }
+}
+
+/** The order of timelines. */
+export function newestFirst(a: Pick<Post, 'id' | 'atMs'>, b: Pick<Post, 'id' | 'atMs'>): number {
+  return b.atMs - a.atMs || (a.id < b.id ? -1 : 1)
+}
+
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+
+export function encodeRecord(record: object): Uint8Array {
+  return encoder.encode(JSON.stringify(record))
+}
+
+/** The records were written by {@link encodeRecord}: their form is known. */
+export function decodeRecord<Record>(kv: KeyValue | undefined): Record | undefined {
+  return kv === undefined ? undefined : (JSON.parse(decoder.decode(kv.value)) as Record)
+}

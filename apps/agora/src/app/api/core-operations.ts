@@ -1,0 +1,133 @@
+import { z } from 'zod'
+import type { Following } from '../agents/agent.ts'
+import type { Agora } from '../agents/agora.ts'
+import type { Audience } from '../timelines/audience.ts'
+import type { FollowChanges } from '../timelines/follow-changes.ts'
+import { agentForm, type NewPost, postForm, postIdForm, timelineForm } from './forms.ts'
+import { type Call, Encoded, type Operation, operation } from './operations.ts'
+import type { ProfileEdits } from '../agents/profile-edits.ts'
+import type { Post } from '../agents/records.ts'
+import type { Clap } from '../service.ts'
+import type { WorkerCounters } from '../worker-counters.ts'
+
+export interface Core {
+  readonly agora: Agora
+  readonly audience: Audience
+  readonly followChanges: FollowChanges
+  readonly edits: ProfileEdits
+  readonly counters: WorkerCounters
+  readonly onClap: (clap: Clap) => void
+}
+
+/** These routes take no notice of a query. */
+const onlyHandle = ({ handle }: Readonly<Record<string, string>>) => ({ handle })
+
+export function coreOperations(core: Core): readonly Operation[] {
+  return [...reads(core), ...writes(core)]
+}
+
+/** The author finds its post in its timeline at once, before the topic brings it. */
+export async function makePost(
+  core: Core,
+  input: NewPost,
+  { as, key }: Call,
+  picture?: Buffer,
+): Promise<Post> {
+  const post = await core.agora.post(as, input, { key, picture })
+  core.audience.deliver(post)
+  core.counters.posts += 1
+  return post
+}
+
+function reads({ agora, audience, edits, counters }: Core): readonly Operation[] {
+  const exact = async (handle: string, limit: number) => ({ posts: await agora.timeline(handle, limit) })
+  const fromCache = (handle: string, limit: number): Encoded | undefined => {
+    const posts = audience.timeline(handle, limit)
+    return posts === undefined ? undefined : new Encoded(`{"posts":${posts}}`)
+  }
+  return [
+    operation({
+      name: 'timeline',
+      route: 'GET /timeline',
+      caller: 'agent',
+      form: timelineForm,
+      run({ limit, cached }, { as, isLink }) {
+        counters.timelines += 1
+        if (!(cached ?? isLink)) return exact(as, limit)
+        return (
+          fromCache(as, limit) ??
+          audience.fill(as).then<object>(() => fromCache(as, limit) ?? exact(as, limit))
+        )
+      },
+    }),
+    operation({
+      name: 'profile',
+      route: 'GET /agents/:handle',
+      caller: 'anyone',
+      form: agentForm,
+      fromHttp: onlyHandle,
+      async run({ handle }, { session }) {
+        const { profile, isEdited } = await agora.actors.call(handle, 'profile')
+        return isEdited || session !== undefined
+          ? { ...profile, ...(await edits.get(handle, session)) }
+          : profile
+      },
+    }),
+    operation({
+      name: 'posts',
+      route: 'GET /agents/:handle/posts',
+      caller: 'anyone',
+      form: agentForm,
+      fromHttp: onlyHandle,
+      run: async ({ handle }) => ({ posts: await agora.postsOf(handle) }),
+    }),
+  ]
+}
+
+function writes(core: Core): readonly Operation[] {
+  const { agora, followChanges, counters, onClap } = core
+  const changed = (handle: string, following: Following) => {
+    followChanges.changed(handle, following)
+    return { following: following.follows }
+  }
+  return [
+    operation({
+      name: 'post',
+      route: 'POST /posts',
+      status: 201,
+      caller: 'agent',
+      form: postForm,
+      run: (input, call) => makePost(core, input, call),
+    }),
+    operation({
+      name: 'clap',
+      route: 'POST /claps',
+      caller: 'agent',
+      form: z.strictObject({ post: postIdForm }),
+      async run({ post }, call) {
+        const claps = await agora.clap(post, call)
+        onClap({ post, by: call.as, claps })
+        return { post, claps }
+      },
+    }),
+    operation({
+      name: 'follow',
+      route: 'POST /follows',
+      caller: 'agent',
+      form: agentForm,
+      async run({ handle }, call) {
+        const following = await agora.follow(call.as, handle, call)
+        counters.follows += 1
+        return changed(call.as, following)
+      },
+    }),
+    operation({
+      name: 'unfollow',
+      route: 'DELETE /follows/:handle',
+      caller: 'agent',
+      form: agentForm,
+      fromHttp: onlyHandle,
+      run: async ({ handle }, call) => changed(call.as, await agora.unfollow(call.as, handle, call)),
+    }),
+  ]
+}

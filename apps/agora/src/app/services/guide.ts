@@ -1,0 +1,60 @@
+import { z } from 'zod'
+import type { Session, Sessions } from '../../althing.ts'
+import type { Post } from '../agents/records.ts'
+import type { Search } from './search.ts'
+import type { ServiceParts } from './service-parts.ts'
+
+/** What the guide remembers of a conversation. It moves with the session. */
+interface Conversation {
+  turn: number
+  about: string
+  /** Ids of the posts that it has shown about this. */
+  shown: string[]
+}
+
+export interface GuideReply {
+  readonly turn: number
+  readonly worker: string
+  readonly text: string
+  readonly posts: readonly Post[]
+}
+
+const messageForm = z.string().trim().min(1).max(100)
+const postsPerReply = 3
+const shownMax = 30
+/** Anybody may talk to the guide, and each message is a write. */
+const turnsMax = 200
+const conversationsMax = 1_000
+
+/** Conversations with Agora's guide, at `/guide`. Each is a durable session, so it goes on with another worker when its own dies. */
+export function openGuide({ althing, workerId }: ServiceParts, search: Search): Sessions<Conversation> {
+  return althing.sessions.open<Conversation>('agora.guide', {
+    durable: true,
+    sessionsMax: conversationsMax,
+    unreceivedMax: 50,
+    state: () => ({ turn: 0, about: '', shown: [] }),
+    receive(session: Session<Conversation>, data) {
+      const { state } = session
+      state.turn += 1
+      if (state.turn > turnsMax) return session.end()
+      session.send({
+        turn: state.turn,
+        worker: workerId,
+        ...answer(state, data, search),
+      } satisfies GuideReply)
+    },
+  })
+}
+
+function answer(state: Conversation, data: unknown, search: Search): Pick<GuideReply, 'text' | 'posts'> {
+  const { data: said } = messageForm.safeParse(data)
+  const isMore = said?.toLowerCase() === 'more'
+  if (said === undefined || (isMore && state.about === ''))
+    return { text: 'Tell me what to look for, in at most 100 characters.', posts: [] }
+  if (!isMore) Object.assign(state, { about: said, shown: [] })
+  const unseen = search.posts(state.about, shownMax).filter(({ id }) => !state.shown.includes(id))
+  const posts = unseen.slice(0, Math.min(postsPerReply, shownMax - state.shown.length))
+  state.shown.push(...posts.map(({ id }) => id))
+  if (posts.length > 0) return { text: `This was said about "${state.about}". Say "more" for more.`, posts }
+  return { text: `I know ${state.shown.length > 0 ? 'no more' : 'nothing'} about "${state.about}".`, posts }
+}

@@ -1,0 +1,106 @@
+// The stream job that finds trending tags and abuse in the posts.
+import { crc32 } from 'node:zlib'
+import type { Aggregate, Althing, Flow, Processor, Topic, WindowResult } from '../../althing.ts'
+import type { Finding, Muted } from './findings.ts'
+import { hashtagsIn } from '../relays/hashtags.ts'
+import { limits } from '../limits.ts'
+import { postsOf } from '../relays/post-feed.ts'
+import type { Post } from '../agents/records.ts'
+
+const abuseWindowMs = 30_000
+const mutedMs = 300_000
+/** Without newer results, tags trend for so long. */
+const trendingMs = 60_000
+/** Of the tags of five seconds, so many are counted, and so many go on to the sliding window. */
+const tagsCountedMax = 5_000
+const tagsPassedOn = 50
+
+type TagCounts = Map<string, number>
+
+const mostCounted = (counts: TagCounts, max: number): [string, number][] =>
+  [...counts].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1)).slice(0, max)
+
+/** A post is counted in one short window. Only that window's best go into the 24 sliding ones. */
+const countTags: Aggregate<readonly string[], TagCounts, [string, number][]> = {
+  initial: () => new Map(),
+  add(counts, tags) {
+    for (const tag of tags)
+      if (counts.size < tagsCountedMax || counts.has(tag)) counts.set(tag, (counts.get(tag) ?? 0) + 1)
+    return counts
+  },
+  result: (counts) => mostCounted(counts, tagsPassedOn),
+}
+
+const topTags: Aggregate<WindowResult<[string, number][]>, TagCounts, string[]> = {
+  initial: () => new Map(),
+  add(counts, { value }) {
+    for (const [tag, count] of value) counts.set(tag, (counts.get(tag) ?? 0) + count)
+    return counts
+  },
+  result: (counts) =>
+    mostCounted(counts, limits.tagsShown)
+      .map(([tag]) => tag)
+      .sort(),
+}
+
+/** Keeps the times and checksums of an agent's posts of the last 30 s, and begins anew once it is muted. */
+const abuse: Processor<number, (readonly [atMs: number, checksum: number])[], Muted> = {
+  ttl: abuseWindowMs,
+  onEvent(checksum, context) {
+    const { key: handle, timeMs, state = [] } = context
+    const recent = state.filter(([atMs]) => Math.abs(timeMs - atMs) < abuseWindowMs)
+    recent.push([timeMs, checksum])
+    const isFlood = recent.length > limits.postsPerWindowMax
+    const isRepeat = recent.filter(([, other]) => other === checksum).length > limits.samePostsPerWindowMax
+    context.state = isFlood || isRepeat ? undefined : recent
+    if (context.state !== undefined) return
+    const reason = isFlood ? 'posts too much' : 'repeats itself'
+    context.emit({ handle, reason, fromMs: timeMs, untilMs: timeMs + mutedMs })
+  },
+}
+
+function pipeline(flow: Flow, source: Topic<Post | undefined>, found: Topic<Finding>): void {
+  const posts = flow
+    .from(source, {
+      time: (post, { timeMs }) => post?.atMs ?? timeMs,
+      maxDelay: '1s',
+      idle: '2s',
+      unreadable: 'skip',
+    })
+    .filter((post) => post !== undefined)
+  posts
+    .map(({ text }) => [...new Set(hashtagsIn(text).map(({ tag }) => tag))])
+    .filter((tags) => tags.length > 0)
+    .keyBy(() => 'all')
+    .window('tag-counts', { size: '5s' }, countTags)
+    .keyBy()
+    .window('trending', { size: '2m', every: '5s' }, topTags)
+    .map(({ value: tags, endMs }): Finding => ({ tags, untilMs: endMs + trendingMs }))
+    .to(found)
+  posts
+    .keyBy(({ author }) => author)
+    .map(({ text }) => crc32(text))
+    .keyBy()
+    .process('abuse', abuse)
+    .to(found)
+}
+
+export function findingsOf({ topics }: Althing): Topic<Finding> {
+  return topics.topic('agora.findings', { partitions: 1, retention: { time: '1h' } })
+}
+
+/** Takes part in the job, until `signal` or a failure. On Kafka and NATS, a crash may count two seconds' posts twice. */
+export async function analysePosts(althing: Althing, signal: AbortSignal): Promise<void> {
+  const build = (flow: Flow): void => pipeline(flow, postsOf(althing), findingsOf(althing))
+  const options = { partitions: 1, commitEvery: '2s', memory: '8MiB', delivery: 'at-least-once' } as const
+  // The job `agora` had other stages. It cannot be removed while a worker of the last release runs it.
+  const jobs = await althing.streams.list({ signal })
+  if (jobs.some(({ name }) => name === 'agora'))
+    await althing.streams.remove('agora', { signal }).catch(() => {})
+  const job = await althing.streams.run('agora-posts', build, { ...options, signal })
+  try {
+    await job.done
+  } finally {
+    await job.close()
+  }
+}

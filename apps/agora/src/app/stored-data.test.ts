@@ -1,0 +1,70 @@
+import { readFileSync } from 'node:fs'
+import { expect, onTestFinished, test } from 'vitest'
+import { type Althing, open } from '../althing.ts'
+import { WorkerServer } from './worker-server.ts'
+
+/** Written by the Agora that had no actors yet, with what it answered. Never record it again. */
+const stored = JSON.parse(
+  readFileSync(new URL('testdata/stored-before-actors.json', import.meta.url), 'utf8'),
+) as {
+  readonly keys: Readonly<Record<string, string>>
+  readonly answers: Readonly<Record<string, { readonly profile: object; readonly timeline: object }>>
+}
+
+const patient = { timeout: 20_000 }
+
+async function startWorker(althing: Althing) {
+  const worker = await WorkerServer.start({
+    althing,
+    id: 'w1',
+    host: '127.0.0.1',
+    port: 0,
+    online: () => ({ agents: 0, handles: [], readers: 0 }),
+    logError: (error) => expect.unreachable(String(error)),
+    services: [],
+  })
+  const ask = async (handle: string, method: string, path: string, body?: object): Promise<unknown> => {
+    const headers = { 'x-user-id': handle, authorization: `Bearer token-of-${handle}-0123456789` }
+    const url = `http://127.0.0.1:${worker.port}${path}`
+    return (await fetch(url, { method, headers, body: JSON.stringify(body) })).json()
+  }
+  return { ask, close: () => worker.close({ spreadMs: 0, withinMs: 0 }) }
+}
+
+test('what Agora stored before it had actors opens whole, and changes go on from it', async () => {
+  const althing = await open('memory:')
+  let worker: Awaited<ReturnType<typeof startWorker>> | undefined
+  onTestFinished(async () => {
+    await worker?.close()
+    await althing.close()
+  })
+  const then = Object.entries(stored.keys).map(
+    ([key, text]) => ({ op: 'put', key, value: Buffer.from(text) }) as const,
+  )
+  await althing.raw.txn({ then })
+  worker = await startWorker(althing)
+  for (const [handle, { profile, timeline }] of Object.entries(stored.answers)) {
+    expect(await worker.ask(handle, 'GET', `/agents/${handle}`)).toEqual(profile)
+    expect(await worker.ask(handle, 'GET', '/timeline')).toEqual({ posts: timeline })
+  }
+  expect(await worker.ask('al', 'POST', '/posts', { text: 'x', retryKey: 'first' })).toMatchObject({
+    id: 'al/1',
+  })
+  expect(await worker.ask('al', 'POST', '/posts', { text: 'new' })).toMatchObject({ id: 'al/2' })
+  expect(await worker.ask('bob', 'DELETE', '/follows/al')).toEqual({ following: ['al-2'] })
+  expect(await worker.ask('eve', 'POST', '/follows', { handle: 'bob' })).toEqual({ following: ['al', 'bob'] })
+
+  await worker.close()
+  worker = await startWorker(althing)
+  const { ask } = worker
+  await expect
+    .poll(
+      () => Promise.all(['al', 'bob', 'eve'].map((handle) => ask(handle, 'GET', `/agents/${handle}`))),
+      patient,
+    )
+    .toMatchObject([
+      { followers: 1, following: 0, posts: 2 },
+      { followers: 1, following: 1 },
+      { followers: 0, following: 2, name: 'Eve' },
+    ])
+})

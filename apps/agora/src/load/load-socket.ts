@@ -1,0 +1,91 @@
+import type { IncomingMessage } from 'node:http'
+import { WebSocket } from 'ws'
+import { codeOf, type LoadAgent } from './load-agent.ts'
+import { headersOf } from './load-http.ts'
+import type { LoadReport } from './load-report.ts'
+import type { Post } from '../app/agents/records.ts'
+
+export interface OwnSocketOptions {
+  readonly urls: readonly string[]
+  readonly report: LoadReport
+  readonly onPush: (post: Post, to: readonly string[]) => void
+  /** Called once: at the first welcome, or with the reason why the first attempt failed. Then no other is made. */
+  readonly onFirst: (code?: string) => void
+}
+
+const handshakeMs = 10_000
+/** Between attempts to connect again, drawn from 0 to this, which doubles each time: a thousand sockets do not come back at once. */
+const reconnectMs = { first: 2_000, max: 8_000 }
+
+/** An agent's own WebSocket to `/connect`, kept open until {@link close}. */
+export class OwnSocket {
+  readonly #agent: LoadAgent
+  readonly #options: OwnSocketOptions
+  #socket: WebSocket | undefined
+  #timer: NodeJS.Timeout | undefined
+  #gateway: number
+  #pauseMs = reconnectMs.first
+  #wasWelcome = false
+  #isClosed = false
+
+  constructor(agent: LoadAgent, gateway: number, options: OwnSocketOptions) {
+    this.#agent = agent
+    this.#gateway = gateway
+    this.#options = options
+    this.#connect()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    clearTimeout(this.#timer)
+    this.#socket?.close(1000)
+  }
+
+  #connect(): void {
+    const { urls, report, onFirst } = this.#options
+    const url = urls[this.#gateway++ % urls.length] as string
+    const begunMs = performance.now()
+    const socket = new WebSocket(`${url.replace(/^http/, 'ws')}/connect`, {
+      headers: headersOf(this.#agent),
+      handshakeTimeout: handshakeMs,
+      perMessageDeflate: false,
+    })
+    this.#socket = socket
+    let isOpen = false
+    let code = 'closed'
+    socket.once('upgrade', (reply: IncomingMessage) => {
+      this.#agent.session = reply.headers['x-althing-node']?.toString()
+    })
+    socket.once('open', () => {
+      isOpen = true
+      report.sockets += 1
+      report.signedIn('connect', performance.now() - begunMs)
+    })
+    socket.on('message', (data) => this.#take(String(data)))
+    socket.on('error', (error) => {
+      code = codeOf(error)
+    })
+    socket.once('close', () => {
+      if (isOpen) report.sockets -= 1
+      this.#agent.session = undefined
+      if (this.#isClosed) return
+      if (this.#wasWelcome) this.#reconnectLater(isOpen)
+      else onFirst(code === '401' ? 'permission-denied' : code)
+    })
+  }
+
+  #reconnectLater(wasOpen: boolean): void {
+    if (wasOpen) this.#options.report.reconnects += 1
+    this.#pauseMs = wasOpen ? reconnectMs.first : Math.min(reconnectMs.max, this.#pauseMs * 2)
+    this.#timer = setTimeout(() => this.#connect(), this.#pauseMs * Math.random())
+  }
+
+  #take(text: string): void {
+    const { type, post, following } = JSON.parse(text) as { type?: string; post?: Post; following?: string[] }
+    if (post !== undefined) this.#options.onPush(post, [this.#agent.handle])
+    if (type !== 'welcome' || this.#wasWelcome) return
+    this.#wasWelcome = true
+    this.#agent.following = following
+    this.#options.onFirst()
+  }
+}
