@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
@@ -160,6 +161,37 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(30)
     expect((await Promise.all(upTo(30).map((n) => dataOf(events.read(`s${n}`))))).flat()).toEqual(upTo(30))
     expect(await dataOf(topics.topic('e').read({ until: 'end' }))).toHaveLength(31)
+  })
+
+  test('events follow staged messages, notify readers, and use no revision if refused', async () => {
+    const { topics, raw } = await openStore()
+    const events = topics.events('e', { types, partitions: 1 })
+    const append = (stream: string) => events.append(stream, paid(0), { expectedVersion: 0 })
+    await append('a')
+    const { revision } = await raw.range({ key: 'a' })
+    const transaction = await begin()
+    const heard = once(transaction, 'notification')
+    await topics.topic('e').publish(0, { key: 'staged', transaction })
+    await transaction.query(`listen "althing_s${schemas}:log"; commit`)
+    await Promise.allSettled(['b', 'a', 'c'].map(append))
+    expect(await heard).toMatchObject([{ payload: 'e:0' }])
+    expect(await raw.range({ key: 'a' })).toMatchObject({ revision: revision + 2 })
+    const messages = await all(topics.topic('e').read({ until: 'end' }))
+    expect(messages.map(({ key }) => key)).toEqual(['a', 'staged', 'b', 'c'])
+    expect(await server.query(`select bytes from s${schemas}.log_partitions`)).toEqual(
+      await server.query(`select sum(length(data)) as bytes from s${schemas}.log_batches`),
+    )
+  })
+
+  test('only the first batch of a read may exceed its size limit', async () => {
+    const log = (await (await openStore()).raw.openLog?.()) as Log
+    const at = { topic: 't', partition: 0 }
+    await log.create({ name: 't', partitions: 1 })
+    for (const size of [1_000, 1_000, 9_000])
+      await log.append(at, { records: [{ value: randomBytes(size) }] })
+    const read = (offset: number) => log.read(at, { offset, bytesMax: 3_000 })
+    expect(await read(0)).toMatchObject({ records: [{ offset: 0 }, { offset: 1 }], next: 2 })
+    expect(await read(2)).toMatchObject({ records: [{ offset: 2 }], next: 3 })
   })
 
   test('racing writers, with and without a fence, each get one version', async () => {

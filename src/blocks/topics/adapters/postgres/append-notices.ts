@@ -40,8 +40,13 @@ export class AppendNotices {
     closing.addEventListener('abort', () => this.#listener.stop())
   }
 
+  /** Wakes only this client's reads. It suffices for events, whose commit notifies other clients. */
+  wake(of: Partition): void {
+    this.#reads.wake(keyOf(of))
+  }
+
   appended(to: Partition): void {
-    this.#reads.wake(keyOf(to))
+    this.wake(to)
     this.#unannounced.add(keyOf(to))
     if (!this.#isAnnouncing) void detached(() => this.#announce())
   }

@@ -73,7 +73,7 @@ export class PostgresSqlLog implements SqlLog {
     const revision = await this.#events.submit(sent, call)
     if (revision === 0) return sent.isRepeat === true ? 'unknown' : 'declined'
     this.#tables.access.connection.timeline.see(revision)
-    this.#notices.appended(events)
+    this.#notices.wake(events)
     return 'appended'
   }
 

@@ -1,4 +1,4 @@
-import { nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
+import { commitDurably, nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
 
 /**
  * The three steps of `events/streams.ts` in one commit. Heads and messages keep the same format as on other engines, with 16 links in a
@@ -24,34 +24,34 @@ $$;
 
 ${appendEvents(channel)}`
 
-const savePartition = `update log_partitions set high = p.high, stable = case when open = '{}' then p.high else stable end, time_ms = p.time_ms,
-    bytes = p.bytes, dirty_bytes = dirty_bytes + p.bytes - bytes where id = p.id;`
+/** Adds the appends that followed the first one in the partition. */
+const savePartition = `if v_unsaved > 0 then
+      update log_partitions set high = v_offset + 1, stable = case when open = '{}' then v_offset + 1 else stable end,
+        bytes = bytes + v_unsaved, dirty_bytes = dirty_bytes + v_unsaved where id = v_part;
+      v_unsaved := 0;
+    end if;`
 
-/** Returns the revision of each append, or 0 if it is declined. Consecutive appends to a partition update its row once. */
-const appendEvents = (channel: string): string => `
-create function log_events(p_appends jsonb) returns jsonb language plpgsql
-set search_path from current set plan_cache_mode = force_generic_plan set enable_seqscan = off as $$
-declare
-  e jsonb; h jsonb; v_block jsonb;
-  v_value bytea; v_data bytea; v_length int;
-  v_revision bigint; v_replies bigint[];
-  p log_partitions;
-begin
-  select revision into v_revision from meta where id = 1 for update;
-  for i in 1 .. jsonb_array_length(p_appends) loop
-    v_replies[i] := 0;
-    e := p_appends->(i - 1);
-    h := log_head(e);
-    continue when (h->'version' = e->'expected' and log_is_new(e, h)) is not true;
-    if (p.topic = e->>'topic' and p.number = (h->'partition')::int) is not true then
-      if p.id is not null then ${savePartition} end if;
-      p := log_hold(e->>'topic', (h->'partition')::int);
-      continue when p.id is null;
-      p.time_ms := greatest(p.time_ms, ${nowMs});
-    end if;
-    v_block := h->'block';
+/** Sets `v_offset`, which is null if the partition is missing. Staged batches get their offsets first. */
+const takeOffset = (channel: string): string => `
+    if v_held = v_place then
+      v_offset := v_offset + 1;
+      v_unsaved := v_unsaved + v_length;
+    else
+      ${savePartition}
+      for v_try in 1 .. 2 loop
+        update log_partitions set high = high + 1, stable = case when open = '{}' then high + 1 else stable end,
+          time_ms = greatest(time_ms, ${nowMs}), bytes = bytes + v_length, dirty_bytes = dirty_bytes + v_length
+        where topic = v_topic and number = v_number and (v_try = 2 or not exists (select from log_staged where topic = v_topic and number = v_number))
+        returning id, high - 1, time_ms, v_place, pg_notify('${channel}:log', v_place) into v_part, v_offset, v_time_ms, v_held, v_void;
+        exit when found;
+        perform log_hold(v_topic, v_number);
+      end loop;
+    end if;`
+
+/** Sets `v_data` to the message's batch. A full block of links moves from the head into the message. */
+const frameMessage = `
     v_value := decode(e->>'value', 'base64');
-    if jsonb_array_length(v_block) >= 16 then
+    if v_block->15 is not null then
       v_value := substr(v_value, 1, length(v_value) - 1) || convert_to(',"before":' || v_block::text || '}', 'UTF8');
       v_block := '[]';
     end if;
@@ -62,23 +62,51 @@ begin
       v_length := v_length / 128;
     end loop;
     v_data := v_data || v_value || decode(e->>'trail', 'base64');
+    v_length := length(v_data);`
+
+/** Returns the revision of each append, or 0 if it is declined. Rows are locked by their updates, which saves a statement for each. */
+const appendEvents = (channel: string): string => `
+create function log_events(p_appends jsonb) returns jsonb language plpgsql
+set search_path from current set plan_cache_mode = force_generic_plan set enable_seqscan = off as $$
+declare
+  e jsonb; h jsonb; v_block jsonb;
+  v_key bytea; v_value bytea; v_data bytea; v_length int;
+  v_topic text; v_number int; v_place text; v_held text; v_void text;
+  v_part bigint; v_offset bigint; v_time_ms bigint; v_unsaved bigint := 0;
+  v_count int := jsonb_array_length(p_appends);
+  v_revision bigint; v_created bigint; v_version bigint; v_replies bigint[];
+begin
+  ${commitDurably}
+  update meta set revision = revision + v_count where id = 1 returning revision - v_count into v_revision;
+  for i in 1 .. v_count loop
+    v_replies[i] := 0;
+    e := p_appends->(i - 1);
+    h := log_head(e);
+    continue when (h->'version' = e->'expected') is not true;
+    if e->'newAt' <> e->'expected' then continue when log_is_new(e, h) is not true; end if;
+    v_topic := e->>'topic';
+    v_number := h->>'partition';
+    v_place := concat(v_topic, ':', v_number);
+    v_block := h->'block';${frameMessage}${takeOffset(channel)}
+    continue when v_offset is null;
+    v_key := decode(e->>'head', 'hex');
     v_value := convert_to(format('{"version":%s,"partition":%s,"block":%s[%s,%s]],"ids":{"since":%s,"version":%1$s,"hashes":"%7$s"}}',
-      e->>'version', p.number, coalesce(nullif(left(v_block::text, -1), '[') || ',', '['), (e->'expected')::bigint + 1, p.high,
-      h->'ids'->>'since', right((h->'ids'->>'hashes') || (e->>'hash'), 400)), 'UTF8');
+      e->>'version', v_number, coalesce(nullif(left(v_block::text, -1), '[') || ',', '['), (e->'expected')::bigint + 1, v_offset,
+      h#>>'{ids,since}', right((h#>>'{ids,hashes}') || (e->>'hash'), 400)), 'UTF8');
     v_revision := v_revision + 1;
-    with added as (insert into log_batches values (p.id, p.high + 1, p.high, p.time_ms, null, v_data)), put as (
-      insert into keys as k values (decode(e->>'head', 'hex'), v_value, v_revision, v_revision, 1, 0)
-      on conflict (key) do update set value = v_value, mod_revision = v_revision, version = k.version + 1 returning *
-    )
-    insert into history select v_revision, key, create_revision, version, lease, value from put;
-    p.high := p.high + 1;
-    p.bytes := p.bytes + length(v_data);
+    insert into log_batches values (v_part, v_offset + 1, v_offset, v_time_ms, null, v_data);
+    update keys set value = v_value, mod_revision = v_revision, version = version + 1, lease = 0 where key = v_key
+      returning create_revision, version into v_created, v_version;
+    if not found then
+      insert into keys values (v_key, v_value, v_revision, v_revision, 1, 0) returning create_revision, version into v_created, v_version;
+    end if;
+    insert into history values (v_revision, v_key, v_created, v_version, 0, v_value);
     v_replies[i] := v_revision;
   end loop;
   ${savePartition}
-  update meta set revision = v_revision where id = 1 and revision < v_revision;
-  -- Watches expect this of every write to the store.
-  if found then perform pg_notify('${channel}', v_revision::text); end if;
+  if 0 = any(v_replies) then update meta set revision = v_revision where id = 1; end if;
+  -- Watches expect this of every write to the store. So the notices for readers cost no further lock.
+  if v_key is not null then v_void := pg_notify('${channel}', v_revision::text); end if;
   return to_jsonb(v_replies);
 end $$;
 `

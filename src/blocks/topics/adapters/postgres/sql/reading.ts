@@ -20,6 +20,7 @@ create function log_scan(p_id bigint, p_offset bigint, p_bytes bigint) returns $
 declare
   p log_partitions;
   v_next bigint;
+  v_last bigint;
 begin
   select * into p from log_partitions where id = p_id and topic is not null;
   if not found then return; end if;
@@ -28,10 +29,13 @@ begin
     select b.low, b.high, b.time_ms, b.data from log_batches b
     where p_offset >= p.start and part = p_id and b.high > p_offset and b.high <= p.stable order by b.high
   loop
-    return next;
     -- A compressed batch is assumed to grow eightfold.
     p_bytes := p_bytes - 64 - octet_length(data) * (1 + 7 * get_byte(substr(data, 1, 1), 0));
+    -- Only the first batch may exceed the limit.
+    if p_bytes < 0 and v_last is not null then v_next := v_last; exit; end if;
+    return next;
     if p_bytes <= 0 then v_next := high; exit; end if;
+    v_last := high;
   end loop;
   return query select p.start, p.high, null::bigint, null::bytea, v_next;
 end $$;
