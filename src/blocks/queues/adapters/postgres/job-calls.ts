@@ -8,7 +8,7 @@ import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-
 import type { PostgresConnection, Statement } from '../../../../engines/postgres/postgres-connection.ts'
 import type { JsonCodec } from './job-json.ts'
 import { type ClaimedJson, SentStep, type StepAnswer } from './job-steps.ts'
-import { plainValues } from './plain-call.ts'
+import { isDirectStart, plainValues } from './plain-call.ts'
 
 interface JobStatement extends Statement {
   /** Takes its place if it answers with empty text, having changed nothing. */
@@ -93,7 +93,7 @@ export class JobCalls {
         isInDoubt = true
         const general = (): Statement => {
           const hasTxn = steps.some(({ txn }) => txn !== undefined)
-          const json = this.json.stringify(steps.map((step) => step.json(queues)))
+          const json = this.json.stringify(stepsJson(steps, queues))
           return {
             name,
             text,
@@ -134,6 +134,13 @@ export class JobCalls {
       },
     }
   }
+}
+
+function stepsJson(steps: readonly SentStep[], queues: readonly string[]): object[] {
+  const json = steps.map((step) => step.json(queues))
+  const isDirect = queues.length === 1 && isDirectStart(steps.map(({ step }) => step))
+  // A server without the shortcut ignores the mark.
+  return isDirect ? json.with(json.length - 1, { ...json.at(-1), isDirectStart: true }) : json
 }
 
 /** Repeats a statement while it answers null, which means that it has only taken in staged jobs. */

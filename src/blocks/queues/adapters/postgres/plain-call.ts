@@ -1,10 +1,11 @@
-// The client's side of `sql/plain-calls.ts`.
+// The client's side of `sql/plain-calls.ts` and `sql/direct-start.ts`.
 import type { JobChange, JobCommand, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
 import { guardedRange } from '../guarded-range.ts'
 import { isPlainJob } from '../plain-job.ts'
 import { heldEndState, jobsPerPart } from './job-steps.ts'
+import { queueOfKey } from './sql/store-keys.ts'
 
 /** The arguments of `run_plain_jobs` behind the queue. `undefined` unless the steps are at most an end, an add and a claim, in this order. */
 export function plainValues(steps: readonly JobStep[]): unknown[] | undefined {
@@ -50,4 +51,25 @@ function endValues(ends: readonly JobChange[] | undefined): unknown[] {
 
 function arePlain(jobs: readonly JobToAdd[]): boolean {
   return jobs.length > 0 && jobs.length <= jobsPerPart && jobs.every(isPlainJob)
+}
+
+/** Whether the steps of one queue add a keyed job with a transaction and then claim, as a workflow's start does. A worker may remove one job first. */
+export function isDirectStart(steps: readonly JobStep[]): boolean {
+  const txn = steps.at(-2)?.txn
+  // The server applies the transaction before the removal, so it must not depend on a job.
+  if (steps.length > 3 || txn === undefined || txn.compare.some(({ key }) => queueOfKey(key))) return false
+  return steps.toReversed().every((step, i) => {
+    const [command, second] = step.commands
+    if (command === undefined || second !== undefined || step.unlessKeysIn !== undefined) return false
+    if (i === 1) return command.type === 'add' && command.jobs.length === 1 && command.jobs.every(isKeyedJob)
+    if (step.isAtomic === true || step.txn !== undefined) return false
+    if (i === 0) return command.type === 'claim' && command.most >= 1
+    return (
+      command.type === 'change' && command.changes.length === 1 && heldEndState(command.changes) === 'removed'
+    )
+  })
+}
+
+function isKeyedJob({ key = '', ...job }: JobToAdd): boolean {
+  return key !== '' && isPlainJob(job)
 }

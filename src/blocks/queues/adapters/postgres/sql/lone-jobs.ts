@@ -3,6 +3,7 @@
 import { replacingOnce } from '../../../../../engines/postgres/sql/inlined-writes.ts'
 import { bookkeeping } from './bookkeeping.ts'
 import { claiming } from './claiming.ts'
+import { directStart } from './direct-start.ts'
 import { running } from './running.ts'
 import { is } from './tables.ts'
 
@@ -35,6 +36,7 @@ const emptyLanes = `
   end if;`
 
 export const loneJobs = (): string =>
+  beginningWith(running, 'apply_steps', directStart) +
   beginningWith(running, 'save_queue', quietClaim) +
   beginningWith(claiming, 'pick_in_turns', lastPick) +
   beginningWith(bookkeeping, 'record_lanes', emptyLanes)

@@ -4,7 +4,7 @@ import { is, jobJson, never, replyBytesMax } from './tables.ts'
 const waiting = `q.counts[${is.waiting}]`
 
 /** Counts jobs into a state. The first of them has this rank and seq. */
-const enter = (state: number, count: string, rank: string, seq: string): string => `
+export const enter = (state: number, count: string, rank: string, seq: string): string => `
     if q.counts[${state}] = 0 or (${rank}, ${seq}) < (q.head_rank[${state}], q.head_seq[${state}]) then
       q.head_rank[${state}] := ${rank};
       q.head_seq[${state}] := ${seq};
