@@ -11,6 +11,11 @@ import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 
+const createKey = {
+  compare: [{ target: 'modRevision', key: 'a', op: '=', value: 0 }],
+  then: [{ op: 'put', key: 'a', value: Buffer.from('1') }],
+} as const
+
 async function put(store: Store, key: string, text: string): Promise<number> {
   return (await store.txn({ then: [{ op: 'put', key, value: Buffer.from(text) }] })).revision
 }
@@ -188,6 +193,42 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
       })
     })
   })
+
+  test('a compare-and-swap whose reply is lost is applied once, and its late copy is refused', async () => {
+    const pool = new pg.Pool({ connectionString: server.url })
+    const lost: pg.QueryConfig[] = []
+    pool.on('connect', (client) => {
+      const send = client.query.bind(client)
+      const query = async (config: pg.QueryConfig) => {
+        const result = await send(config)
+        if (lost.length > 0 || !/^select.*apply_plain_txn\(/.test(config.text)) return result
+        lost.push(config)
+        throw Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' })
+      }
+      Object.assign(client, { query })
+    })
+    await using({ schema: fresh().schema, pool, timeoutMs: 60_000 }, async (store) => {
+      expect(await store.txn(createKey)).toEqual({ revision: 2, succeeded: true, replies: [{ op: 'put' }] })
+      await store.txn({ then: [{ op: 'delete', key: 'a' }] })
+      const client = await pool.connect()
+      await expect(client.query(lost[0]!)).rejects.toMatchObject({ code: '23505' })
+      client.release()
+      expect(await store.range({ key: 'a' })).toMatchObject({ revision: 3, kvs: [] })
+    })
+    await pool.end()
+  })
+
+  test.each(['drop function NAME', 'revoke execute on function NAME from public'])(
+    'a compare-and-swap works without its own function: %s',
+    async (change) => {
+      const { url, schema } = fresh()
+      await using({ url, schema }, async () => {})
+      await server.query(`${change.replace('NAME', `${schema}.apply_plain_txn`)}; create role ${schema} login;
+        grant usage on schema ${schema} to ${schema}; grant all on all tables in schema ${schema} to ${schema}`)
+      const options = { url: url.replace('postgres@', `${schema}@`), schema }
+      expect(await using(options, (store) => store.txn(createKey))).toMatchObject({ succeeded: true })
+    },
+  )
 
   test('connections that are kept between statements go back to a pool of the application when nothing follows, or when somebody waits', async () => {
     const pool = new pg.Pool({ connectionString: server.url, max: 3 })

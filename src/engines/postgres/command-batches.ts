@@ -4,18 +4,21 @@ import type { Batches } from '../polling/server.ts'
 import { type Command, jsonOf, sizeOf, type TxnReplyJson } from './command-json.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
+import { plainTxnValues } from './plain-txn-values.ts'
 import type { Statement } from './postgres-connection.ts'
 
 /**
  * Commands of one client, one statement at a time, each with the number by which the server knows a repeat of it. The replies are those of the server, refusals too. A batch of nothing but lone puts
- * goes to a function that is made for them (`sql/putting.ts`), any other one to `apply_batch` (`sql/applying.ts`).
+ * goes to a function that is made for them (`sql/putting.ts`), a lone compare-and-swap to `sql/plain-txn.ts`, and any other one to `apply_batch` (`sql/applying.ts`).
  */
 export function commandBatches(
   { schema }: Place,
   random: Random,
+  hasPlainTxn: boolean,
 ): Batches<Command, object, Statement, readonly Row[]> {
   const client = uuidOf(random.bytes(16))
   const apply = `select ${schema}.apply_batch($1, $2, $3, $4) as reply`
+  const applyPlain = `select ${schema}.apply_plain_txn($1, $2, $3, $4, $5, $6, $7, $8) as reply`
   const putOne = `select ${schema}.apply_puts($1, $2, array[$3::bytea], array[$4::bytea]) as first`
   const putMany = `select ${schema}.apply_puts($1, $2, $3, $4) as first`
   const putStatement = (puts: readonly Put[], number: number): Statement => {
@@ -28,9 +31,13 @@ export function commandBatches(
   }
   return {
     bytesOf: sizeOf,
-    callOf: (commands, number) => {
+    callOf: (commands, number, isRepeat) => {
       const puts = commands.filter((command) => typeof command !== 'string')
       if (puts.length === commands.length) return putStatement(puts, number)
+      const mayBePlain = hasPlainTxn && !isRepeat && commands.length === 1
+      const plain = mayBePlain ? plainTxnValues(commands[0] as string) : undefined
+      if (plain !== undefined)
+        return { name: `althing_txn_${schema}`, text: applyPlain, values: [client, number, ...plain] }
       const json = `[${commands.map(jsonOf).join(',')}]`
       const values = [client, number, json, storeLimits.rangeReplyBytesMax]
       return { name: `althing_apply_${schema}`, text: apply, values }

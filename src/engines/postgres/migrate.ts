@@ -19,7 +19,8 @@ export async function migrate(
   mayMigrate: boolean,
 ): Promise<void> {
   await applyMissing(client, place, series, mayMigrate)
-  if (mayMigrate && series.patch !== undefined) await run(client, series.patch(place.schema)).catch(() => {})
+  if (mayMigrate && series.patch !== undefined)
+    await run(client, series.patch(place.schema, place.channel)).catch(() => {})
 }
 
 async function applyMissing(

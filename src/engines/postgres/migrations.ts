@@ -1,6 +1,7 @@
 import { applying } from './sql/applying.ts'
 import { inlinedWrites } from './sql/inlined-writes.ts'
 import { keeping } from './sql/keeping.ts'
+import { plainTxn } from './sql/plain-txn.ts'
 import { putting } from './sql/putting.ts'
 import { reading } from './sql/reading.ts'
 import { tables } from './sql/tables.ts'
@@ -23,7 +24,7 @@ export interface MigrationSeries {
    * Idempotent SQL for an optional improvement. It has no version, because older releases refuse versions
    * that they do not know. If it fails, the next client to open tries again.
    */
-  readonly patch?: (schema: string) => string
+  readonly patch?: (schema: string, channel: string) => string
 }
 
 /** In order, without gaps. One that has been released is never changed: what must become different takes another. */
@@ -41,4 +42,8 @@ const migrations: readonly Migration[] = [
   { version: 2, name: 'puts by a function of their own', sql: putting },
 ]
 
-export const storeSchema: MigrationSeries = { table: 'migrations', migrations, patch: inlinedWrites }
+export const storeSchema: MigrationSeries = {
+  table: 'migrations',
+  migrations,
+  patch: (schema, channel) => inlinedWrites(schema) + plainTxn(schema, channel),
+}

@@ -24,6 +24,7 @@ import { isOfPooler, postgresError, standbyError } from './postgres-errors.ts'
 import { postgresRenewal } from './renewal-thread.ts'
 import { asynchronousStandby, capabilitiesOf, replicationQuery, settingsQuery } from './server-settings.ts'
 import { warnOfSettings } from './setting-warnings.ts'
+import { hasPlainTxnQuery } from './sql/plain-txn.ts'
 
 export type { PostgresStoreOptions }
 /** A store in PostgreSQL; see `docs/engines/postgres.md`. */
@@ -83,15 +84,15 @@ async function openOn(
   const prepare = preparing(checked, onPrimary)
   try {
     const connection = new PostgresConnection({ world, pool, place, usesNames, release })
-    const { capabilities, host } = await onPrimary(async (client, settings) => {
+    const { capabilities, host, hasPlainTxn } = await onPrimary(async (client, settings) => {
       const found = capabilitiesOf(settings)
-      await prepareSchema(world, client, checked)
+      const features = await prepareSchema(world, client, checked)
       await connection.timeline.adopt(client)
-      return { capabilities: found, host: client.host }
+      return { capabilities: found, host: client.host, ...features }
     })
     if (!capabilities.linearizable) warnOfStandby(world)
     const calls = new Calls(world, connection, timeoutMs)
-    const commands = new PostgresCommands(calls, place, connection.timeline)
+    const commands = new PostgresCommands(calls, place, connection.timeline, hasPlainTxn)
     const renewal = 'config' in source ? await postgresRenewal({ source, place, timeoutMs, usesNames }) : {}
     const shared = { world, connection, place, timeoutMs, closing: closing.signal, prepare }
     const openJobs = (): Promise<JobStore> => postgresJobs?.({ ...shared, store }) ?? noAdapter('queues')
@@ -146,10 +147,12 @@ async function prepareSchema(
   world: World,
   client: PostgresClient,
   { place, mayMigrate }: CheckedOptions,
-): Promise<void> {
+): Promise<{ readonly hasPlainTxn: boolean }> {
   await migrate(client, place, storeSchema, mayMigrate)
   if (await adoptEarlierSchema(client, place, mayMigrate))
     warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')
+  const { rows } = await client.query({ text: hasPlainTxnQuery(place.schema), types })
+  return { hasPlainTxn: rows[0]?.found === true }
 }
 
 /** Where a pooler before the server refuses connections that bring settings: again without them. */

@@ -51,8 +51,13 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   readonly #place: Place
   readonly #timeline: Timeline
 
-  constructor(calls: Calls<Statement, readonly Row[]>, place: Place, timeline: Timeline) {
-    this.writes = commandBatches(place, calls.world.random)
+  constructor(
+    calls: Calls<Statement, readonly Row[]>,
+    place: Place,
+    timeline: Timeline,
+    hasPlainTxn = false,
+  ) {
+    this.writes = commandBatches(place, calls.world.random, hasPlainTxn)
     this.gets = getBatches(place)
     this.broadcasts = notifyingBatches(place)
     this.#calls = calls

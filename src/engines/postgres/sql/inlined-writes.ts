@@ -1,6 +1,6 @@
 import { hexOf } from '../command-json.ts'
 
-const queueKeys = hexOf('/althing/queues/')
+export const queueKeys = hexOf('/althing/queues/')
 
 /** Wraps SQL that replaces a function by an equivalent one. It runs once, and only for the function's owner. */
 export const replacingOnce = (name: string, mark: string, sql: string): string => `
