@@ -9,15 +9,15 @@ groups:
         expr: max by (cluster) (althing_findings{check="elections",severity="problem"}) > 0
         labels: { severity: page }
         annotations:
-          summary: 'Two nodes are leader in the same term'
-          description: 'This must never happen. Stop all writers, take a backup of each node, and compare them: althing doctor names the nodes.'
+          summary: 'Two nodes are leader in the same election term, so their data may diverge'
+          description: 'This must never happen. Stop all writers, take a backup of each node, and compare the backups. Run althing doctor to see which nodes are affected.'
           runbook_url: 'docs/operations/runbook.md#althingtwoleaders'
       - alert: AlthingReplicasDiffer
         expr: max by (cluster) (althing_replicas_unsound) > 0
         labels: { severity: page }
         annotations:
-          summary: 'Replicas of a group differ'
-          description: 'althing doctor names the node; where most replicas agree it has stopped itself. Replace it: althing member replace ID. On pbft, restore a backup instead.'
+          summary: 'Replicas of a group differ: nodes that should hold the same data do not'
+          description: 'Run althing doctor to find the faulty node. A node that disagrees with the majority stops itself. Replace that node: althing member replace ID. On pbft, restore a backup instead: that protocol cannot replace members.'
           runbook_url: 'docs/operations/runbook.md#althingreplicasdiffer'
       - alert: AlthingTokenRefused
         expr: min by (cluster) (time() - althing_fencing_refused_timestamp_seconds) < 600
@@ -32,7 +32,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'althing doctor reports a problem: {{ $labels.check }}'
-          description: 'althing doctor says what is wrong, since when, and what to do.'
+          description: 'Run althing doctor to see what is wrong, since when, and what to do.'
           runbook_url: 'docs/operations/runbook.md#althingproblem'
       - alert: AlthingNodeSilent
         expr: min by (cluster, instance) (up{job="althing"}) < 1
@@ -40,7 +40,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Node {{ $labels.instance }} does not answer'
-          description: 'See whether its process runs and read its log. Started again, it catches up by itself. If its machine is lost: althing member replace ID. On pbft, restore a backup instead.'
+          description: 'Check that the node is running, and read its log. A restarted node catches up automatically. If its machine is lost: althing member replace ID. On pbft, restore a backup instead: that protocol cannot replace members.'
           runbook_url: 'docs/operations/runbook.md#althingnodesilent'
       - alert: AlthingNotReady
         expr: min by (cluster, node) (althing_ready) < 1
@@ -48,7 +48,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Node {{ $labels.node }} is not ready'
-          description: 'Its /ready says why. Without a quorum: bring the other nodes back; do not restart this one.'
+          description: 'Request /ready from this node to see why. If the cluster has lost its quorum, start the other nodes; do not restart this one.'
           runbook_url: 'docs/operations/runbook.md#althingnotready'
       - alert: AlthingNoLeader
         expr: max by (cluster) (althing_raft_leader) < 1
@@ -56,22 +56,22 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'The cluster has no leader: nothing can be written'
-          description: 'althing status shows which nodes answer. A quorum of the voters must run and reach each other: a majority, or over two thirds with pbft.'
+          description: 'Run althing status to see which nodes answer. A quorum of the voters must run and reach each other: a majority, or over two thirds with pbft.'
           runbook_url: 'docs/operations/runbook.md#althingnoleader'
       - alert: AlthingLeaderChanges
         expr: max by (cluster) (increase(althing_raft_leader_changes_total[3600s])) > 5
         labels: { severity: ticket }
         annotations:
           summary: 'The leader changed more than five times in an hour'
-          description: 'Look at althing_event_loop_delay_seconds, althing_disk_sync_seconds and the network between the nodes; althing doctor compares them.'
+          description: 'A stalled process, a slow disk or a bad network causes elections. Run althing doctor, and check althing_event_loop_delay_seconds and althing_disk_sync_seconds.'
           runbook_url: 'docs/operations/runbook.md#althingleaderchanges'
       - alert: AlthingGroupWithoutLeader
         expr: max by (cluster) (althing_groups_leaderless) > 0
         for: 60s
         labels: { severity: page }
         annotations:
-          summary: 'A group has no leader'
-          description: 'althing doctor names it. Most of its replicas must run: bring their nodes back.'
+          summary: 'A replication group has no leader, so it cannot accept writes'
+          description: 'Run althing doctor to find the group, and start its missing nodes. An election needs a majority of the replicas.'
           runbook_url: 'docs/operations/runbook.md#althinggroupwithoutleader'
       - alert: AlthingFollowerLags
         expr: max by (cluster) (althing_findings{check="lag",severity="warning"}) > 0
@@ -79,7 +79,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'A node is far behind the leader'
-          description: 'If the lag grows, its disk or network is too slow for this load. althing doctor names the node.'
+          description: 'Run althing doctor to find the node. If the lag keeps growing, the disk or network of that node is too slow for this load.'
           runbook_url: 'docs/operations/runbook.md#althingfollowerlags'
       - alert: AlthingClockOff
         expr: max by (cluster) (althing_findings{check="clock",severity="warning"}) > 0
@@ -87,7 +87,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'The clocks of the nodes differ by more than half a second'
-          description: 'Run NTP or chrony on every machine. The times in locks, logs and traces are wrong, but no decision depends on them.'
+          description: 'Run NTP or chrony on every machine. Until then, the timestamps shown for locks, logs and traces are inaccurate, but locks and leases still work correctly.'
           runbook_url: 'docs/operations/runbook.md#althingclockoff'
       - alert: AlthingDiskSlow
         expr: max by (cluster) (althing_findings{check="disk",severity="problem"}) > 0
@@ -109,7 +109,7 @@ groups:
         expr: max by (cluster, node) (althing_disk_low) > 0
         labels: { severity: page }
         annotations:
-          summary: 'The disk of node {{ $labels.node }} is almost full: it does not lead, and refuses writes that need space'
+          summary: 'The disk of node {{ $labels.node }} is almost full: the node cannot be leader, and refuses writes that need space'
           description: 'Free disk space now; deletes are still accepted. See docs/operations/troubleshooting.md, "A full disk".'
           runbook_url: 'docs/operations/runbook.md#althingdiskfull'
       - alert: AlthingBlocksUnreadable
@@ -118,22 +118,22 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $value }} blocks of files and blobs cannot be read'
-          description: 'Bring back the nodes that do not answer, with their disks. If all answer, the bytes are lost: althing fs fsck names the files.'
+          description: 'Restart the unreachable nodes with their disks. If all nodes are up, the data is lost: run althing fs fsck to list the affected files.'
           runbook_url: 'docs/operations/runbook.md#althingblocksunreadable'
       - alert: AlthingBlocksDegraded
         expr: max by (cluster) (althing_blob_blocks_degraded) > 0
         for: 1800s
         labels: { severity: ticket }
         annotations:
-          summary: 'Blocks have lacked a replica for half an hour: {{ $value }} now'
+          summary: 'Some file data has had too few replicas for half an hour: {{ $value }} data blocks are affected'
           description: 'If althing_blob_pending_bytes falls, repair is in progress. If it is 0, no node can take the replicas: bring nodes back, add one, or make room.'
           runbook_url: 'docs/operations/runbook.md#althingblocksdegraded'
       - alert: AlthingBlocksDamaged
         expr: sum by (cluster, node) (increase(althing_blob_damaged_total[3600s])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: 'Node {{ $labels.node }} found damaged or missing blocks on its disk'
-          description: 'They are replaced from other replicas. If it happens again, replace the disk: althing member replace ID. On pbft, restore a backup instead.'
+          summary: 'Node {{ $labels.node }} found damaged or missing blocks of file data on its disk'
+          description: 'The data is restored automatically from other replicas. If this happens again, the disk may be failing, so replace the node: althing member replace ID. On pbft, restore a backup instead: that protocol cannot replace members.'
           runbook_url: 'docs/operations/runbook.md#althingblocksdamaged'
       - alert: AlthingBlocksFillDisk
         expr: max by (cluster, member) (althing_member_blob_fill_ratio) > 0.85
@@ -141,7 +141,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'File blocks use more than 85 % of the disk space available to them on node {{ $labels.member }}'
-          description: 'Delete files, or add a node. The replicas of a lost node need room on the others.'
+          description: 'Delete files, or add a node. If a node is lost, the other nodes need free space to rebuild its replicas.'
           runbook_url: 'docs/operations/runbook.md#althingblocksfilldisk'
       - alert: AlthingLoopHeldUp
         expr: max by (cluster, node) (althing_event_loop_delay_seconds{stat="p99"}) > 0.2
@@ -157,7 +157,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'A node has used most of its heap'
-          description: 'It crashes at the limit. althing doctor names the node, and the limit to restart it with.'
+          description: 'The node crashes if it reaches its heap limit. Run althing doctor to find the node, and restart it with the higher limit that is suggested.'
           runbook_url: 'docs/operations/runbook.md#althingheapnearlyfull'
       - alert: AlthingStoreNearlyFull
         expr: max by (cluster) (althing_findings{check="quota",severity="warning"}) > 0
@@ -172,8 +172,8 @@ groups:
         for: 300s
         labels: { severity: ticket }
         annotations:
-          summary: 'A group is nearly full'
-          description: 'althing doctor names it: delete from it, or althing quota SIZE --group NAME.'
+          summary: 'A replication group has used most of its storage quota'
+          description: 'Run althing doctor to find the group. Then delete some of its data, or raise its quota: althing quota SIZE --group NAME.'
           runbook_url: 'docs/operations/runbook.md#althinggroupnearlyfull'
       - alert: AlthingWatchersLag
         expr: max by (cluster, node) (althing_watchers_set_aside) > 0
@@ -181,7 +181,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ $value }} watches of node {{ $labels.node }} have not been read for ten minutes'
-          description: 'Their clients are stuck or too slow. They harm nobody else; one that falls behind a compaction is sent its whole range again.'
+          description: 'The watching clients are stuck or too slow. Other clients are not affected. If the unread events are compacted, the client receives all its watched keys again.'
           runbook_url: 'docs/operations/runbook.md#althingwatcherslag'
       - alert: AlthingRateLimited
         expr: sum by (cluster, node) (rate(althing_rate_limited_total[300s])) > 1
@@ -189,7 +189,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Node {{ $labels.node }} is rejecting requests from callers that exceed their rate limit'
-          description: 'Find the caller in its log, and slow it down, or raise the limit.'
+          description: 'Find the caller in the log of the node. Then slow that caller down, or raise the limit.'
           runbook_url: 'docs/operations/runbook.md#althingratelimited'
       - alert: AlthingOverloaded
         expr: sum by (cluster, place, program) (rate(althing_place_shed_total[120s])) > 1
@@ -205,7 +205,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'The last backup is more than a week old, or there is none'
-          description: 'althing backup FILE --all, then althing backup verify FILE; keep it on another machine.'
+          description: 'Run althing backup FILE --all, then althing backup verify FILE. Keep the file on another machine.'
           runbook_url: 'docs/operations/runbook.md#althingnobackup'
       - alert: AlthingReplicasUnchecked
         expr: min by (cluster, group) (time() - althing_replicas_checked_timestamp_seconds) > 86400
@@ -226,7 +226,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Node {{ $labels.node }} cannot write its audit log'
-          description: 'The node rejects administrative operations until it can. Check its disk.'
+          description: 'The node rejects administrative operations until the log is writable again. Check the disk of the node.'
           runbook_url: 'docs/operations/runbook.md#althingauditfails'
       - alert: AlthingWorkerStrained
         expr: max by (cluster, worker, resource) (althing_compute_worker_alarm) > 0
@@ -234,7 +234,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Worker {{ $labels.worker }} has been short of {{ $labels.resource }} for a quarter of an hour'
-          description: 'althing compute status shows its use. Add workers, or let tasks ask for what they really need.'
+          description: 'Run althing compute status to see resource usage. Add workers, or raise the resources that tasks request, so that fewer run on each worker.'
           runbook_url: 'docs/operations/runbook.md#althingworkerstrained'
       - alert: AlthingInstancesMissing
         expr: max by (cluster, service) (althing_compute_instances_missing) > 0
@@ -242,22 +242,22 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ $value }} instances of service {{ $labels.service }} are not running'
-          description: 'althing compute status shows why they wait.'
+          description: 'Run althing compute status to see why the instances have not started.'
           runbook_url: 'docs/operations/runbook.md#althinginstancesmissing'
       - alert: AlthingTransactionsParked
         expr: max by (cluster, name) (althing_transactions{state="parked"}) > 0
         labels: { severity: ticket }
         annotations:
-          summary: 'Transactions of {{ $labels.name }} wait for an operator: {{ $value }} now'
-          description: 'althing tx list shows them. Remove the cause, then retry them.'
+          summary: '{{ $value }} workflows or transactions of {{ $labels.name }} are parked: they have stopped after an error, and wait for an operator'
+          description: 'Run althing tx list to see the errors. Fix the cause, then resume each one with althing tx retry.'
           runbook_url: 'docs/operations/runbook.md#althingtransactionsparked'
       - alert: AlthingTransactionsFailing
         expr: max by (cluster, name) (althing_transactions{state="failing"}) > 0
         for: 600s
         labels: { severity: ticket }
         annotations:
-          summary: 'Steps of {{ $labels.name }} have been failing for ten minutes'
-          description: 'althing tx list shows the failing transactions. An in-doubt participant may be holding locks meanwhile.'
+          summary: 'Steps of the workflow or transaction {{ $labels.name }} have been failing for ten minutes'
+          description: 'Run althing tx list to see the errors. Until a transaction ends, the databases and services that take part in it may keep holding locks.'
           runbook_url: 'docs/operations/runbook.md#althingtransactionsfailing'
       - alert: AlthingJobsWait
         expr: max by (cluster, queue) (time() - althing_queue_due_timestamp_seconds) > 900
@@ -265,7 +265,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'A job in queue {{ $labels.queue }} was due 15 minutes ago and has not finished'
-          description: 'althing queues list shows whether the queue is paused, has no workers, or gets more jobs than it can do.'
+          description: 'Run althing queues list to see whether the queue is paused, has no workers, or gets more jobs than it can do.'
           runbook_url: 'docs/operations/runbook.md#althingjobswait'
       - alert: AlthingQueueGrows
         expr: max by (cluster, queue) (althing_queue_jobs{state="waiting"}) > 5000
@@ -281,20 +281,20 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Queue {{ $labels.queue }} has jobs in its dead-letter queue'
-          description: 'althing queues jobs {{ $labels.queue }} --state dead shows why. Then replay or purge them.'
+          description: 'Run althing queues jobs {{ $labels.queue }} --state dead to see why the jobs failed. Then replay or purge them.'
           runbook_url: 'docs/operations/runbook.md#althingjobsdead'
       - alert: AlthingStreamFailed
         expr: max by (cluster, stream) (althing_stream_failed) > 0
         labels: { severity: ticket }
         annotations:
           summary: 'Stream job {{ $labels.stream }} has failed'
-          description: 'althing streams show {{ $labels.stream }} names the error and its event. Fix the code, or run althing streams skip {{ $labels.stream }}.'
+          description: 'Run althing streams show {{ $labels.stream }} to see the error and the event that caused it. Fix the code, or run althing streams skip {{ $labels.stream }}.'
           runbook_url: 'docs/operations/runbook.md#althingstreamfailed'
       - alert: AlthingStreamDropsEvents
         expr: max by (cluster, stream) (increase(althing_stream_dropped_events_total[3600s])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: 'Stream job {{ $labels.stream }} has dropped late or bad events'
+          summary: 'Stream job {{ $labels.stream }} has dropped events that arrived late or could not be processed'
           description: 'althing streams show {{ $labels.stream }} counts them for each stage, and the job''s log has examples.'
           runbook_url: 'docs/operations/runbook.md#althingstreamdropsevents'
       - alert: AlthingBreakerOpen
@@ -302,8 +302,8 @@ groups:
         for: 600s
         labels: { severity: ticket }
         annotations:
-          summary: 'Calls under the policy {{ $labels.policy }} have been refused for ten minutes'
-          description: 'althing resilience list shows who saw the dependency fail, and what it said.'
+          summary: 'The circuit breaker of the policy {{ $labels.policy }} has been rejecting calls for ten minutes'
+          description: 'Run althing resilience list to see which processes saw the dependency fail, and with what error.'
           runbook_url: 'docs/operations/runbook.md#althingbreakeropen'
       - alert: AlthingVersionsDiffer
         expr: max by (cluster) (althing_findings{check="version",severity="warning"}) > 0

@@ -8,7 +8,10 @@ type Intersection<Union> = (Union extends unknown ? (each: Union) => void : neve
   ? All
   : never
 
-/** Merges one field of all block declarations into a single type. */
+/**
+ * A helper type that collects one property from the definitions of all blocks, such as their services, into a
+ * single type.
+ */
 export type Declared<Field extends KeysOfAny<AnyBlock>> = Intersection<
   Extract<AnyBlock, Record<Field, unknown>>[Field]
 >

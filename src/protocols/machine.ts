@@ -54,7 +54,10 @@ export interface GroupView {
   readonly members: readonly NodeId[]
   /** The nodes that held the replicas before the current move. They keep their data until it ends. */
   readonly holders: readonly NodeId[]
-  /** In quorum and multi-primary groups, the holders that are being removed and may be lost. */
+  /**
+   * In quorum and multi-primary groups, the nodes that still hold a replica, but are being removed from the
+   * cluster and may never respond.
+   */
   readonly evicted?: readonly NodeId[] | undefined
   /** The minimum number of in-sync replicas needed to commit. */
   readonly minInSync: number
@@ -107,7 +110,10 @@ export interface Standing {
 export interface GroupMachine {
   readonly nextDeadlineMs: number
   readonly configuration: Configuration
-  /** Handles an event, and returns the effects to perform. */
+  /**
+   * Handles an event, and returns the actions for the caller to perform, such as disk writes and messages to
+   * send.
+   */
   step(event: MachineEvent, nowMs: number): readonly MachineEffect[]
   /** Returns the replica's role, term and log positions. */
   status(): RaftStatus
@@ -147,7 +153,8 @@ export type MachineOptions = Partial<RaftOptions> & {
 }
 
 /**
- * Creates a replica's state machine. It first receives a `view` event, if there is a view, and then `tick`.
+ * Creates a replica's protocol state machine. Its first events are the group's placement (`view`), if known,
+ * and then a timer `tick`.
  */
 export type MakeMachine = (
   options: MachineOptions,

@@ -58,13 +58,19 @@ export interface ActorRetryPolicy {
   readonly onThrow?: boolean | undefined
 }
 
-/** A tell, timer or effect that has used up its attempts. It is kept until you replay or drop it. */
+/**
+ * An actor's message, timer, job or workflow start whose delivery attempts have all failed. It is kept until
+ * you replay or drop it.
+ */
 export interface ActorDeadLetter {
   /** Identifies the dead letter, for replaying or dropping it. */
   readonly id: string
   /** The id of the receiving actor for `tell` and `timer`, and otherwise of the sending actor. */
   readonly actor: string
-  /** The kind of delivery. `send` is a tell to another actor type. */
+  /**
+   * The kind of delivery that failed. `tell` is a one-way call to an actor of the same type, and `send` is
+   * one to another type.
+   */
   readonly type: 'tell' | 'timer' | 'send' | 'job' | 'workflow' | 'publish'
   /** The name of the method, actor type, queue, workflow or topic. */
   readonly target: string

@@ -22,7 +22,9 @@ const exchange = z
         rule: z
           .union([z.string(), z.object({ all: headers }), z.object({ any: headers })])
           .optional()
-          .describe('a subject, a pattern or headers, depending on the kind of exchange'),
+          .describe(
+            'which messages the queue receives: a subject, a pattern or headers, depending on the kind of exchange',
+          ),
       }),
     ),
   })

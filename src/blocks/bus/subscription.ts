@@ -36,7 +36,7 @@ export class Subscription {
     )
   }
 
-  /** Called by `althing.drain()`. */
+  /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
     return budget.wait(this.drain(), () => [
       { block: 'bus', name: this.pattern, ids: this.#inbox.unfinished },

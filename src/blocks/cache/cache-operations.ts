@@ -17,10 +17,14 @@ const cacheSummary = z
     sharedHits: whole.describe('reads served by the shared cache or by a load in another process'),
     misses: whole,
     loads: whole,
-    loadsAlone: whole.describe('loads that bypassed stampede protection after a timeout'),
+    loadsAlone: whole.describe(
+      'loads that a process ran itself, after it timed out waiting for another process to load the same key',
+    ),
     loadsFailed: whole,
     staleHits: whole.describe('reads that returned an expired value'),
-    stalenessMsMax: z.number().describe('the highest possible staleness of a served value'),
+    stalenessMsMax: z
+      .number()
+      .describe('upper bound on how out of date a value returned by the cache can be, in milliseconds'),
     hotKeys: z
       .array(z.object({ key: z.string(), perSecond: z.number() }))
       .describe('the most frequently read keys, hottest first'),

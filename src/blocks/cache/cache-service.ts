@@ -24,7 +24,10 @@ export const cacheRequirements: Requirements = { recipe: 'cache', needs: ['linea
 export interface CacheServiceOptions extends ServiceOptions {
   /** The name under which operators see this process. */
   readonly program?: string
-  /** If a process dies, others take over its loads within this time. Default `'10s'`. */
+  /**
+   * The TTL of the lease under which a process loads missing values. If the process dies, others take over
+   * its loads within this time. Default `'10s'`.
+   */
   readonly ttl?: Duration
 }
 

@@ -141,7 +141,8 @@ export interface CacheStatistics {
   /** The number of loads from the source. */
   readonly loads: number
   /**
-   * Loads that bypassed stampede protection, because the shared level or another process's load was too slow.
+   * The number of values that this process loaded itself, after it timed out waiting for the shared cache or
+   * for another process's load.
    */
   readonly loadsAlone: number
   /** The number of loads that threw. */

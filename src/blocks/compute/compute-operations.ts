@@ -164,10 +164,12 @@ export const operations = {
         .optional()
         .describe('preempt running tasks for more urgent ones: on or off'),
       reserveAfter: size(
-        'reserve a worker for a large task once smaller ones have overtaken it for this long',
+        'once a large task has waited this long behind smaller ones, keep a worker free for it',
       ),
       patience: size('older name of --reserve-after'),
-      localityWait: size('how long a task waits for the worker that it prefers'),
+      localityWait: size(
+        'how long a task waits for its preferred worker, such as the one with its data, before it runs elsewhere',
+      ),
     },
     answer: schedulerSettings,
     run: (compute, { preempt, ...rest }, call) =>

@@ -377,5 +377,8 @@ export class ComputeService extends Service {
 }
 
 function noFiles(): never {
-  throw refusal('missing-guarantee', 'stored files need a ComputeService with the option `files`')
+  throw refusal(
+    'missing-guarantee',
+    'stored files need a ComputeService with the option `files` (the file storage that map-reduce reads them from)',
+  )
 }

@@ -34,13 +34,16 @@ export interface TaskRecord extends TaskSpec {
   readonly nonce: string
   readonly atMs: number
   readonly traceparent?: string
-  /** The gang that the task belongs to. Its members have the ids `ID.0`, `ID.1` and so on. */
+  /**
+   * The gang (a set of tasks that must start together) that the task belongs to. Its members have the ids
+   * `ID.0`, `ID.1` and so on.
+   */
   readonly gang?: { readonly id: string; readonly size: number }
   readonly service?: { readonly name: string; readonly version: string; readonly index: number }
   /** The map-reduce job that owns this task. The task is removed with the job. */
   readonly job?: { readonly id: string; readonly stage: string }
   readonly retry?: Retry
-  /** Set if another task submitted it: 1 for a child, 2 for a grandchild and so on. */
+  /** The nesting depth of a task that another task submitted: 1 for a child, 2 for a grandchild and so on. */
   readonly depth?: number
 }
 
@@ -110,7 +113,10 @@ export interface WorkerRecord {
   readonly commands: readonly string[]
   readonly capacity: Resources
   readonly isDraining: boolean
-  /** The ids of its tasks that are waiting for other tasks, and lend them their cores. */
+  /**
+   * The ids of this worker's tasks that are waiting for other tasks. Their CPU cores are lent to the tasks
+   * that they wait for.
+   */
   readonly waiting?: readonly string[]
   readonly measured: Measured
 }

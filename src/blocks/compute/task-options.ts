@@ -9,7 +9,10 @@ import { checkedName } from '../../core/block/names.ts'
 import type { Labels, TaskSpec } from './records.ts'
 import { resourceNames, type ResourceOptions, type Resources, resourcesFrom } from './resources.ts'
 
-/** The name of a function of the workers, or a program with its arguments. No shell is involved. */
+/**
+ * What a task runs: the name of a function that the workers' module exports, or a program with its arguments.
+ * No shell is involved.
+ */
 export type Runnable = string | { readonly command: readonly string[] }
 
 /** Options for a task. By default it requires one core and 256 MiB of memory. */

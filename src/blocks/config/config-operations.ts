@@ -118,7 +118,9 @@ const instanceReport = z
     labels,
     place: z
       .number()
-      .describe('rollout position from 0 to 100; the instance gets a staged version whose share exceeds it'),
+      .describe(
+        "the instance's position in rollouts, from 0 to 100; it gets a new version once the rollout percentage exceeds this number",
+      ),
     version: whole,
     globalVersion: whole,
     source: z.enum(['store', 'local-copy', 'none']),

@@ -17,7 +17,7 @@ const currentPrefix = `${configPrefix}current/`
 const historyPrefix = `${configPrefix}history/`
 const instancesPrefix = `${configPrefix}instances/`
 
-/** The scope of the layer that all services share. */
+/** The scope name (`'*'`) of the global configuration, whose values all services inherit. */
 export const globalScope = '*'
 
 /** One value as it is stored. */

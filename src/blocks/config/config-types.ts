@@ -43,7 +43,10 @@ export interface ConfigState<Values = Readonly<Record<string, JsonValue>>> {
   readonly version: number
   /** The version of the global layer. Never decreases. */
   readonly globalVersion: number
-  /** Which layer each value comes from. */
+  /**
+   * Where each value comes from: the global configuration, the service's own, or an override for this
+   * instance.
+   */
   readonly layers: Readonly<Record<string, ConfigLayer>>
   /** The names of secrets that were omitted because this process has no decryption keys. */
   readonly sealed: readonly string[]

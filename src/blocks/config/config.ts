@@ -113,7 +113,7 @@ export interface ConfigChange {
 }
 
 export interface ConfigChangeOptions extends ConfigWriteOptions {
-  /** Stage the version: only the instances named run it until it is promoted. */
+  /** Rolls the new version out in stages: only the selected instances get it until you call `promote`. */
   readonly release?: ReleaseRequest
 }
 

@@ -16,7 +16,7 @@ const pending = {
   kind,
   scheduledMs: z.number(),
   attempt: whole,
-  missed: whole.describe('the number of missed occurrences that this run covers'),
+  missed: whole.describe('how many missed occurrences of the schedule were combined into this run'),
 }
 
 const cronPending = z.object(pending) satisfies Describes<CronPending>

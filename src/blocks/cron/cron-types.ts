@@ -102,7 +102,7 @@ export interface CronRun extends KeyRight {
   readonly scheduledMs: number
   /** The number of this attempt, starting at 1. */
   readonly attempt: number
-  /** The number of missed occurrences that this run covers. */
+  /** How many missed occurrences of the schedule were combined into this run. */
   readonly missed: number
   /** The fencing token: larger than that of every earlier run of this schedule. */
   readonly token: number

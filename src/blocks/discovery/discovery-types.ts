@@ -135,7 +135,7 @@ export interface LiveSetState {
   readonly instances: readonly ServiceInstance[]
   /** True if the store has been unreachable for longer than `staleAfter`, so the data may be outdated. */
   readonly stale: boolean
-  /** The store revision that the set reflects. */
+  /** The store revision at which this list of instances was current. */
   readonly revision: number
 }
 
@@ -151,7 +151,10 @@ export interface LiveSet {
   readonly service: string
   /** The latest known instances. Before the first load, the list is empty and stale, at revision 0. */
   readonly current: LiveSetState
-  /** Resolves once the set has been read for the first time, from one replica if there is no quorum; rejects with `closed` when it is closed before. */
+  /**
+   * Resolves once the instances have first loaded, from a single replica if the store has no quorum. Rejects
+   * with `closed` if the watch is closed first.
+   */
   readonly ready: Promise<void>
   /**
    * Yields the current state and then each change, until `close()`. A slow consumer skips to the latest
@@ -180,6 +183,6 @@ export interface ServiceDirectory {
   services(options?: { readonly signal?: AbortSignal }): Promise<readonly string[] & MaybeStale>
   /** Returns a live list of a service's instances. Close it when you are done. */
   watch(service: string, options?: WatchServiceOptions): LiveSet
-  /** Closes the live sets and deregisters all registrations made here. Idempotent. */
+  /** Stops all watches and deregisters all instances that were registered through this object. Idempotent. */
   close(): Promise<void>
 }

@@ -121,7 +121,10 @@ export class HostedRegistrations {
     const text = shortText('note', note, 256)
     await this.#change(place, call, (entry) => {
       if (entry.check !== undefined) {
-        throw refusal('conflict', 'the cluster checks this instance, so it cannot report its own health')
+        throw refusal(
+          'conflict',
+          'the cluster checks this instance, so it cannot report its own health; register it without a cluster health check to do so',
+        )
       }
       const result = { ok, atMs: this.#world.clock.wallMs(), note: text }
       const results = [result, ...entry.health.results].slice(0, 8)

@@ -124,7 +124,10 @@ export class RegistrationHandle implements Registration {
   async reportHealth(ok: boolean, note?: string): Promise<void> {
     this.#assertOpen()
     if (this.#entry.wanted.check?.by === 'cluster') {
-      throw refusal('conflict', 'the cluster checks this instance, so it cannot report its own health')
+      throw refusal(
+        'conflict',
+        'the cluster checks this instance, so it cannot report its own health; register it without a cluster health check to do so',
+      )
     }
     this.#recordHealth(ok, shortText('note', note, 256))
     await this.#entry.sync()

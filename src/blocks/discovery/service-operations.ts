@@ -136,7 +136,10 @@ const registration = {
     .optional()
     .describe('remove the instance if it is not renewed within this time; required unless there is a check'),
   check: checkBody.optional(),
-  takeOver: z.boolean().optional().describe('replace an instance that a process has registered itself'),
+  takeOver: z
+    .boolean()
+    .optional()
+    .describe('overwrite an existing registration with this id, even if a running application created it'),
 }
 
 const { read, change } = operationsOn(({ store, world, allowsScripts, lookUpServices }) => ({
@@ -221,7 +224,8 @@ export const operations = {
     ...ofInstance,
     http: 'POST /services/{name}/{id}/health',
     id: 'reportInstance',
-    summary: 'report the health of an instance; fails with `conflict` if the cluster checks it',
+    summary:
+      'report the health of an instance; fails with `conflict` if the cluster runs a health check for that instance',
     input: { ...place, ok: flagField, note: z.string().max(256).optional() },
     bytesMax: 0,
     run: ({ hosted }, { name: service, id, ok, note }, call) =>

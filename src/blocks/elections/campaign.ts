@@ -68,7 +68,7 @@ export class Campaign {
       } catch (error) {
         if (signal.aborted) throw abortedError(signal)
         if (!this.#isPassing(error)) throw error
-        reportFailure(this.#world, 'could not campaign in an election; retrying', error)
+        reportFailure(this.#world, 'could not campaign in an election to become its leader; retrying', error)
       }
       await pause(this.#world, retryMs, signal)
     }

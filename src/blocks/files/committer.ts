@@ -73,7 +73,10 @@ export class Committer {
     })
   }
 
-  /** Runs `look` on a consistent snapshot, discarding its writes. `also` reads from the same snapshot. */
+  /**
+   * Runs the read-only function `look` on a consistent snapshot of the file metadata, and discards any writes
+   * that it makes. `also` makes further reads from the same snapshot.
+   */
   async read<T>(
     look: Change<T>,
     signal: AbortSignal,

@@ -2,7 +2,9 @@ import type { ByteString, KeySpan } from '../../core/base/bytes.ts'
 import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
 import type { Garbage } from './records.ts'
 
-/** A key as read within a change. Keys written by the same transaction have revision -1. */
+/**
+ * A store key as a file system transaction read it. A key that the same transaction wrote has revision -1.
+ */
 export type Seen = Pick<KeyValue, 'value' | 'createRevision' | 'modRevision'>
 
 /** What is known of the store. It may be out of date: the transaction compares all that was used. */
@@ -34,7 +36,10 @@ export class Draft {
   readonly reads = new Map<ByteString, number>()
   /** The staged writes by key. A value of `undefined` deletes the key. */
   readonly writes = new Map<ByteString, Uint8Array | undefined>()
-  /** Key ranges to delete. They are already unreachable by path, so `get` does not check them. */
+  /**
+   * The key ranges that the transaction deletes. No file path leads to them any more, so `get` does not check
+   * them.
+   */
   readonly cleared: KeySpan[] = []
   readonly garbage: Garbage = { extents: [], directories: [], blobs: [] }
   /** The ids of directories created by this transaction, which have no stored entries yet. */
@@ -79,7 +84,10 @@ export class Draft {
     this.writes.set(key, undefined)
   }
 
-  /** Discards the writes. The reads remain, so that a rejection is validated just as a success is. */
+  /**
+   * Discards the staged writes but keeps the reads, so that the commit still verifies the data on which a
+   * rejected change was decided.
+   */
   undo(): void {
     this.writes.clear()
     this.cleared.length = 0

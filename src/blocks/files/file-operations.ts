@@ -162,26 +162,30 @@ export const operations = {
       })),
   }),
   scrub: change({
-    summary: 'verify all blocks on every node now; damaged replicas are then replaced',
+    summary: 'verify the checksums of all file data on every node now; damaged replicas are then replaced',
     access: 'operator',
     answer: z.array(scrubReport),
     run: (desk) => withBlockAdmin(desk, (admin) => admin.scrub()),
     show: formatScrub,
   }),
   configure: change({
-    summary: 'change block storage settings, and show the result',
+    summary: 'change how the cluster stores and repairs file data, and show the resulting settings',
     access: 'operator',
     input: {
-      replicas: wholeFrom(1, 9).optional().describe('number of replicas of each block'),
-      blockSize: optionalText('size of new blocks: a multiple of 64KiB, at most 64MiB'),
+      replicas: wholeFrom(1, 9).optional().describe('number of replicas of each block of file data'),
+      blockSize: optionalText(
+        'size of the blocks that new files are split into: a multiple of 64KiB, at most 64MiB',
+      ),
       deadAfter: optionalText(
         "rebuild a node's replicas elsewhere once it is unreachable for this long, such as 10m",
       ),
       repairRate: optionalText('bytes per second for repair, rebalancing and erasure coding, such as 64MiB'),
-      coldAfter: optionalText('erasure-code blocks older than this, such as 7d; 0 disables it'),
-      scrubEvery: optionalText('how often each node verifies all its blocks'),
-      scrubRate: optionalText('bytes per second that a node reads to verify blocks'),
-      tidyEvery: optionalText('how often each node deletes unused blocks'),
+      coldAfter: optionalText(
+        'save space by erasure-coding file data older than this, such as 7d; 0 disables it',
+      ),
+      scrubEvery: optionalText('how often each node verifies the checksums of all its file data'),
+      scrubRate: optionalText('bytes per second that a node reads to verify its file data'),
+      tidyEvery: optionalText('how often each node deletes data blocks that no file or blob uses'),
     },
     answer: blockSettings,
     run: async (desk, given, call) => {

@@ -54,8 +54,8 @@ export class FileWrites {
   }
 
   /**
-   * Stores the data, then commits `place`. It may also run `place` early, to fail a doomed write before all
-   * data is read.
+   * Uploads the data, then commits the metadata change `place` that makes it part of the file. It may also
+   * try `place` early, so that a write that cannot succeed fails before all data is read.
    */
   async store<T>(data: FileData, place: Placing<T>, signal: AbortSignal, fence?: BlobFence): Promise<T> {
     const { committer, smallBytesMax } = this.#parts
@@ -111,10 +111,14 @@ export class FileWrites {
       const bytes = reader.extents(parts, { start: 0, end: sizeOf(parts) }, signal)
       await this.store(bytes, (draft, joined) => joinExtents(draft, path, parts, joined as Extent), signal)
     } catch (error) {
-      world.logger.log('debug', "could not merge a file's appended pieces; retrying at the next append", {
-        path: name,
-        error: String(error),
-      })
+      world.logger.log(
+        'debug',
+        "could not merge a file's appended pieces into one, which speeds up reads; retrying at the next append",
+        {
+          path: name,
+          error: String(error),
+        },
+      )
     } finally {
       this.#joining.delete(name)
     }

@@ -45,7 +45,9 @@ export interface FileWrite extends Omit<WriteFileOptions, 'signal'> {
   readonly attributes?: Attributes
 }
 
-/** Whether a directory was empty, as of a given revision of its `touched` key. */
+/**
+ * Records whether a directory was empty, with a revision by which a later change to its entries is detected.
+ */
 export interface Look {
   readonly directory: string
   readonly touchedRevision: number

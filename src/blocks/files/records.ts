@@ -2,7 +2,10 @@
 import { BinaryReader, BinaryWriter, readList, writeList } from '../../core/contracts/binary.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 
-/** A non-empty piece of one file: either a slot in a shared blob, or a sequence of blocks. */
+/**
+ * Where a non-empty piece of a file is stored: either inside a blob that packs several small writes, or in
+ * data blocks of its own.
+ */
 export type Extent =
   | { readonly upload: string; readonly length: number; readonly slot: number }
   | { readonly upload: string; readonly length: number; readonly blockBytes: number }

@@ -10,7 +10,7 @@ export function refusedIds(refusal: Refusal, clockBackMaxMs: number): AlthingErr
       return refused(
         'overloaded',
         'ahead',
-        'IDs are requested faster than the layout allows; use nextAsync(), or add a generator',
+        'IDs are requested faster than the layout allows per millisecond; use nextAsync(), or add a generator',
         {
           retryAfterMs: refusal.waitMs,
         },
@@ -24,7 +24,7 @@ export function refusedIds(refusal: Refusal, clockBackMaxMs: number): AlthingErr
     }
     case 'window': {
       const message =
-        'the generator has used up its reserved timestamps; use nextAsync() to wait for the store'
+        'the generator has used up its reserved timestamps; use nextAsync() to wait for the store to reserve more'
       return refused('unavailable', 'reserve', message, {})
     }
     case 'out-of-range':

@@ -78,7 +78,7 @@ export class LeasedWorker implements Tenure {
       if (wasHeld) await this.#write(usedUntil, { timeoutMs: releaseTimeoutMs })
     } catch (error) {
       this.#log(
-        'could not release the unused timestamps of a Snowflake worker id; its next user may have to wait briefly',
+        'could not record when a Snowflake ID generator stopped; the next generator with the same worker id may have to wait briefly',
         error,
       )
     }

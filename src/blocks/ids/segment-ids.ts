@@ -162,7 +162,7 @@ export class SegmentIds {
   #noneBuffered(): AlthingError {
     return new AlthingError(
       'unavailable',
-      `no id of '${this.tag}' is buffered; await nextAsync(), or try again`,
+      `no id of '${this.tag}' is buffered; await nextAsync(), or try again: the next range of IDs has not been fetched from the store yet`,
       {
         outcome: 'none',
         cause: this.#failure,
@@ -218,7 +218,7 @@ export class SegmentIds {
     }
     throw refusal(
       'overloaded',
-      `could not reserve IDs of '${this.tag}' in ${triesMax} attempts because of contention; increase step`,
+      `could not reserve IDs of '${this.tag}' in ${triesMax} attempts because of contention; increase step to reserve more IDs at a time`,
     )
   }
 }

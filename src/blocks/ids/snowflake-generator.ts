@@ -359,7 +359,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
         if (!this.#closing.signal.aborted && tenure.isHeld)
           retryMs += reportFailure(
             this.#parts.world,
-            'could not reserve timestamps for Snowflake IDs; retrying',
+            'could not reserve timestamps for Snowflake IDs in the store; retrying, because ID generation stops when the reserved ones run out',
             error,
           )
       }

@@ -147,7 +147,11 @@ export class Membership {
     transport.handle((bytes, from) => this.#receive(bytes, from))
     const { address } = transport
     if (['0.0.0.0', '[::]'].includes(hostOf(address)) || transport.isAddress?.(address) === false)
-      world.logger.log('warn', 'other machines cannot reach this member: set `advertise`', { address })
+      world.logger.log(
+        'warn',
+        'other machines cannot reach this member: set `advertise` to an address that they can connect to',
+        { address },
+      )
   }
 
   /** This member's own entry in the member list. */

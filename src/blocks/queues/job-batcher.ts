@@ -13,22 +13,22 @@ import type {
 import type { World } from '../../core/contracts/world.ts'
 
 /**
- * A worker that claims jobs. It is polled just before each batch is sent, so it can refill the slots that the
- * batch frees.
+ * A worker, as the request batcher sees it. Just before each batch is sent, the worker can ask for new jobs
+ * to replace those that the batch finishes.
  */
 export interface Claimer {
   /**
-   * Returns the claim to include in the next batch, if any. `addsJobs` is true if that batch may make jobs
-   * available.
+   * Returns the worker's request for more jobs, to send with the next batch, if it wants any. `addsJobs` is
+   * true if that batch may make jobs available.
    */
   nextClaim(addsJobs: boolean): JobCommand | undefined
-  /** Receives the result of a claim. */
+  /** Receives the jobs that the queue has assigned to this worker. */
   claimed(reply: ClaimReply): void
-  /** Receives the error of a failed claim. */
+  /** Receives the error of a failed request for jobs. */
   claimFailed(error: unknown): void
 }
 
-/** The reply to a step, excluding errors, which are thrown. */
+/** The result of a group of queue commands. Errors are thrown instead of returned. */
 export type StepOutcome = Exclude<JobStepReply, { refused: 'error' }>
 
 type Request =
@@ -80,12 +80,12 @@ export class JobBatcher {
     return this.#ask({ kind: 'change', value })
   }
 
-  /** Runs a step as part of the next batch. */
+  /** Sends a group of queue commands with the next batch, and returns their result. */
   run(value: JobStep): Promise<StepOutcome> {
     return this.#ask({ kind: 'step', value })
   }
 
-  /** Resolves once all requests and claims so far have their answers. */
+  /** Resolves once the engine has answered all requests made so far, including those for new jobs. */
   async sent(): Promise<void> {
     if (!this.#isBusy) return
     await new Promise<void>((resolve) => {

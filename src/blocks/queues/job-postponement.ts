@@ -40,7 +40,7 @@ export async function failAndHold(
   const atMs = await link.holds.place(key, forMs).catch((error: unknown) => {
     reportFailure(
       link.world,
-      'could not put a queue or key on hold; its other jobs may keep starting',
+      'could not put a queue or key on hold as a job handler requested; jobs that should wait may keep starting',
       error,
       { queue: link.keys.name },
     )

@@ -34,7 +34,10 @@ export interface JobFailure {
   readonly worker?: string | undefined
 }
 
-/** What happened to a job since it was added. An empty note is stored as empty text. */
+/**
+ * A job's changing details, such as its progress, result and last failure. If there are none, it is stored as
+ * an empty string.
+ */
 export interface JobNote {
   /** The progress that the handler last reported. */
   readonly progress?: unknown
@@ -43,7 +46,7 @@ export interface JobNote {
   readonly failure?: JobFailure | undefined
   /** The number of attempts lost to worker crashes. */
   readonly losses?: number | undefined
-  /** Processes of version 0.1.0 can see and cancel it. */
+  /** True if processes that still run Althing 0.1.0 can also see and cancel this job. */
   readonly isShared?: true | undefined
   /** The name under which the jobs that depend on this one are listed. */
   readonly dependents?: string | undefined

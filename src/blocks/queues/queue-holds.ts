@@ -43,12 +43,18 @@ export class QueueHolds {
     this.#link = link
   }
 
-  /** False if the job can start without a call of {@link endFor}. */
+  /**
+   * Whether a hold (a temporary pause) may affect this job. If false, the job can start without a call of
+   * {@link endFor}.
+   */
   mayApply(job: StoredJob): boolean {
     return (job.key !== '' && this.#nowMs - this.#readAtMs > freshMs) || this.#knownEnd(job) !== undefined
   }
 
-  /** The end of the hold under which the job was claimed, if there is one. Never rejects. */
+  /**
+   * Returns when the hold (temporary pause) that applies to a fetched job ends, or `undefined` if none
+   * applies. Never rejects.
+   */
   async endFor(job: StoredJob): Promise<number | undefined> {
     const sinceMs = this.#nowMs
     if (this.#reading === undefined || sinceMs - this.#reading.sinceMs > freshMs) {
@@ -56,7 +62,7 @@ export class QueueHolds {
       const done = detached(() => this.#read({})).catch((error: unknown) =>
         reportFailure(
           world,
-          'could not read which keys of a queue are on hold; using the last known holds',
+          'could not read which keys of a queue are on hold (temporarily paused); using the last known list',
           error,
           { queue },
         ),
@@ -67,7 +73,10 @@ export class QueueHolds {
     return this.#knownEnd(job)
   }
 
-  /** Resolves with the end of the hold, once all workers respect it. Never shortens an earlier hold. */
+  /**
+   * Pauses a queue or one of its keys for a time, and resolves with the end time once all workers respect it.
+   * It never shortens an earlier hold.
+   */
   async place(key: string, forMs: number, options: WriteOptions = {}): Promise<number> {
     const { nowMs, holds } = await this.#read(options)
     const untilMs = Math.max(endOf(holds, key), Math.ceil((nowMs + forMs) / stepMs) * stepMs)
@@ -77,7 +86,7 @@ export class QueueHolds {
     if (key !== '' && keys.size > maxHeldKeys)
       throw refusal(
         'overloaded',
-        `${maxHeldKeys} keys of the queue are on hold; hold the whole queue instead`,
+        `${maxHeldKeys} keys of the queue are on hold; hold the whole queue instead, because no more keys can be paused individually`,
       )
     const meta = { ...removalOf(holds.filter(isObsolete)), [`hold/${untilMs}/${key}`]: '1' }
     await this.#configure({ meta, ...(key === '' && { holdMs: Math.max(1, untilMs - nowMs) }) }, options)

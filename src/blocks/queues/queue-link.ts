@@ -26,7 +26,7 @@ import { QueueHolds } from './queue-holds.ts'
 import { QueueKeys } from './queue-keys.ts'
 import { UpgradingJobs } from './upgrade/upgrading-jobs.ts'
 
-/** A change of one job, and what must commit with it. */
+/** An update of one job, with the other writes that must commit atomically with it. */
 export interface JobUpdate {
   readonly change: JobChange
   readonly commands?: readonly JobCommand[] | undefined
@@ -97,7 +97,7 @@ export async function withLinks<T>(
   }
 }
 
-/** A process's access to one queue. Ids are key segments here. */
+/** A process's low-level access to one queue. Job ids must already be escaped for use in store keys. */
 export class QueueLink {
   readonly store: Store
   readonly world: World
@@ -108,7 +108,10 @@ export class QueueLink {
   readonly queue: string
   readonly batcher: JobBatcher
   readonly holds: QueueHolds = new QueueHolds(this)
-  /** Its new workers store state that version 0.1.0 cannot read, so old workers get no job after the first new one has started. */
+  /**
+   * Whether workers of Althing 0.1.0 stop getting this queue's jobs once an upgraded worker has started. It
+   * is set if upgraded workers store state that 0.1.0 cannot read.
+   */
   excludesOldWorkers = false
   /** The most recent `add`, which closing waits for. */
   lastAdd: Promise<unknown> = Promise.resolve()
@@ -127,15 +130,17 @@ export class QueueLink {
     this.batcher = new JobBatcher(jobs, world, keys.segment)
   }
 
-  /** The maximum number of jobs in an atomic step, allowing for a few store writes per job. */
+  /**
+   * The maximum number of jobs that one atomic operation can change, allowing for a few store writes per job.
+   */
   get stepJobsMax(): number {
     const { txnOperationsMax } = limitsOf(this.store.capabilities)
     return Math.max(1, Math.floor(Math.min(this.jobs.atomicJobsMax / 2, txnOperationsMax / 4)))
   }
 
   /**
-   * Runs a step. With a fence, the step is atomic and rejects with `stale-token` if the fence is stale. A
-   * step with a signal or timeout is not batched.
+   * Runs a group of queue commands. With a fence, they are atomic, and reject with `stale-token` if the
+   * fencing token is stale. A call with a signal or timeout is not batched with others.
    */
   async run(step: JobStep, { fence, signal, timeoutMs }: WriteOptions = {}): Promise<StepOutcome> {
     const call = { signal, timeoutMs }
@@ -151,7 +156,7 @@ export class QueueLink {
     return reply
   }
 
-  /** Combines updates into one atomic step. */
+  /** Combines job updates into one group of commands that commit atomically. */
   stepOf(updates: readonly JobUpdate[]): JobStep {
     const changes = updates.map(({ change }) => change)
     const compare = updates.flatMap(({ txn }) => txn?.compare ?? [])
@@ -197,7 +202,7 @@ export class QueueLink {
     } while (cursor !== undefined)
   }
 
-  /** Removes all ended jobs beyond these bounds. */
+  /** Deletes the finished jobs that exceed the given count or age limits. */
   async trim(
     state: EndedState,
     bounds: { readonly keep?: number; readonly ageMs?: number },

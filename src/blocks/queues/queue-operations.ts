@@ -29,7 +29,9 @@ const queueSummary = z
     dueSinceMs: z.number().optional().describe('when the oldest unfinished job became due'),
     perSecond: counts
       .optional()
-      .describe('rates over the last ten seconds; `failed` counts attempts; absent without workers'),
+      .describe(
+        'job throughput per second over the last ten seconds; `failed` counts attempts; absent if the queue has no workers',
+      ),
   })
   .meta({ id: 'Queue' }) satisfies Describes<QueueSummary>
 

@@ -35,7 +35,7 @@ export interface QueueWorks {
   readonly keeper: LeaseKeeper
   readonly program: string
   readonly ttlMs: number
-  /** Registers a claim loop to be drained and closed with the service. */
+  /** Registers a worker's job-fetching loop, so that it is drained and closed with the service. */
   keep(loop: ClaimLoop): void
 }
 

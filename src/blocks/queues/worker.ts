@@ -126,7 +126,7 @@ export class JobWorker<Payload = unknown> {
     await keepingAlive(this.#link.world, untilAborted(this.closed, signal))
   }
 
-  /** Called by `althing.drain()`. */
+  /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
     return budget.wait(this.drain(), () => [
       { block: 'queues', name: this.#link.keys.name, ids: this.runningIds },

@@ -116,6 +116,10 @@ export class CallLimit {
     if (limit.charge !== undefined) return await limit.charge(charge)
     if (limit instanceof TokenBucket)
       return chargeBucket(limit, this.#limit.calls, charge, this.#world.clock.monotonicMs())
-    throw invalidArgument('limit.kind', 'sliding-window', 'token-bucket for a limit that takes costs')
+    throw invalidArgument(
+      'limit.kind',
+      'sliding-window',
+      'token-bucket for a limit that takes costs, that is, one whose calls can count as more than one',
+    )
   }
 }

@@ -32,7 +32,10 @@ export interface PolicyRules {
    * off.
    */
   readonly hedge?: Duration
-  /** Rejects all calls at this degradation level (1 to 9) or higher. Default: never. */
+  /**
+   * Rejects all calls when the degradation level is this number (1 to 9) or higher. Operators raise that
+   * level to switch off optional work under load. Default: never.
+   */
   readonly offFrom?: number
 }
 

@@ -138,7 +138,10 @@ export class Policy {
     this.#given = rules
   }
 
-  /** The level of degradation: 0 when all is well, up to 9. */
+  /**
+   * Sets the degradation level, from 0 (normal) to 9. The policy rejects all calls once the level reaches its
+   * `offFrom` rule.
+   */
   set level(level: number) {
     this.#state.level = level
   }

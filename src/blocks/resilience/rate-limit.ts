@@ -40,7 +40,10 @@ export interface RateLimit {
   left(nowMs: number): number
   /** Requests more capacity from the store. Returns `undefined` if it cannot ask now. Never rejects. */
   ask?(nowMs: number): Promise<void> | undefined
-  /** Takes one call on credit, without waiting for {@link ask}. Returns whether that was allowed. */
+  /**
+   * Admits one call before the store has granted capacity for it through {@link ask}. Returns whether that
+   * was allowed.
+   */
   borrow?(nowMs: number): boolean
   /** Charges a cost to a shared limit. Never rejects. */
   charge?(charge: Charge): Promise<Charged>
@@ -48,14 +51,20 @@ export interface RateLimit {
 
 export interface Charge {
   readonly cost: number
-  /** A correction may be negative, and is never refused. It can overdraw the bucket by its size. */
+  /**
+   * True if this charge corrects an earlier cost estimate. A correction may be negative and is never refused,
+   * so it can overdraw the token bucket by up to the bucket's size.
+   */
   readonly isCorrection: boolean
 }
 
 export interface Charged {
   readonly waitMs: number
   readonly left: number
-  /** Set if the store did not count the cost, so that a correction must not go there. */
+  /**
+   * Corrects the cost in this process. It is set if the store did not count the original cost, in which case
+   * a correction must not be sent to the store.
+   */
   readonly correct?: (difference: number) => void
 }
 

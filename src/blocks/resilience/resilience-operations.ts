@@ -145,7 +145,8 @@ export const operations = {
   }),
   level: change({
     http: 'PUT /resilience/level',
-    summary: 'set the degradation level; policies with `offFrom` at or below it reject all calls',
+    summary:
+      'set the degradation level (0 is normal) to switch off optional calls: policies whose `offFrom` is at or below it reject all calls',
     input: { level: wholeFrom(0, 9), ...signature },
     commandDefaults,
     answer: z.object({ level: whole }),

@@ -23,7 +23,9 @@ const permitParty = z
 const semaphore = z
   .object({
     name: z.string(),
-    limit: whole.optional().describe('the current limit, set by an operator or else by the first caller'),
+    limit: whole
+      .optional()
+      .describe('the total number of permits, as set by an operator or else by the first caller'),
     limitSetBy: z.string().optional().describe('the operator who set the limit, if any'),
     taken: whole.describe('permits that are held; more than the limit only after it was lowered'),
     holders: z.array(permitParty).describe('the holders, in arrival order'),
@@ -40,7 +42,7 @@ const semaphore = z
 const limitChange = z.object({
   name: z.string(),
   limit: whole.optional().describe('the new limit; absent if the override was removed'),
-  formerLimit: whole.optional().describe('the previous override, if any'),
+  formerLimit: whole.optional().describe('the limit that an operator had set before this change, if any'),
   by: z.string(),
   reason: z.string(),
   atMs: z.number(),

@@ -64,7 +64,8 @@ export const operations = {
   }),
   move: change({
     http: 'POST /sessions/{name}/{id}/move',
-    summary: 'move a session to whichever worker its client reconnects to',
+    summary:
+      "disconnect a session's client, so that the session moves to the worker that the client reconnects to",
     input: { name, id: text(64).describe('id of the session') },
     answer: shownSession,
     run: (sessions, { name, id }, call) => sessions.move(name, id, call),

@@ -345,7 +345,11 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       session.ownership = ownership
       this.#guard(session)
     } catch (error) {
-      this.#warn('could not record a session in the store; the session continues', error, session.id)
+      this.#warn(
+        'could not record in the store that this worker still owns a WebSocket session; the session stays open',
+        error,
+        session.id,
+      )
     }
   }
 

@@ -100,7 +100,9 @@ export const operations = {
         .describe('for range partitioning, the keys at which the shards are split'),
       replication: oneOf(replications, 'replication mode'),
       replicas: copies('number of replicas of each shard'),
-      minInSync: copies('for primary-backup and chain, the minimum in-sync replicas for a write'),
+      minInSync: copies(
+        'with primary-backup or chain replication, refuse writes if fewer replicas than this are in sync',
+      ),
       r: copies('for quorum replication, the number of replicas that a read waits for'),
       w: copies('for quorum replication, the number of replicas that a write waits for'),
       conflicts: oneOf(conflictPolicies, 'for quorum and multi-primary, how to resolve concurrent writes'),

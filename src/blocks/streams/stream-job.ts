@@ -90,7 +90,7 @@ export class StreamJob implements AsyncDisposable {
     await this.close()
   }
 
-  /** Called by `althing.drain()`. */
+  /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
     // A running job or request may be waiting for the end of a batch run.
     if (this.#isBatch) return Promise.resolve()

@@ -52,7 +52,9 @@ const instance = z.object({
   eventsOut: whole,
   eventsLate: whole.describe('events that arrived after their window had closed'),
   eventsBad: whole.describe('bad events that were skipped or sent to the dead-letter topic'),
-  eventsDropped: whole.describe('late and bad events that were discarded'),
+  eventsDropped: whole.describe(
+    'events that were discarded, because they arrived late or could not be processed',
+  ),
   eventsPerSecond: z.number(),
   busy: z.number().describe('fraction of the last few seconds spent working, from 0 to 1'),
   watermarkMs: z
@@ -128,11 +130,13 @@ export const operations = {
   }),
   state: read({
     http: 'GET /streams/jobs/{name}/state',
-    summary: "show an operator's committed state for a key",
+    summary: 'show the state that a step (operator) of a stream job has saved for a key',
     description,
     input: {
       name,
-      operator: text(60).describe('the name of the operator'),
+      operator: text(60).describe(
+        "the name of the stateful step in the job's pipeline, such as a window or an aggregate",
+      ),
       key: z.string().max(4_096).describe('the key, as returned by keyBy'),
     },
     answer: z.object({
@@ -154,7 +158,7 @@ export const operations = {
   }),
   skip: change({
     http: 'POST /streams/jobs/{name}/skips',
-    summary: 'skip the event that made a job fail when it next runs',
+    summary: 'let a failed job skip the event that caused the failure, the next time the job runs',
     input: {
       name,
       event: text(1_100)

@@ -25,13 +25,16 @@ export interface SourceOptions<Data> {
    */
   readonly maxAhead?: Duration
   /**
-   * Loads the topic's existing rows before any `lookup` uses them. They then apply to events of any time.
-   * Default: `false`.
+   * For a topic that serves as the table of a `lookup`: reads all its existing messages before any event is
+   * looked up. Those rows then match events of any time. Default: `false`.
    */
   readonly preload?: boolean
   /** Where a new job starts reading. Default: `'start'`. */
   readonly from?: 'start' | 'end' | TimePosition
-  /** `'skip'` leaves out messages that cannot be decoded. By default they are bad events: see the job's `onError`. */
+  /**
+   * What to do with a message that cannot be decoded. `'skip'` ignores it. By default, it is handled like an
+   * event whose function threw: the job fails, unless its `onError` option says otherwise.
+   */
   readonly unreadable?: Unreadable
 }
 
@@ -82,7 +85,8 @@ export interface WindowResult<Value> {
   /** The aggregate's result. */
   readonly value: Value
   /**
-   * Set if the window had already ended. This result replaces the key's earlier results within the window.
+   * True if this is a correction for a window that had already ended, caused by a late event. It replaces the
+   * key's earlier results within the window.
    */
   readonly isUpdate?: true
 }
@@ -188,15 +192,16 @@ export interface JobOptions {
    */
   readonly delivery?: 'exactly-once' | 'at-least-once'
   /**
-   * How to handle a bad event: fail the job (default), skip the event, or publish it to a dead-letter topic.
+   * What to do with an event that cannot be decoded, or that makes one of your functions throw: fail the job
+   * (default), skip the event, or publish it to a dead-letter topic.
    */
   readonly onError?:
     | 'fail'
     | 'skip'
     | { readonly deadLetter: { readonly name: string; publish: (data: DeadLetter) => Promise<unknown> } }
   /**
-   * `aggregate`, `distinct` and `process` always wait for the watermark, and so get all events in the order of their times. By default they wait only while a partition has
-   * unread messages.
+   * Makes `aggregate`, `distinct` and `process` always wait for the watermark, so that they receive all
+   * events in event-time order. By default, they wait only while a partition has unread messages.
    */
   readonly ordered?: boolean
   /** The name of a savepoint from which a new job takes its state and offsets. */
@@ -253,9 +258,9 @@ export interface InstanceDescription {
   readonly eventsOut: number
   /** The number of events that arrived after their window had closed. */
   readonly eventsLate: number
-  /** The number of bad events that were skipped or sent to the dead-letter topic. */
+  /** The number of events that could not be processed, and were skipped or sent to the dead-letter topic. */
   readonly eventsBad: number
-  /** The number of late or bad events that were discarded. */
+  /** The number of events that were discarded, because they arrived late or could not be processed. */
   readonly eventsDropped: number
   /** The event rate over the last few seconds. */
   readonly eventsPerSecond: number

@@ -255,7 +255,10 @@ export class KeyedStream<Data> extends Stream<Data> {
     return this.#join(name, other, options, combine, 'full')
   }
 
-  /** Joins each event with the row that its key had in the table at the event's time. An event of the table without data deletes the row. */
+  /**
+   * Enriches each event with a row from a second stream that acts as a table: the latest row for the event's
+   * key, as of the event's time. A table event without data deletes its row.
+   */
   lookup<Row, Out>(
     name: string,
     table: KeyedStream<Row>,

@@ -186,7 +186,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     await keepingAlive(this.#parts.world, this.closed)
   }
 
-  /** Called by `althing.drain()`. */
+  /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
     const { handOverMs, hasHandOverTimeout } = this.#parts.settings
     const owned = [...(this.#member?.owned.values() ?? [])]

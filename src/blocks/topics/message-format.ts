@@ -44,7 +44,7 @@ function hasBom(bytes: Uint8Array): boolean {
   return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf
 }
 
-/** Turns the messages of one handle into records and back, and chooses their partitions. */
+/** Encodes a topic's messages as stored records, decodes them again, and chooses their partitions. */
 export class MessageFormat<Data> {
   readonly #options: TopicOptions<Data>
   readonly #codec: Codec<Data>

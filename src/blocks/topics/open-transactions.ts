@@ -54,10 +54,14 @@ export async function resolveOpenTransactions(
     }
   } catch (error) {
     const level = isAlthingError(error, 'permission-denied') ? 'warn' : 'debug'
-    world.logger.log(level, 'could not resolve an open topic transaction; retrying later', {
-      ...of,
-      error: String(error),
-    })
+    world.logger.log(
+      level,
+      'could not determine whether an open topic transaction was committed or aborted; retrying later',
+      {
+        ...of,
+        error: String(error),
+      },
+    )
   }
 }
 

@@ -121,7 +121,7 @@ export class IdempotentCall {
       insist(world, lease.lost, () => store.txn(request)).catch((cause: unknown) => {
         throw new AlthingError(
           'unavailable',
-          `the work is done, but its answer may not be stored: ${errorText(cause)}`,
+          `the work is done, but its answer may not be stored under the idempotency key: ${errorText(cause)}`,
           { outcome: 'unknown', retryable: false, cause },
         )
       })

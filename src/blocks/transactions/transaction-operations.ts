@@ -36,7 +36,7 @@ const status = z
     endMs: z.number().optional(),
     decision: z.enum(['commit', 'abort']).optional(),
     error: words.optional().describe('the reason for the rollback'),
-    parked: words.optional().describe('why it waits for an operator'),
+    parked: words.optional().describe('why the saga or transaction has stopped and waits for an operator'),
     steps: z.array(
       z.object({
         name: words,
@@ -49,9 +49,13 @@ const status = z
     unresolved: z
       .array(z.object({ name: words, reason: z.enum(unresolvedReasons) }))
       .optional()
-      .describe('possible effects that are neither part of the result nor safely compensated'),
+      .describe(
+        'steps that may have changed external systems without being compensated, and need a manual check',
+      ),
     openSteps: z.array(words),
-    actions: z.array(z.enum(sagaActions)).describe('the actions that are currently safe'),
+    actions: z
+      .array(z.enum(sagaActions))
+      .describe('the operator actions, such as retry or cancel, that are safe in the current state'),
   })
   .meta({ id: 'SagaStatus' }) satisfies Describes<SagaStatus>
 
@@ -99,8 +103,15 @@ const filter = {
 const state = z.enum(searchStates)
 const step = text(300).optional()
 const details = {
-  force: z.boolean().optional().describe('undo a saga even past its point of no return'),
-  step: step.describe('the step to skip (default: the parked one) or to restart from (default: the first)'),
+  force: z
+    .boolean()
+    .optional()
+    .describe(
+      'cancel a saga and compensate its steps, even after a step that was declared its point of no return',
+    ),
+  step: step.describe(
+    'the step to skip (default: the one that the saga has stopped at) or to restart from (default: the first)',
+  ),
   result: words.optional().describe('the result of the skipped step, as JSON'),
   reason: text(300).optional().describe('the reason for terminating'),
 }
@@ -160,7 +171,8 @@ const action = <More extends Fields>(kind: Action, summary: string, more: More, 
 
 export const operations = {
   list: read({
-    summary: 'list unfinished sagas and transactions, parked and failing ones first',
+    summary:
+      'list unfinished sagas and transactions; those that are failing or parked (waiting for an operator) come first',
     input: { limit: wholeFrom(0, 1_000).default(100).describe('show at most this many') },
     answer: z.object({
       counts: z.array(z.object({ name: words, open: whole, failing: whole, parked: whole })),
@@ -179,7 +191,8 @@ export const operations = {
   }),
   show: read({
     http: 'GET /transactions/{name}/{id}',
-    summary: 'show the decision, the last answer of each party, and the safe actions',
+    summary:
+      'show the state of a saga or transaction, the last reply of each participant, and the commands that are safe to run on it',
     input: which,
     answer: status,
     run: (transactions, { name, id }, call) => transactions.saga(name).status(id, call),
@@ -222,15 +235,23 @@ export const operations = {
     show: ({ isNew }) =>
       isNew ? 'sent\n' : 'not sent: it has ended or is being undone, or the key is a repeat\n',
   }),
-  cancel: action('cancel', 'roll back a saga or transaction that is not yet decided', {}),
+  cancel: action('cancel', 'roll back a saga or transaction, unless it has already decided to commit', {}),
   forceCancel: action(
     'cancel',
-    'undo a saga even past its point of no return',
+    'cancel a saga and compensate its steps, even after a step that was declared its point of no return',
     {},
     { path: 'force-cancel', details: { force: true } },
   ),
-  retry: action('retry', 'try parked or failing work again now', {}),
-  skip: action('skip', 'mark the parked step or compensation as done by hand', {}),
+  retry: action(
+    'retry',
+    'retry a saga or transaction now, if it is failing or parked (waiting for an operator)',
+    {},
+  ),
+  skip: action(
+    'skip',
+    'skip the step or compensation that a saga has stopped at, after you have done its work by hand',
+    {},
+  ),
   skipStep: action(
     'skip',
     'mark any unfinished step as done',
@@ -255,7 +276,9 @@ export const operations = {
     },
     answer: z.object({
       changed: whole,
-      unchanged: whole.describe('matches to which the action does not apply'),
+      unchanged: whole.describe(
+        'matching sagas and transactions that were left unchanged, because their state does not allow the action',
+      ),
       failed: z.array(z.object({ name: words, id: words, error: words })),
       cursor: words.optional(),
     }),

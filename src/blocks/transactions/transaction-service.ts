@@ -374,7 +374,10 @@ export class TransactionService extends Service {
     return await running.finally(() => this.held.delete(atWork))
   }
 
-  /** Wraps a function, or the handler of a queue, in {@link once}. */
+  /**
+   * Wraps a function or job handler so that it runs under an idempotency key, and duplicate calls get the
+   * stored result. See {@link once}.
+   */
   idempotent<Args extends unknown[], Result>(
     operation: string,
     keyOf: (...args: Args) => OnceOptions,

@@ -71,7 +71,7 @@ export interface NodeState {
   readonly revision: number
 }
 
-/** A condition or a change in a `multi`. */
+/** A condition or a change in `tree.multi`, which applies several atomically. */
 export type TreeOperation =
   | ({ readonly op: 'create'; readonly path: string; readonly data?: Uint8Array } & CreateOptions)
   | { readonly op: 'set'; readonly path: string; readonly data: Uint8Array; readonly version?: number }

@@ -32,7 +32,7 @@ export function registerGroupCommand(program: Command): void {
       '--replicas <number>': ['number of replicas', '3'],
       '--protocol <name>': 'replication protocol: raft, paxos, zab, primary-backup or chain (default: raft)',
       '--min-in-sync <number>':
-        'primary-backup and chain: with fewer replicas in sync, writes are refused (default: 2)',
+        'with primary-backup or chain replication, refuse writes if fewer replicas than this are in sync (default: 2)',
     },
     call: 'group.create',
     progress: 'Creating the group',

@@ -131,7 +131,7 @@ function registerChanges(member: Command): void {
   })
   addOperatorCommand(member, 'update-address', {
     about: 'tell the cluster the new address of a member, before you start it there',
-    takes: { '<id>': 'member id', '<address>': 'its new address' },
+    takes: { '<id>': 'member id', '<address>': "the member's new address, as HOST:PORT" },
     call: 'member.updateAddress',
     progress: 'Updating the address',
     argument: ({ id, address }) => ({ id: wholeNumber('id', id), address }),

@@ -15,8 +15,10 @@ export const protocolForm = {
 } as const
 
 export const keysForm = {
-  '--member-secret <file>': "pbft: this node's secret, made by `althing member keygen`",
-  '--member-keys <list>': 'pbft: public keys of all members, the same on every node: 1=KEY,2=KEY,3=KEY,4=KEY',
+  '--member-secret <file>':
+    "with --protocol pbft: file with this node's secret key, made by `althing member keygen`",
+  '--member-keys <list>':
+    'with --protocol pbft: public keys of all members, the same on every node: 1=KEY,2=KEY,3=KEY,4=KEY',
 } as const
 
 /** Throws `invalid-argument`. */

@@ -89,7 +89,7 @@ export function registerCheckCommand(program: Command, terminal: CheckTerminal =
   const check: Command = program
     .command('check')
     .description(
-      'check whether a recorded history is correct (`check replicas` compares the replicas of a running cluster)',
+      'check whether a recorded history of calls and results is consistent (`check replicas` compares the replicas of a running cluster)',
     )
     .argument('<file>', "history in Althing's, Jepsen's or porcupine's format; - reads standard input")
     .option('--model <name>', `model to check the history against: ${names.join(', ')}`)

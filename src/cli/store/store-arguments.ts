@@ -22,7 +22,7 @@ export const storeForm = {
   '--max-leases <number>': 'maximum number of leases in a store (default: 200000)',
   '--leases-max <number>': 'older name of --max-leases',
   '--lease-reads <share>':
-    'serve reads under a leader lease, given the maximum clock drift between nodes, such as 0.1; use the same value on all nodes (default: off)',
+    'speed up reads by letting the leader answer without a quorum check; the value is the maximum clock drift between nodes, such as 0.1 for 10 %, the same on all nodes (default: off)',
 } as const
 
 type StoreSettings = Pick<

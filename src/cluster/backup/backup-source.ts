@@ -13,13 +13,16 @@ export interface BackupListing {
    * missing.
    */
   readonly models?: readonly string[]
-  /** Lists external data that `state` refers to. `own` is the state of the default store. */
+  /**
+   * Lists the data that the store state `state` refers to, but that is kept on other servers and so is not in
+   * the backup. `own` is the state of the default store.
+   */
   elsewhere?(state: StoreState, own: StoreState): string[]
 }
 
 /** Supplies a block's data on the node that a backup is read from. */
 export interface BackupSource extends BackupListing {
-  /** Returns the block's fields for the reply to `backup.begin`. */
+  /** Returns this block's metadata for the reply that starts a backup (`backup.begin`). */
   list(state: StoreState): Record<string, Plain>
   /** Returns data to retain during the backup, so that it matches the saved state of the default store. */
   toHold?(own: StoreState): HeldData | undefined
@@ -29,7 +32,10 @@ export interface BackupSource extends BackupListing {
 /** Data that is pinned for a backup. It stays readable from `hold()` until `release()`. */
 export interface HeldData {
   hold(): Promise<void>
-  /** Selects the data that the store state `own` refers to. Returns fields for the `backup.begin` reply. */
+  /**
+   * Fixes which data the backup contains: that which `own`, the saved state of the default store, refers to.
+   * Returns metadata for the reply that starts the backup.
+   */
   freeze(own: StoreState, mayLack: boolean): Record<string, Plain>
   chunks(): AsyncIterator<Chunk>
   renew(): void

@@ -47,8 +47,8 @@ export class CallWindow {
   }
 
   /**
-   * Waits for a free slot. Throws if the call is shed at once. `subject` is the mutation, or the key of a
-   * read.
+   * Waits until another call may be sent. Throws if load shedding rejects the call at once. `subject` is the
+   * write to send, or the key to read.
    */
   wait(subject: StoreMutation | string, deadlineMs: number, options: CallOptions): Promise<void> {
     const queue = this.#queue

@@ -23,8 +23,8 @@ export interface ClientParts {
 /** Factories with which blocks add topics, jobs, blobs and shards to a cluster client. */
 export interface ClientAdapters<Link = unknown> {
   /**
-   * Decides which writes may use the store's reserved capacity. Derived from the keys that the blocks
-   * declare.
+   * Decides which writes may use the space that a full store keeps in reserve, so that work in flight can
+   * still finish.
    */
   readonly reserveShare?: ReserveShare
   clusterLog?(client: ClientParts): Promise<Log>

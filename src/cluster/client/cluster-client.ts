@@ -457,12 +457,12 @@ function replyFrom(body: unknown): StoreReply {
 
 function leasePageFrom(body: unknown): LeasePage {
   if (!Array.isArray(body) || body.length !== 2 || typeof body[1] !== 'boolean')
-    throw malformed('page of leases')
+    throw malformed('reply to a request to list leases')
   return { leases: decodeLeaseStatuses(body[0]), more: body[1] }
 }
 
 function leaseGrantFrom(body: unknown): LeaseGrant {
   if (!Array.isArray(body) || typeof body[0] !== 'number' || typeof body[1] !== 'number')
-    throw malformed('lease grant')
+    throw malformed('reply to a request for a lease')
   return { lease: body[0], ttlMs: body[1] }
 }

@@ -113,7 +113,7 @@ export class ClusterWatch {
   }
 
   #assemble(part: unknown): WatchBatch | undefined {
-    if (!Array.isArray(part) || typeof part[0] !== 'boolean') throw malformed('watch batch')
+    if (!Array.isArray(part) || typeof part[0] !== 'boolean') throw malformed('batch of watch events')
     const [isLast, wire] = part as [boolean, unknown]
     const batch = decodeWatchBatch(wire)
     if (isLast && this.#parts.length === 0) return batch
@@ -164,10 +164,10 @@ export class ClusterWatch {
 /** One batch of the kind and revision of `last`, the last of `parts`. */
 function joinParts(parts: readonly WatchBatch[], last: WatchBatch): WatchBatch {
   if (parts.some(({ kind, revision }) => kind !== last.kind || revision !== last.revision))
-    throw malformed('watch batch: its fragments belong to different batches')
+    throw malformed('batch of watch events with mismatched fragments')
   if (last.kind === 'events')
     return { ...last, events: parts.flatMap((part) => (part.kind === 'events' ? part.events : [])) }
   if (last.kind === 'resync')
     return { ...last, kvs: parts.flatMap((part) => (part.kind === 'resync' ? part.kvs : [])) }
-  throw malformed('fragment of a watch batch')
+  throw malformed('fragment of a batch of watch events')
 }

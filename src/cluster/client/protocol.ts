@@ -111,8 +111,8 @@ export interface Hello extends NodeLocation {
    */
   readonly origin?: string | undefined
   /**
-   * Sent by a node that was restored from a backup: the committed `storageId` of each initial cluster member,
-   * or `''` if it has none yet.
+   * Sent by a node that was restored from a backup: the data folder id (`storageId`) recorded for each
+   * initial member of the new cluster, or `''` if none is recorded yet.
    */
   readonly founders?: readonly string[] | undefined
   /** A pbft peer's public key. It is used to detect misconfigured keys, not to authenticate. */
@@ -276,7 +276,7 @@ export function encodeRenewal(result: LeaseGrant | AlthingError): unknown {
 
 /** Throws `corrupt`. */
 export function decodeRenewals(wire: unknown): readonly (LeaseGrant | AlthingError)[] {
-  if (!Array.isArray(wire)) throw malformed('lease grants')
+  if (!Array.isArray(wire)) throw malformed('list of lease grants')
   return wire.map(decodeRenewal)
 }
 
@@ -319,7 +319,10 @@ function decodeArray(frame: Uint8Array): readonly unknown[] {
 }
 
 export function malformed(what: string): AlthingError {
-  return new AlthingError('corrupt', `malformed ${what}`)
+  return new AlthingError(
+    'corrupt',
+    `received a malformed ${what} over the network; the sender may be faulty or run an incompatible release`,
+  )
 }
 
 export function isWhole(value: unknown): value is number {

@@ -27,7 +27,10 @@ export interface GroupDescriptor {
    * {@link minInSyncDefault}.
    */
   readonly minInSync?: number
-  /** For primary-backup and chain replication, the current in-sync set. Default: the founders, in epoch 1. */
+  /**
+   * For primary-backup and chain replication, the replicas that hold every acknowledged write. Default: the
+   * group's initial members, in epoch 1.
+   */
   readonly sync?: SyncSet
   /**
    * For quorum and multi-primary groups, the replicas on members that are being removed. A move waits for all

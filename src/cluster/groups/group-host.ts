@@ -71,7 +71,10 @@ export class GroupHost {
     )
   }
 
-  /** Reports the replicas that this node has removed, until the descriptors confirm their removal. */
+  /**
+   * Tells the cluster's leader which replicas this node has removed, on each call until the cluster's
+   * metadata shows their removal.
+   */
   tick(
     groups: ReadonlyMap<GroupId, GroupDescriptor>,
     tell: (group: GroupDescriptor) => Promise<unknown>,

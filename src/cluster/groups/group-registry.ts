@@ -70,7 +70,10 @@ const waitMsDefault = 10_000
 /** Descriptors in one transaction. */
 const writtenMax = 64
 
-/** Maintains the group descriptors on the cluster's leader, and balances replicas across members. */
+/**
+ * Maintains the settings and replica placement of all replication groups, and balances replicas across
+ * members. It runs on the cluster's leader.
+ */
 export class GroupRegistry {
   readonly #options: GroupRegistryOptions
   #isPlacing = false

@@ -33,7 +33,10 @@ export class KnownGroups {
     return this.#entries.get(name)?.value
   }
 
-  /** Returns the revision at which the group's descriptor last changed, or 0 if there is no such group. */
+  /**
+   * Returns the revision at which the group's settings or replica placement last changed, or 0 if there is no
+   * such group.
+   */
   revisionOf(name: string): number {
     return this.#entries.get(name)?.modRevision ?? 0
   }

@@ -63,7 +63,7 @@ export interface ClusterDutiesOptions
   readonly links: OperatorLinks
   readonly access?: NodeAccessOptions
   readonly ownDoors: MemberDoorsOptions['own']
-  /** Called when the group descriptors may have changed. */
+  /** Called when the settings or replica placement of any replication group may have changed. */
   groupsChanged(): void
   /** Returns a member's health, as seen by this node. */
   sightOf(member: NodeId): MemberSight | undefined

@@ -68,14 +68,14 @@ export interface NodeDuty {
   serve(request: OwnedRequest, session: ServedSession): void
   /** Administrative calls that are forwarded to the leader of the default store, by name. */
   readonly leaderCalls: Readonly<Record<string, OperatorCall>>
-  /** Operator calls that each node answers itself. */
+  /** The admin operations that each node answers itself, without forwarding them to the leader, by name. */
   readonly ownCalls?: Readonly<Record<string, OperatorCall>>
   /** The leader operations that are safe to retry after a lost reply. */
   readonly repeatable?: readonly string[]
   /** Returns why an admin operation is not allowed on this group and what to do instead, if it is not. */
   objection?(group: string, order: GroupOrder): string | undefined
   readonly gauges?: BlobGauges
-  /** Called twice in each election timeout. */
+  /** Runs the plug-in's periodic work. It is called twice per election timeout. */
   tick?(): void
   /** Whether the member holds data that must move before it is removed. */
   needs?: MembershipOptions['isNeeded']

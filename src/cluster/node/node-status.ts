@@ -114,8 +114,8 @@ export interface NodeVitals {
    */
   readonly diskWaitP99Ms?: number
   /**
-   * Sustained latency: the disk's lowest p99 in the last three minutes, and the event loop's in the last
-   * three 10-second periods.
+   * Latency with brief spikes filtered out: the lowest 99th percentile among recent periods. The periods are
+   * the last three minutes for the disk, and the last three 10-second intervals for the event loop.
    */
   readonly sustainedP99Ms?: { readonly disk: number; readonly loop: number }
   /** The JavaScript heap. */
@@ -177,7 +177,9 @@ export interface MemberSight {
   readonly suspectedBy?: readonly NodeId[]
   /** The round-trip time of the last successful ping to the member. */
   readonly roundTripMs?: number
-  /** The local health score that the member last reported: 0 is best, 8 is worst. */
+  /**
+   * The member's last estimate of its own slowness in answering and receiving pings: 0 is best, 8 is worst.
+   */
   readonly healthScore?: number
 }
 

@@ -4,7 +4,7 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import type { NodeId, ReplicatedGroup } from '../replication/replicated-group.ts'
 import type { GroupCopy } from '../store/group-copy.ts'
 
-/** Why a node should not lead. */
+/** A reason why a node should not be leader, such as a drain or a full disk. */
 export type Hindrance = 'draining' | 'no-space'
 
 export interface EligibilityOptions {

@@ -80,7 +80,7 @@ export class OperatorCalls {
 
   async call(body: unknown, caller: Caller): Promise<Plain> {
     const [name, argument] = Array.isArray(body) ? (body as unknown[]) : []
-    if (typeof name !== 'string') throw malformed('operator call')
+    if (typeof name !== 'string') throw malformed('admin request')
     const call = this.#calls.get(name)
     if (call === undefined) {
       throw refusal('incompatible-peer', `this node does not support the admin operation ${name}`)

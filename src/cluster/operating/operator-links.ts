@@ -54,7 +54,11 @@ export class OperatorLinks {
       return Promise.reject(refusal('closed', 'the node is shutting down; retry on another node'))
     return new Promise((resolve, reject) => {
       const timer = timers.after(callTimeoutMs, () =>
-        reject(new AlthingError('timeout', `node ${node} did not answer ${name}`, { outcome: 'unknown' })),
+        reject(
+          new AlthingError('timeout', `node ${node} did not answer the admin request ${name}`, {
+            outcome: 'unknown',
+          }),
+        ),
       )
       const handler = {
         done: (error: AlthingError | undefined, answer: unknown) => {

@@ -35,7 +35,7 @@ const pollMs = 50
 export async function checkGroup(options: CheckGroupOptions): Promise<ReplicaComparison> {
   const { world, group, name, leader, replicas, timeoutMs = 60_000, stopsFaulty = false } = options
   const index = Number(answerFields(await leader.operate('replicas.checkpoint', { group }))['index'])
-  if (!Number.isSafeInteger(index)) throw malformed('reply to a replica check: its log index is invalid')
+  if (!Number.isSafeInteger(index)) throw malformed('log index in the reply to a replica check')
   const untilMs = world.clock.monotonicMs() + timeoutMs
   const answers = await Promise.all(
     replicas.map(({ node, call }) => answerOf(world, node, call, { group, index }, untilMs)),

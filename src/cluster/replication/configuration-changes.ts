@@ -53,7 +53,8 @@ export class ConfigurationChanges {
   leadershipLost(): void {
     const appended = this.#appended
     this.#appended = undefined
-    const problem = 'leadership was lost before the change of the members was known to be committed'
+    const problem =
+      'leadership was lost before the change of the members was known to be committed; check the member list to see whether it took effect'
     appended?.done(new AlthingError('unavailable', problem, { outcome: 'unknown' }))
   }
 

@@ -60,7 +60,10 @@ export interface GroupShellOptions {
   readonly raft: MachineOptions
   /** Creates the protocol's state machine. Default: raft. */
   readonly machine?: MakeMachine
-  /** Asks the default store to record a new in-sync set for this group. */
+  /**
+   * Asks the cluster to record which of this group's replicas are now in sync, that is, hold every
+   * acknowledged write.
+   */
   changeView?(revision: number, sync: SyncSet): void
   /** The initial membership, used if neither the log nor a snapshot has a later one. */
   readonly configuration: Configuration

@@ -41,8 +41,8 @@ function announceDelayMsOf({ lingerMs = 0, raft }: GroupShellOptions): number {
 }
 
 /**
- * Runs a replication protocol for one replica, by performing its effects on the model, disk and transport.
- * See `RaftEffect` for the ordering rules.
+ * Runs a replication protocol for one replica. It carries out the actions that the protocol requests: writing
+ * to disk, sending messages and applying commands. See `RaftEffect` for the ordering rules.
  */
 export class GroupShell {
   readonly #machine: GroupMachine
@@ -204,7 +204,10 @@ export class GroupShell {
     this.#calls.ask(request, done)
   }
 
-  /** Updates the group's view from the cluster's metadata. Outdated views are ignored. */
+  /**
+   * Tells the replica which nodes its group is placed on, according to the cluster's metadata. Outdated
+   * information is ignored.
+   */
   setView(view: GroupView): void {
     if (this.#view !== undefined && view.revision <= this.#view.revision) return
     this.#view = view

@@ -215,9 +215,13 @@ export class GroupSnapshots {
   /** A full disk is not the end: there may be room later, and until then the log grows. */
   #postponed(cause: unknown): void {
     if (isAlthingError(cause, 'no-space') || isAlthingError(cause, 'unavailable')) {
-      this.#options.logger.log('warn', 'could not take a snapshot; it is postponed', {
-        reason: cause.message,
-      })
+      this.#options.logger.log(
+        'warn',
+        "could not take a snapshot of this replica's state; it is postponed, and the replication log keeps growing until then",
+        {
+          reason: cause.message,
+        },
+      )
       if (this.#ageing === undefined) this.#startAgeing()
       return
     }

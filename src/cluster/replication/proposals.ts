@@ -100,7 +100,7 @@ export class Proposals {
   leadershipLost(): void {
     const error = new AlthingError(
       'unavailable',
-      'leadership was lost before the command was known to be committed',
+      'leadership was lost before the command was known to be committed; the write may or may not have taken effect',
       { outcome: 'unknown' },
     )
     const proposals = [...this.#inLog.values()]

@@ -49,7 +49,7 @@ export interface ReplicatedGroup {
   readBarrier(done: ReadCallback): void
   /** Sends a protocol-specific request to the state machine. */
   ask(request: unknown, done: AnswerCallback): void
-  /** Updates the group's view from the cluster's metadata. */
+  /** Tells the replica which nodes its group is placed on, according to the cluster's metadata. */
   setView(view: GroupView): void
   /** Changes the membership to `target`. Only the leader can do this. */
   changeConfiguration(target: Configuration, done: ChangeCallback): void
@@ -87,8 +87,8 @@ export interface CopyStart {
   /** The replication protocol. Default: raft. */
   readonly protocol?: GroupProtocol | undefined
   /**
-   * Attaches the replication protocol to a model, without starting it. Pass `machine` if the model shares
-   * state with its protocol.
+   * Attaches the replication protocol to the replicated state machine (the model), without starting it. Pass
+   * `machine` if the two share state.
    */
   replicate(model: GroupModel, events: ReplicationEvents, machine?: MakeMachine): ReplicatedGroup
 }

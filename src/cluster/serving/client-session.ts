@@ -225,7 +225,7 @@ export class ClientSession {
 
   #operate(request: OwnedRequest): void {
     const [name, argument] = Array.isArray(request.body) ? (request.body as unknown[]) : []
-    if (typeof name !== 'string') throw malformed('operator call')
+    if (typeof name !== 'string') throw malformed('admin request')
     this.#operation(request, name, argument, (caller) => this.#options.operators.call(request.body, caller))
   }
 

@@ -105,7 +105,7 @@ export class StoreRequests {
   leases(request: OwnedRequest): void {
     const { id, ref, body } = request
     const [wire, after, limit] = Array.isArray(body) ? (body as unknown[]) : []
-    if (typeof after !== 'number' || typeof limit !== 'number') throw malformed('page of leases')
+    if (typeof after !== 'number' || typeof limit !== 'number') throw malformed('request to list leases')
     const consistency = consistencyFrom(wire)
     this.#gate.whenAllowed(
       id,

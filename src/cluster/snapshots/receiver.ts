@@ -108,7 +108,7 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
       } else if (!isVouchedFor(await ContentDigest.of(reader.chunks())))
         throw new AlthingError(
           'corrupt',
-          `too few members confirm the checksum of the snapshot at index ${meta.index}`,
+          `too few members confirm the checksum of the snapshot at index ${meta.index}, so this node does not trust the snapshot that it received`,
         )
     } finally {
       await reader.close()

@@ -194,9 +194,13 @@ export class DiskState {
         this.#files = await this.#create()
         this.#needsSnapshot ||= this.isOnDisk
         if (this.isOnDisk)
-          this.#world.logger.log('info', 'a store has outgrown its cache, and moves its keys to disk', {
-            cacheBytes: this.cacheBytes,
-          })
+          this.#world.logger.log(
+            'info',
+            'a store has outgrown its cache in memory, and moves its keys to disk; no action is needed',
+            {
+              cacheBytes: this.cacheBytes,
+            },
+          )
       })
       .catch((cause: unknown) =>
         this.#world.logger.log(

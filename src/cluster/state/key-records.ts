@@ -42,7 +42,7 @@ export function checked(record: Uint8Array | undefined, seed: number): Uint8Arra
 }
 
 export function readerOf(record: Uint8Array, values: ValuesAre = 'views'): BinaryReader {
-  const reader = new BinaryReader(record, 'a record', values)
+  const reader = new BinaryReader(record, 'a key-value record on disk', values)
   reader.narrow(0, record.length - checksumBytes)
   return reader
 }

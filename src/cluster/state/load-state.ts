@@ -86,7 +86,9 @@ class SnapshotLoader {
     onProgress?.()
     if (clock.monotonicMs() - this.#toldAtMs < progressEveryMs) return
     this.#toldAtMs = clock.monotonicMs()
-    logger.log('info', 'moving the keys of a snapshot to disk', { keys: reader.keys.versions.size })
+    logger.log('info', 'moving the keys of a snapshot to disk, because they do not fit in the memory cache', {
+      keys: reader.keys.versions.size,
+    })
   }
 
   async finish(): Promise<LoadedState> {

@@ -50,7 +50,7 @@ export class PendingCheckpoint {
     if (bytes > 0 && ((await disk.freeBytes(directory)) ?? bytes) < bytes)
       throw refusal(
         'no-space',
-        `the history of a large delete needs ${bytes} bytes: make room, or compact the store`,
+        `the history of a large delete needs ${bytes} bytes of disk space for the old values: make room, or compact the store`,
       )
   }
 

@@ -45,7 +45,10 @@ export interface NodeStorage {
   readonly created: boolean
   /** The groups stored on this node, excluding retired and removed ones. */
   readonly groups: ReadonlyMap<GroupId, OpenedGroup>
-  /** A snapshot of the groups that have had a replica retired on this node, and are not yet removed. */
+  /**
+   * The groups whose replica has been deleted from this node, but whose election term and vote are still kept
+   * here. The result is a copy.
+   */
   readonly retired: ReadonlySet<GroupId>
   /** The last measured disk space. It is updated as the log grows, and by {@link NodeStorage.lookAtSpace}. */
   readonly space: DiskSpace

@@ -5,7 +5,10 @@ import type { CopyStart, ReplicatedGroup } from '../replication/replicated-group
 /** A callback that is called once, with either an error or a result. */
 export type Callback<T> = (error: AlthingError | undefined, value: T | undefined) => void
 
-/** Receives the parts of a feed. Returning false from `push` pauses the feed until {@link Feed.resume}. */
+/**
+ * Receives the data that a replica streams to a client. Returning false from `push` pauses the stream until
+ * {@link Feed.resume}.
+ */
 export interface FeedSink<Part> {
   push(part: Part): boolean
 }

@@ -32,8 +32,8 @@ export interface StoreBounds {
   /** Request size limits. They cannot exceed `storeLimits`. */
   readonly request: Partial<RequestLimits>
   /**
-   * Decides which writes may use the store's reserved capacity. Derived from the keys that the blocks
-   * declare.
+   * Decides which writes may use the space that a full store keeps in reserve, so that work in flight can
+   * still finish.
    */
   readonly reserveShare?: ReserveShare
 }

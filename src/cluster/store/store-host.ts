@@ -219,7 +219,7 @@ export class StoreHost implements GroupCopy {
     return this.#disk?.isOnDisk === true
   }
 
-  /** How to decode the commands for this store. */
+  /** Whether the values in this store's commands are decoded as copies, or as views of the input buffer. */
   get valuesAre(): ValuesAre {
     return this.isOnDisk ? 'pooled' : 'copies'
   }

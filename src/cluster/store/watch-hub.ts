@@ -392,7 +392,7 @@ export class WatchHub {
     this.#warnedMs = nowMs
     this.#world.logger.log(
       'warn',
-      'a watcher fell behind compaction, and will receive its whole range again',
+      'a watcher fell behind compaction: its unread events were discarded, so it will receive all its watched keys again',
       {
         key: range.key,
         fromRevision,

@@ -48,10 +48,14 @@ export class FailureLatch {
       return await work()
     } catch (error) {
       if (!isDiskFull(error)) throw this.fail(error)
-      throw new AlthingError('no-space', `there is no room for a new file in ${this.#directory}`, {
-        outcome: 'none',
-        cause: error,
-      })
+      throw new AlthingError(
+        'no-space',
+        `there is no room for a new file in ${this.#directory}: free disk space`,
+        {
+          outcome: 'none',
+          cause: error,
+        },
+      )
     }
   }
 

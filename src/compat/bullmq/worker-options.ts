@@ -27,9 +27,15 @@ export interface WorkerOptions extends QueueBaseOptions, SandboxSettings {
   readonly settings?: { readonly backoffStrategy?: BackoffStrategy; readonly repeatStrategy?: RepeatStrategy }
   /** How many minutes `queue.getMetrics()` covers. */
   readonly metrics?: { readonly maxDataPoints?: number }
-  /** The jobs of a dead worker stall after this many milliseconds. Default 10,000. */
+  /**
+   * How long after a worker dies its jobs count as stalled and are recovered by other workers, in
+   * milliseconds. Default 10,000.
+   */
   readonly lockDuration?: number
-  /** A job stalls after `lockDuration`, unless `job.extendLock()` is called. */
+  /**
+   * Turns off the automatic renewal of job locks. A job then stalls after `lockDuration`, unless you call
+   * `job.extendLock()`.
+   */
   readonly skipLockRenewal?: boolean
   /** Leaves stalled jobs to other workers. */
   readonly skipStalledCheck?: boolean

@@ -100,7 +100,7 @@ export class Branch {
     if (isChangedLater && changes.indexOf(true) < index)
       throw new GrpcError(
         'unknown',
-        'althing: the transaction was applied, but a range between its writes is too large to return',
+        'althing: the transaction was applied, but a range between its writes is too large to return; read that range in a separate request',
       )
     return await readRest(this.#call, request, found, isChangedLater ? revision - 1 : revision)
   }

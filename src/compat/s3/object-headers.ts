@@ -107,7 +107,10 @@ export function preconditionOf(key: string, headers: Headers): Precondition {
 }
 
 export function preconditionFailed(): S3Error {
-  return new S3Error('PreconditionFailed', 'a condition of the request does not hold')
+  return new S3Error(
+    'PreconditionFailed',
+    'a condition of the request does not hold: see its If-Match, If-None-Match and similar headers',
+  )
 }
 
 function isAmong(object: StoredObject, etags: string): boolean {

@@ -84,7 +84,7 @@ export class Sessions {
     if (lastZxidSeen > this.#feed.revision || !(isNew || isKnown))
       throw refusal(
         'unavailable',
-        "this node is behind the client's last zxid, and has no quorum to catch up",
+        "this node is behind the client's last zxid (ZooKeeper transaction id), and has no quorum to catch up",
       )
     const claim = {
       id: isNew ? readOnlyBit | BigInt(random.integer(1, 2 ** 31 - 1)) : sessionId,

@@ -114,7 +114,11 @@ class ZooKeeperDoor implements FrontDoor, DoorParts {
   #missed(cause: unknown): void {
     if (this.connections.size === 0) return
     const fields = { reason: errorText(cause) }
-    this.doorway.world.logger.log('warn', 'ZooKeeper clients missed changes and must reconnect', fields)
+    this.doorway.world.logger.log(
+      'warn',
+      'ZooKeeper clients missed changes and must reconnect; closing their connections so that they restore their watches',
+      fields,
+    )
     for (const connection of this.connections) connection.cut()
   }
 }

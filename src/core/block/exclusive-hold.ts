@@ -233,10 +233,14 @@ export class ExclusiveHold {
       try {
         await lease.release()
       } catch (error) {
-        this.#options.world.logger.log('debug', 'could not revoke a replaced lease; it will expire', {
-          lease: lease.id,
-          error: String(error),
-        })
+        this.#options.world.logger.log(
+          'debug',
+          'could not revoke a lease that a new one has replaced; the old lease will expire by itself',
+          {
+            lease: lease.id,
+            error: String(error),
+          },
+        )
       }
     }
   }

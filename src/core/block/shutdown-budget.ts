@@ -41,12 +41,15 @@ export class ShutdownBudget {
     return this.#expiry.signal
   }
 
-  /** `Infinity` if there is no limit. */
+  /** The milliseconds left of the grace period, or `Infinity` if there is no limit. */
   get leftMs(): number {
     return this.expired.aborted ? 0 : Math.max(0, this.#endMs - this.#clock.monotonicMs())
   }
 
-  /** Waits for `drained`. If the grace period ends first, the result of `running` at that moment is reported. */
+  /**
+   * Waits for the promise `drained`. If the grace period ends first, it calls `running`, and reports the work
+   * that this returns as unfinished.
+   */
   async wait(drained: Promise<unknown>, running: () => readonly UnfinishedWork[]): Promise<void> {
     this.#running.add(running)
     try {

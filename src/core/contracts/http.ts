@@ -103,7 +103,11 @@ export interface ProxyHandler {
   begin(request: ProxyRequest): ProxyExchange
 }
 
-/** Called in this order, once `ready` has resolved: `next`, then (`failed`, `next`)*, then `answered` at most once, then `ended` exactly once. None may throw. */
+/**
+ * The callbacks that control one proxied request. Once `ready` has resolved, the proxy calls `next`, then
+ * `failed` and `next` again for each failed attempt, then `answered` at most once, and finally `ended`. None
+ * may throw.
+ */
 export interface ProxyExchange {
   /**
    * If set, the proxy waits for this promise before it forwards the request, for example to verify a token.

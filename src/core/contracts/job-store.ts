@@ -6,13 +6,14 @@ import type { CallOptions, Compare, Fence, KeyRange, Operation } from './store.t
  * and times are integer milliseconds on the engine's clock.
  */
 export interface JobStore {
-  /** The maximum number of jobs in one atomic step. More fail with `too-large`. */
+  /** The maximum number of jobs that one atomic operation can add or change. More fail with `too-large`. */
   readonly atomicJobsMax: number
   /** True if jobs are stored separately from keys, so that a backup of the keys omits them. */
   readonly isBesideKeys?: true
   /**
-   * Applies the steps in order, in one round trip and one commit where the engine allows. A call that is sent again after a lost answer takes effect once. A call
-   * that changes nothing writes nothing.
+   * Applies groups of queue commands (steps) in order, in one round trip and one commit where the engine
+   * allows. A call that is resent after a lost reply takes effect once. A call that changes nothing writes
+   * nothing.
    */
   run(steps: readonly JobStep[], options?: CallOptions): Promise<readonly JobStepReply[]>
   /** Reads jobs by id. The result has `undefined` for each missing job. */
@@ -33,8 +34,9 @@ export interface JobStore {
    */
   events(queue: string, options: JobEventsOptions): AsyncIterable<JobEventBatch>
   /**
-   * Subscribes to wake-up notices for workers, and returns a function that unsubscribes. Notices may be
-   * spurious. Both kinds are sent on subscribing, and whenever one may have been lost.
+   * Subscribes to notifications that jobs may be available, or were taken from their worker, and returns a
+   * function that unsubscribes. Notifications may be spurious: both kinds are sent on subscribing, and
+   * whenever one may have been lost.
    */
   listen(queue: string, hear: (notice: QueueNotice) => void): () => void
   /** A condition for the store's transactions: the queue has no job of this id, in any state. */
@@ -100,8 +102,8 @@ export interface StoredJob {
 
 export interface ClaimedJob extends StoredJob {
   /**
-   * A fence that is valid exactly while this delivery lasts. Its token exceeds the store's revision before
-   * the claim, and the tokens of earlier claim calls on this queue.
+   * A fencing token that is valid only while this worker owns the job. It is greater than the store's
+   * revision before the job was claimed, and than the tokens of earlier claim calls on this queue.
    */
   readonly fence: Fence
 }
@@ -113,17 +115,21 @@ export interface JobStep {
    * name a job twice. By default, each addition and change succeeds or is skipped separately.
    */
   readonly isAtomic?: boolean
-  /** Conditions and writes of the store, which make the step atomic and commit with it. */
+  /** Conditions and writes of store keys that commit atomically with these queue commands. */
   readonly txn?: { readonly compare: readonly Compare[]; readonly then: readonly Operation[] }
-  /** Rejects the step if the store has any key in this range. */
+  /** Rejects these queue commands if the store has any key in this range. */
   readonly unlessKeysIn?: KeyRange
-  /** A second such range. Only the model's keys may lie between the two, so other engines check both as one. Nodes of version 0.2.0 ignore it. */
+  /**
+   * A second range that must be empty, like `unlessKeysIn`. Only the built-in job store's own keys may lie
+   * between the two ranges, so other engines check both as one. Nodes of version 0.2.0 ignore it.
+   */
   readonly orKeysIn?: KeyRange | undefined
 }
 
 /**
- * The result of a step. A rejected step changes nothing and does not affect other steps. Checks run in the
- * order `keys`, `job`, `compare`.
+ * The result of one group of queue commands. A rejected group changes nothing and does not affect the others.
+ * The checks run in this order: empty key ranges (`keys`), job preconditions (`job`), and store conditions
+ * (`compare`).
  */
 export type JobStepReply =
   | { readonly refused?: undefined; readonly replies: readonly JobReply[] }
@@ -169,12 +175,13 @@ export interface ClaimReply {
   readonly type: 'claim'
   readonly jobs: readonly ClaimedJob[]
   /**
-   * If fewer jobs were claimed than requested: milliseconds after which more may be available without a
-   * notice.
+   * If fewer jobs were claimed than requested: milliseconds after which to ask again, because more may become
+   * available without a notification.
    */
   readonly retryAfterMs?: number | undefined
   /**
-   * True if a rate limit applies. A start counts immediately, and its window begins at the job's next change.
+   * True if a rate limit applies to the claimed jobs. Each counts against the limit at once, and stops
+   * counting one window after the job is next updated.
    */
   readonly isRated: boolean
 }
@@ -248,7 +255,8 @@ export interface QueueChange {
   readonly limits?: QueueLimits
   readonly isPaused?: boolean
   /**
-   * Blocks claims for this many milliseconds. 0 lifts the block, and resets the queue's rate-limit window.
+   * Stops workers from starting jobs for this many milliseconds. 0 ends such a pause, and resets the queue's
+   * rate-limit window.
    */
   readonly holdMs?: number
   /** Queue metadata entries to set. A value of `null` deletes the entry. */
@@ -272,7 +280,10 @@ export interface QueueStatus {
   readonly workers: Readonly<Record<string, number>>
   readonly limits: QueueLimits
   readonly isPaused: boolean
-  /** The milliseconds until a hold or the queue's rate limit allows claims again. */
+  /**
+   * The milliseconds until workers may start jobs again, after a temporary pause or because of the queue's
+   * rate limit.
+   */
   readonly heldForMs: number
   readonly meta: Readonly<Record<string, string>>
   readonly lastNumber: number

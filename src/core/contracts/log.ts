@@ -239,7 +239,8 @@ export interface SharedTopics {
 /** An engine's own transactions. They cover records and one consumer group offset, but no store writes. */
 export interface NativeTransactions {
   /**
-   * Takes over a partition for a group. Earlier writers for the two are fenced, and their open transaction is ended, before `committed` is read.
+   * Opens a transactional writer for one partition and consumer group. Earlier writers for the same pair can
+   * no longer commit, and their open transaction is ended before `committed` is read.
    */
   writer(group: string, of: Partition, options?: CallOptions): Promise<NativeWriter>
 }

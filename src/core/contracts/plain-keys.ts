@@ -1,12 +1,13 @@
 import type { CallOptions, WriteOptions } from './store.ts'
 
 /**
- * Keys beside the store, for caches, rate limits and web sessions. The server expires them and keeps no history.
- * They are split into partitions. A write is atomic within its partition, and a retry applies once.
+ * Native keys of the server, outside the versioned store, for caches, rate limits and web sessions. The
+ * server expires them and keeps no history. They are split into partitions. A write is atomic within its
+ * partition, and a retry applies once.
  */
 export interface PlainKeys {
   readonly partitions: number
-  /** The server may drop any key before its time. */
+  /** Whether the server may evict any key before it expires, to free memory. */
   readonly mayEvict: boolean
   /** Returns the partition to which a string hashes. */
   partitionOf(text: string): number
@@ -25,9 +26,14 @@ export interface PlainKeys {
   members(partition: number, key: string, limit: number, options?: CallOptions): Promise<readonly string[]>
   /** Returns whether the set at `key` contains `member`. */
   hasMember(partition: number, key: string, member: string, options?: CallOptions): Promise<boolean>
-  /** Takes from a token bucket that the server's clock refills. A retry may take twice. */
+  /**
+   * Takes tokens from a rate limit's token bucket, which refills by the server's clock. A retried call may
+   * take them twice.
+   */
   take(key: string, request: TokenRequest, options?: CallOptions): Promise<TakenTokens>
-  /** Walks the whole server, and yields each key that exists throughout at least once. */
+  /**
+   * Scans all keys of the server. Each matching key that exists for the whole scan is yielded at least once.
+   */
   scan(prefix: string, options?: CallOptions): AsyncIterable<PlainPage>
   /** Returns the latest notification revision and fencing token of each partition. */
   heads(options?: CallOptions): Promise<readonly { readonly noticed: number; readonly token: number }[]>

@@ -75,7 +75,10 @@ export const newShardsFields = [...fixedSettings, ...tunableSettings, 'count', '
 /** The settings that can be changed after creation. `leaderRegion: ''` clears the preferred region. */
 export type ShardTuning = Partial<Pick<ShardSettings, (typeof tunableSettings)[number]>>
 
-/** Staleness statistics for the weak reads that a replica has sampled since it started. */
+/**
+ * How stale a replica's non-linearizable reads have been since it started, measured by comparing a sample
+ * with other replicas.
+ */
 export interface Staleness {
   readonly checked: number
   /** The number of sampled reads that missed a write. */
@@ -106,7 +109,10 @@ export interface CopyReport {
   readonly conflicts?: number
   /** The number of deletes that not all replicas have confirmed. Only for `quorum` and `multi-primary`. */
   readonly tombstones?: number
-  /** The number of keys awaiting hinted handoff. Only for `quorum`. */
+  /**
+   * The number of keys whose writes are held for delivery to a replica that was down (hinted handoff). Only
+   * for `quorum` replication.
+   */
   readonly hints?: number
 }
 

@@ -41,8 +41,9 @@ export interface ReservedKeys {
 }
 
 /**
- * Returns the fraction, from 0 to 1, of a full store's reserved space that a transaction may use: the lowest
- * that any of its puts is allowed.
+ * A full store keeps some space in reserve, so that work in flight can finish. This function returns the
+ * fraction of that reserve, from 0 to 1, that a transaction may use: the lowest that any of its puts is
+ * allowed.
  */
 export type ReserveShare = (txn: {
   readonly compare: readonly Compare[]

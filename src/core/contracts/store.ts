@@ -157,7 +157,10 @@ export interface StoreCapabilities {
   readonly leaseTtlStepMs?: number
   /** The minimum interval between a watch's progress reports, in milliseconds. Default 0. */
   readonly watchProgressMsMin?: number
-  /** Blocks that start with a warning instead of requiring `accept`; `'*'` means all. Default: none. */
+  /**
+   * The blocks that may run although this engine lacks a guarantee that they need. They log a warning instead
+   * of requiring the `accept` option. `'*'` means all. Default: none.
+   */
   readonly bestEffort?: readonly string[]
   /** The server settings to change for the missing guarantees. */
   readonly remedy?: string
@@ -213,11 +216,14 @@ export type Consistency = (typeof consistencies)[number]
 export interface StoreSession {
   /** Returns a counter's value, or 0 if it is unknown. */
   get(name: string): number
-  /** Raises the named position to `value`, unless it is already higher. */
+  /**
+   * Records how far this session has read or written: raises the named counter to `value`, unless it is
+   * already higher.
+   */
   raise(name: string, value: number): void
-  /** Removes the named position from the session. */
+  /** Removes one of the counters that record how far this session has read or written. */
   forget(name: string): void
-  /** Lists the names of the positions that the session tracks. */
+  /** Lists the names of the counters that record how far this session has read or written. */
   names(): Iterable<string>
 }
 

@@ -66,7 +66,10 @@ export interface Random {
 export interface Network {
   /** True if connections are authenticated with a certificate or a secret. */
   readonly isSecured?: boolean
-  /** It honours `peerKeys` and `peerKey`. False on runtimes whose TLS has no pre-shared keys. */
+  /**
+   * Whether the network can authenticate connections with the `peerKeys` and `peerKey` options. False on
+   * runtimes whose TLS has no pre-shared keys.
+   */
   readonly supportsPeerKeys?: boolean
   /** The local IP address that leads to these hosts, or `undefined` if they are on loopback. Rejects with `unavailable` when none has a route. */
   localHostFor?(hosts: readonly string[]): Promise<string | undefined>
@@ -101,7 +104,9 @@ export interface ListenOptions {
 }
 
 export interface ConnectOptions {
-  /** Both sides prove this key, in place of the network's own secret or certificates. */
+  /**
+   * A pre-shared key with which both sides authenticate, instead of the network's own secret or certificates.
+   */
   readonly peerKey?: PeerKey | undefined
   /**
    * The delivery guarantee that the caller needs. With `'stream'` (the default), frames arrive once and in
@@ -125,7 +130,7 @@ export interface ConnectionIdentity {
   readonly name: string
   /** True if the peer authenticated as a cluster node. */
   readonly isNode: boolean
-  /** The id of the {@link PeerKey} that it has proved. */
+  /** The id of the pre-shared {@link PeerKey} with which the peer authenticated. */
   readonly peerKeyId?: string
 }
 
@@ -148,9 +153,15 @@ export interface Connection {
   readonly isLocal?: boolean
   /** The peer's identity. Absent on an unsecured network. */
   readonly identity?: ConnectionIdentity
-  /** Bytes accepted by `send` that the operating system has not yet taken. The sender bounds it. */
+  /**
+   * The bytes passed to `send` that are not yet handed to the operating system. The caller must keep this
+   * from growing without limit.
+   */
   readonly queuedBytes: number
-  /** Grows while a large frame arrives, which tells a slow connection from a dead one. Absent: unknown. */
+  /**
+   * The bytes received so far, if known. It grows while a large frame arrives, which distinguishes a slow
+   * connection from a dead one.
+   */
   readonly receivedBytes?: number
   /** Sets the handler for the connection's frames and events. */
   handle(handler: ConnectionHandler): void
@@ -181,7 +192,10 @@ export interface Datagrams {
   bind(address: string): Promise<DatagramSocket>
 }
 
-/** The owner sets the handler synchronously after `bind` resolves; no packet is delivered before. */
+/**
+ * A bound UDP socket. Set its handler synchronously after `bind` resolves; no packet is delivered before
+ * that.
+ */
 export interface DatagramSocket {
   /** The bound address, as `host:port`. */
   readonly address: string
@@ -249,7 +263,7 @@ export interface HttpProbeReply {
 export interface CommandResult {
   /** The exit code, or `undefined` if a signal killed the process. */
   readonly exitCode: number | undefined
-  /** The first {@link probeTextBytesMax} bytes of what it wrote to its standard output and error. */
+  /** The first {@link probeTextBytesMax} bytes that the program wrote to its standard output and error. */
   readonly output: string
 }
 
@@ -294,7 +308,10 @@ export interface Disk {
   openEngine?: ((directory: string, isNew: boolean) => Promise<StorageEngine>) | undefined
 }
 
-/** An embedded key-value engine. A key has one byte in each character, and begins with a letter. The engine need not detect damage: its user keeps checksums. */
+/**
+ * An embedded on-disk key-value database, which holds stores that outgrow memory. Keys are byte strings that
+ * begin with a letter. It need not detect corruption, because the caller stores checksums.
+ */
 export interface StorageEngine {
   /** True if recent reads had to wait for the disk. */
   readonly isSlow?: boolean
@@ -374,7 +391,10 @@ export interface Thread extends Channel {
   onExit(handler: (error?: Error) => void): void
 }
 
-/** Messages are structured-cloneable and arrive in order; `SharedArrayBuffer`s in them are shared. */
+/**
+ * A message channel between two threads. Messages must be structured-cloneable, and arrive in order.
+ * `SharedArrayBuffer`s in them are shared, not copied.
+ */
 export interface Channel {
   /** Sends a message to the other thread. */
   post(message: unknown): void

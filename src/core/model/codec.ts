@@ -81,7 +81,9 @@ export function decodeCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): 
   const type = code === txnCode ? 'txn' : formedTypes[code]
   if (type === undefined) throw reader.corrupt(`has an unknown type ${code}`)
   if (formatOf(type) !== format)
-    throw reader.corrupt(`has format ${format}, which does not support the command ${type}`)
+    throw reader.corrupt(
+      `is damaged: its header declares format ${format}, but a ${type} command is never encoded in that format`,
+    )
   const command = type === 'txn' ? readTxn(reader) : readFormed(reader, type)
   reader.end()
   return command

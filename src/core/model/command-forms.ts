@@ -34,8 +34,8 @@ export const mutationForms = {
 } as const satisfies CommandForms
 
 /**
- * The encodings of idempotent commands, which need no session stamp. Except for `openSession`, only the
- * cluster sends them.
+ * The encodings of idempotent commands, which need no session id and sequence number for deduplication.
+ * Except for `openSession`, only the cluster sends them.
  */
 export const unstampedForms = {
   /**
@@ -43,7 +43,10 @@ export const unstampedForms = {
    * session.
    */
   openSession: { codes: [0, 6], fields: { ownerKey: 'text' }, reply: { session: 'uint' } },
-  /** Expires leases whose TTL has elapsed on the timekeeping node. Missing leases are skipped. */
+  /**
+   * Expires the leases whose TTL has elapsed, according to the node that tracks lease times. Missing leases
+   * are skipped.
+   */
   expireLeases: { codes: [1, 4], fields: { leases: 'uints' }, reply: { revision: 'uint', expired: 'uints' } },
   /**
    * Sets the quota; 0 selects the leader's default. The leader enforces it, so it does not affect the model's

@@ -4,7 +4,7 @@ import type { Removal } from './removal.ts'
 import { StateDigest } from './state-digest.ts'
 import { versionBytes } from './store-size.ts'
 
-/** The running size and digest of the current key versions. */
+/** The total size and checksum of the store's current keys and values, updated with each write. */
 export class KeySums {
   #bytes: number
   readonly #digest: StateDigest
@@ -16,19 +16,28 @@ export class KeySums {
     this.#digest = new StateDigest(lanes)
   }
 
-  /** Whether all deferred removals have been accounted for. */
+  /**
+   * Whether the size and checksum already reflect all large range deletes, which are subtracted in the
+   * background.
+   */
   get isSettled(): boolean {
     return this.#owed.length === 0
   }
 
-  /** The total size in bytes. It is an estimate while deferred removals are pending. */
+  /**
+   * The total size of the keys and values in bytes. It is an estimate while large range deletes are still
+   * being subtracted.
+   */
   get bytes(): number {
     let bytes = this.#bytes
     for (const removal of this.#owed) bytes -= removal.bytes
     return Math.max(0, bytes)
   }
 
-  /** The digest. Reading it synchronously processes all deferred removals, which may be slow. */
+  /**
+   * The checksum of all keys and values. Reading it first subtracts all pending range deletes synchronously,
+   * which may be slow.
+   */
   get digest(): StateDigest {
     runToEnd(this.settle())
     return this.#digest
@@ -53,19 +62,19 @@ export class KeySums {
     this.#digest.removeVersion(kv)
   }
 
-  /** Adjusts only the size, for a model that needs no digest. */
+  /** Adjusts only the total size, for a store that needs no checksum. */
   addBytes(bytes: number): void {
     this.#bytes += bytes
   }
 
-  /** Defers subtracting a bulk deletion until {@link settle} runs. */
+  /** Queues a large range delete, to be subtracted from the size and checksum when {@link settle} runs. */
   removeLater(removal: Removal): void {
     this.#owed.push(removal)
   }
 
   /**
-   * Processes deferred removals in steps of about a millisecond. Concurrent callers and clones share the
-   * work.
+   * Subtracts the queued range deletes from the size and checksum, in steps of about a millisecond.
+   * Concurrent callers and clones share the work.
    */
   *settle(): Generator<void, void, undefined> {
     for (let first = this.#owed[0]; first !== undefined; first = this.#owed[0]) {

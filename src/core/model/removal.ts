@@ -60,7 +60,10 @@ export class Removal {
       for (const key of walkKeys(this.#keys ?? this.#before, span)) yield { type: 'delete', key, modRevision }
   }
 
-  /** Adds the next batch of versions to the size and digest. Returns true when all have been read. */
+  /**
+   * Adds the next batch of deleted keys and values to this delete's size and checksum. Returns true when all
+   * have been read.
+   */
   sumUp(): boolean {
     const summed = this.#summed
     if (summed.count === this.size) return true

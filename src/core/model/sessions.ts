@@ -199,7 +199,7 @@ export function replyBytes(reply: StoreReply): number {
 function alreadyAcknowledged(stamp: SessionStamp, acknowledged: number): StoreReply {
   return refuse(
     'session-expired',
-    `command ${stamp.sequence} of session ${stamp.session} was repeated too late: replies up to ${acknowledged} were acknowledged and discarded`,
+    `command ${stamp.sequence} of session ${stamp.session} was repeated too late: replies up to ${acknowledged} were acknowledged and discarded, so its original result cannot be returned`,
     'unknown',
   )
 }
@@ -207,7 +207,7 @@ function alreadyAcknowledged(stamp: SessionStamp, acknowledged: number): StoreRe
 function tooManyReplies(stamp: SessionStamp, session: Session): StoreReply {
   return refuse(
     'overloaded',
-    `session ${stamp.session} has ${session.replies.size} replies of ${session.replyBytes} bytes that were not acknowledged, the most allowed`,
+    `client session ${stamp.session} has too many writes in flight: the store keeps each reply until the client confirms it, and is at its limit with ${session.replies.size} replies (${session.replyBytes} bytes); retry later`,
     'unknown',
   )
 }

@@ -114,7 +114,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return this.#keys.sums.bytes
   }
 
-  /** The running size and digest of the current versions. */
+  /** The total size and checksum of the store's current keys and values, updated with each write. */
   get sums(): KeySums {
     return this.#keys.sums
   }
@@ -129,7 +129,10 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return this.#leases.keys
   }
 
-  /** The size threshold for lazy bulk deletions. It affects no reply, so it may differ between replicas. */
+  /**
+   * Sets the size in bytes above which a range delete reads the deleted keys from disk only on demand. It
+   * affects no reply, so it may differ between replicas.
+   */
   set largeDeleteBytes(bytes: number) {
     this.#keys.largeDeleteBytes = bytes
   }
@@ -289,8 +292,9 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
   }
 
   /**
-   * Returns the state hash from incrementally maintained digests. If {@link sums} is settled, its cost
-   * depends only on the number of sessions.
+   * Returns a hash of the store's state, for comparing replicas. It uses checksums that each write updates,
+   * so its cost depends only on the number of sessions, unless a large delete is still pending in
+   * {@link sums}.
    */
   stateHash(): StateHash {
     return hashOf(this.#keys.revision, this.#keys.digest, this.#leases, this.#sessions.hash())

@@ -59,11 +59,14 @@ export type StoreMutation =
       readonly compare: readonly Compare[]
       readonly then: readonly Operation[]
       readonly else: readonly Operation[]
-      /** Marks a bulk transaction, which the leader has built and validated. */
+      /**
+       * True for a transaction that the leader has built and validated itself, and that may exceed the size
+       * limits for clients.
+       */
       readonly isBulk?: true
       /**
-       * The counter-based key numberings of a wide transaction. Its presence, even if empty, marks the
-       * transaction as wide.
+       * Describes the keys that get sequence numbers from a counter, like ZooKeeper's sequential nodes. If it
+       * is present, even empty, the transaction is encoded in the extended ("wide") format.
        */
       readonly numberings?: readonly Numbering[]
     }
@@ -88,11 +91,13 @@ export interface StoreChange {
   readonly removals?: readonly Removal[]
   readonly leasesGranted: readonly { readonly lease: LeaseId; readonly ttlMs: number }[]
   readonly leasesEnded: readonly LeaseId[]
-  /** Set when the compact revision moved. */
+  /** The new oldest readable revision, if this command compacted the history. */
   readonly compactRevision?: number
 }
 
-/** Reads never change the model and are made on its current state (or at an older revision). Failures throw `AlthingError`. */
+/**
+ * Read-only access to the store's state, at the current or an older revision. Failures throw `AlthingError`.
+ */
 export interface StoreReader {
   readonly revision: number
   readonly compactRevision: number

@@ -2,7 +2,10 @@ import type { ByteString } from '../base/bytes.ts'
 import type { ValuesAre } from '../contracts/binary.ts'
 import type { KeyValue } from '../contracts/store.ts'
 
-/** The newest version of each key, in key order. `BTree` is the one in memory and describes the members. `LayeredVersions` reads from disk. */
+/**
+ * An ordered map from each key to its current value and revisions. `BTree` implements it in memory, and
+ * documents its methods. `LayeredVersions` implements it on disk.
+ */
 export interface VersionMap {
   readonly size: number
   /** Reads a key. Returns `undefined` if it does not exist. */
@@ -35,7 +38,7 @@ export type VersionReader = Pick<VersionMap, 'get' | 'count' | 'scan' | 'scanBac
 /** Called for each key in a scan. Return false to stop. */
 export type VersionVisitor = (kv: KeyValue, key: ByteString) => boolean
 
-/** A model, or a snapshot that is being read, whose versions can move between memory and disk. */
+/** A store's state, or a snapshot being loaded, whose keys and values can move between memory and disk. */
 export interface VersionHolder {
   /** The current version of each key. It may be replaced by a map with the same content. */
   versions: VersionMap

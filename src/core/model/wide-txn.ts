@@ -26,8 +26,8 @@ export interface Counter {
 }
 
 /**
- * Describes keys that a transaction numbers from a counter. If the counter has advanced since planning, its
- * new value and those keys shift by the same amount.
+ * Describes keys whose names end in a sequence number taken from a counter. If the counter has advanced since
+ * the transaction was built, those numbers and the counter's new value increase by the same amount.
  */
 export interface Numbering {
   /** The index in `then` of the operation that writes the counter. */

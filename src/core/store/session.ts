@@ -37,22 +37,27 @@ export class Session implements StoreSession {
     for (const [name, value] of counters) this.raise(name, value)
   }
 
-  /** Returns the named position, or 0 if there is none. */
+  /**
+   * Returns one of the counters that record how far this session has read or written, or 0 if it is not set.
+   */
   get(name: string): number {
     return this.#counters.get(name) ?? 0
   }
 
-  /** Raises the named position to `value`, unless it is already higher. */
+  /**
+   * Records how far this session has read or written: raises the named counter to `value`, unless it is
+   * already higher.
+   */
   raise(name: string, value: number): void {
     if (value > this.get(name)) this.#counters.set(name, value)
   }
 
-  /** Removes the named position from the session. */
+  /** Removes one of the counters that record how far this session has read or written. */
   forget(name: string): void {
     this.#counters.delete(name)
   }
 
-  /** Lists the names of the positions that the session tracks. */
+  /** Lists the names of the counters that record how far this session has read or written. */
   names(): Iterable<string> {
     return this.#counters.keys()
   }

@@ -142,7 +142,7 @@ export class TypedStore<Value = unknown> {
 
   /**
    * Wraps a raw store. With `clock`, the timeout of {@link update} covers all its attempts rather than each
-   * request. With `timers`, it also ends the wait for a turn.
+   * request. With `timers`, the timeout also ends the wait for this client's earlier updates of the key.
    */
   constructor(raw: Store, codec: Codec<Value> = plainCodec as Codec<Value>, clock?: Clock, timers?: Timers) {
     this.raw = raw

@@ -16,7 +16,10 @@ import { Transaction } from './typed-store.ts'
 
 type Setting = Pick<World, 'compatibility'>
 
-/** A list of operations, a `store.transaction()`, or a request such as that of `queue.writes()`. */
+/**
+ * Store writes to commit together with the result of a job or task: a list of operations, a
+ * `store.transaction()`, or a request such as that of `queue.writes()`.
+ */
 export type EndWrites = readonly Operation[] | TxnRequest | { readonly request: TxnRequest }
 
 /** The request for the engine. Throws `invalid-argument`, also for a promise that nobody awaited. */

@@ -27,7 +27,7 @@ function* checksOf(version: ServerVersion, members: number, listed: number): Gen
   if (listed < members)
     yield {
       severity,
-      message: `the URL names ${listed} of ${members} members`,
+      message: `the URL names ${listed} of ${members} members of the etcd cluster, so the client cannot fail over to the others`,
       advice: 'list every member, unless the address is that of a proxy',
     }
 }

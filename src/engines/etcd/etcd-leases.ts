@@ -159,6 +159,6 @@ function renewalOf(leases: readonly LeaseId[]): Attempt<readonly (LeaseGrant | A
 }
 
 function endedEarly(endpoint: Endpoint): AlthingError {
-  const message = `etcd at ${endpoint.address} ended the stream of renewals`
+  const message = `etcd at ${endpoint.address} ended the gRPC stream that renews leases`
   return new AlthingError('unavailable', message, { outcome: 'unknown' })
 }

@@ -98,19 +98,19 @@ function replyOf(
 ): OperationReply {
   if (operation.op === 'range') {
     const { range } = response ?? {}
-    if (range === undefined) throw unexpected('no range')
+    if (range === undefined) throw unexpected('no result for a range read')
     return { op: 'range', ...rangeReplyOf(range, budget) }
   }
   if (operation.op === 'delete') {
     const found = response?.delete
-    if (found === undefined) throw unexpected('no deletion')
+    if (found === undefined) throw unexpected('no result for a delete')
     const { deleted, prevKvs } = found
     return operation.previous === true
       ? { op: 'delete', deleted, previous: prevKvs }
       : { op: 'delete', deleted }
   }
   const put = response?.put ?? response?.txn?.responses[0]?.put
-  if (put === undefined) throw unexpected('no put')
+  if (put === undefined) throw unexpected('no result for a put')
   return operation.previous === true && put.prevKv !== undefined
     ? { op: 'put', previous: put.prevKv }
     : { op: 'put' }

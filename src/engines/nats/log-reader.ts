@@ -130,7 +130,7 @@ export class LogReader {
     if (manifest === undefined) {
       throw new AlthingError(
         'unavailable',
-        `the NATS stream begins at message ${first}, and no snapshot covers the earlier messages`,
+        `the NATS stream begins at message ${first}, and no snapshot covers the earlier messages, so the store's state cannot be rebuilt`,
         { details: { first } },
       )
     }

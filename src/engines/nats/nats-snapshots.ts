@@ -148,5 +148,8 @@ function parse(data: Uint8Array): StoredManifest {
   } catch {
     // Told below, as what is not whole is.
   }
-  throw new AlthingError('corrupt', 'the manifest of the newest snapshot is not well formed')
+  throw new AlthingError(
+    'corrupt',
+    'the manifest of the newest snapshot is not well formed, so the store cannot be loaded from that NATS snapshot',
+  )
 }

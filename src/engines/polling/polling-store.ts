@@ -165,7 +165,10 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
       case 'compact':
         return { ok: true, type: 'compact', compactRevision: await this.#compact(mutation.revision, options) }
       case 'closeSession':
-        throw new AlthingError('internal', 'this engine does not support client session commands')
+        throw new AlthingError(
+          'internal',
+          'this engine does not support client session commands, which an Althing cluster uses to deduplicate retried writes',
+        )
     }
   }
 

@@ -39,8 +39,9 @@ export interface PostgresAccess {
   readonly world: World
   readonly store: Store
   /**
-   * Whether opening creates the block's tables, or fails. Otherwise, jobs are stored as keys until their tables
-   * exist, and the first write creates those of topics and blobs.
+   * Whether a block's tables must exist on opening: they are then created, or opening fails. If false, jobs
+   * are stored as keys until their tables exist, and the tables of topics and blobs are created at the first
+   * write.
    */
   readonly needsTables?: boolean
   readonly connection: PostgresConnection

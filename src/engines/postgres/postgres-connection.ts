@@ -11,7 +11,10 @@ import { isOfNames, isOfServer, postgresError, standbyError } from './postgres-e
 import { Timeline } from './timeline.ts'
 
 export interface Statement {
-  /** A `select`, or a `call` whose last argument is a `null` of type text. `Timeline` adds its check to these. */
+  /**
+   * The SQL text: a `select`, or a `call` whose last argument is a `null` of type text. Only these forms can
+   * carry the check that detects a PostgreSQL failover (see `Timeline`).
+   */
   readonly text: string
   readonly values?: readonly unknown[]
   /** The name under which the statement is prepared, once per connection. */

@@ -14,8 +14,10 @@ export function isDirect(client: PostgresClient, serverPid: unknown): boolean {
 }
 
 /**
- * Lets statements run only on a primary whose timeline the store has adopted. A connection's first statement carries the check. Behind a pooler all do,
- * since it can switch servers under an open connection. See `docs/decisions/0056-postgres-timelines.md`.
+ * Detects PostgreSQL failovers, by letting statements run only on a primary whose WAL timeline the store has
+ * recorded. The check is added to the first statement of each connection. Behind a pooler it is added to all,
+ * because a pooler can switch servers under an open connection. See
+ * `docs/decisions/0056-postgres-timelines.md`.
  */
 export class Timeline {
   readonly #world: World
@@ -42,7 +44,10 @@ export class Timeline {
     if (revision > this.#seen) this.#seen = revision
   }
 
-  /** Adopts the server's current timeline in one transaction, which completes even if the caller gives up. */
+  /**
+   * Records the server's current WAL timeline, which changes with each failover, so that statements can run
+   * again. This is one transaction, which completes even if the caller gives up.
+   */
   async adopt(client: PostgresClient): Promise<void> {
     const text = `set local statement_timeout = 0; ${adoptTimeline(this.#place.schema, this.#seen)};
 select coalesce(current_setting('althing.timeline', true), '') as timeline, ${startedMs} as started, pg_backend_pid() as pid`

@@ -10,7 +10,10 @@ export const plugin: CheckServer = async (url, world) => {
   const warnings = weaknessesOf(server.settings, server)
   const warn = (message: string, advice: string) => warnings.push({ message, advice })
   if (hasMemoryLimit === false)
-    warn('the server has no memory limit', "set 'maxmemory' below the machine's memory")
+    warn(
+      'the server has no memory limit, so Redis can grow until the operating system kills it',
+      "set 'maxmemory' below the machine's memory",
+    )
   const store = await connectRedis(world, { url, keepRevisions: 0, keepMs: 0 }, {})
   await store.close()
   const restart = "stop all clients, and open the store once with '?plainKeys=true'"
@@ -22,7 +25,7 @@ export const plugin: CheckServer = async (url, world) => {
   else if (mode === 'cluster' && store.plainKeys.partitions === 1)
     warn(
       'all keys are in one Redis Cluster slot, so one node serves them all',
-      'grant the Cluster permissions of docs/engines/redis.md, and use a new prefix',
+      'to spread caches, rate limits and web sessions over the nodes, grant the Redis user the Cluster permissions in docs/engines/redis.md. Then create a store with a new prefix, because an existing store keeps its slot',
     )
   return [
     {

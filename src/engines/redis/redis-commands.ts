@@ -237,7 +237,7 @@ export function refusalOf(name: string, first = 0, second = 0): Error {
     case 'too-far':
       return refusal(
         'too-large',
-        `a transaction cannot read at revision ${first}: there are more than ${second} newer ones. Read it by itself`,
+        `a transaction cannot read at revision ${first}: there are more than ${second} newer ones. Read it by itself, outside the transaction`,
         { limit: second },
       )
     case 'lease-full':

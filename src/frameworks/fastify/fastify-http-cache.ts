@@ -2,7 +2,10 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import { createHttpCache, type HttpCache, type HttpCacheOptions } from '../../blocks/cache/http/http-cache.ts'
 
 export interface FastifyHttpCache extends HttpCache {
-  /** `app.addHook('onRequest', cache.hook)`, or the `onRequest` of a route. Later hooks do not run for answers from the cache. */
+  /**
+   * The Fastify hook that serves cached responses. Register it with `app.addHook('onRequest', cache.hook)`,
+   * or as a route's `onRequest`. Later hooks do not run on a cache hit.
+   */
   readonly hook: (
     request: { readonly raw: IncomingMessage },
     reply: { readonly raw: ServerResponse; getHeaders(): OutgoingHttpHeaders | object },

@@ -33,7 +33,10 @@ export interface IdempotencyOptions<Native> {
   readonly keepFor?: Duration
   /** How long a duplicate waits for the first request before it gets 409. Default 0. */
   readonly waitTimeout?: Duration
-  /** Frees the key if the handler has not answered by then, though it may still run. Default: the key stays taken. */
+  /**
+   * How long a handler may take before its idempotency key is released, so that a retry can run. The first
+   * handler may still be running then. Default: no limit.
+   */
   readonly timeout?: Duration
 }
 

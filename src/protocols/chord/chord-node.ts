@@ -88,7 +88,10 @@ export class ChordNode {
     return Math.min(this.#ring.nextDeadlineMs, this.#messenger.nextDeadlineMs)
   }
 
-  /** Handles an event and returns the effects for you to perform. `nowMs` must never decrease. */
+  /**
+   * Handles an event, and returns the actions for you to perform, such as sending messages. `nowMs` must
+   * never decrease.
+   */
   step(event: ChordEvent, nowMs: number): ChordEffect[] {
     this.#messenger.nowMs = nowMs
     if (!this.#ring.isGone) this.#handle(event)

@@ -24,7 +24,10 @@ export interface ChordItem {
 
 /** An item's version. The higher counter wins, and the higher writer ID breaks ties. */
 export interface ChordVersion {
-  /** Greater than the writer's previous counter, and than any it found on the item's replicas. */
+  /**
+   * The version number. It is greater than the writing node's previous one, and than any that the node found
+   * on the item's replicas.
+   */
   readonly counter: number
   readonly writer: ChordId
 }

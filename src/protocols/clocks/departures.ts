@@ -25,7 +25,10 @@ export class Departures {
     for (const departure of departures) this.add(departure)
   }
 
-  /** The number of departures, which is the epoch of a clock pruned with this list. */
+  /**
+   * The number of departed nodes in this list. A vector clock that is pruned with the list gets this number
+   * as its `epoch`.
+   */
   get epoch(): number {
     return this.#list.length
   }
@@ -34,7 +37,11 @@ export class Departures {
   add({ node, finalCount }: Departure): void {
     checkNodeName('departure.node', node)
     if (this.#finalCounts.has(node))
-      throw invalidArgument('departure.node', node, 'a node that has not departed yet')
+      throw invalidArgument(
+        'departure.node',
+        node,
+        'a node that has not departed yet (permanently left the system)',
+      )
     wholeNumber('departure.finalCount', finalCount, 0)
     this.#list.push({ node, finalCount })
     this.#finalCounts.set(node, finalCount)
@@ -45,7 +52,7 @@ export class Departures {
     return this.#finalCounts.has(node)
   }
 
-  /** Returns the departures recorded after the epoch `from`. */
+  /** Returns the departed nodes in this list, skipping the first `from`. */
   since(from: number): readonly Departure[] {
     return this.#list.slice(from)
   }

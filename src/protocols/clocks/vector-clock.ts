@@ -70,7 +70,8 @@ export class VectorClock {
   /** Returns a clock with one more event of `node`. Only that node should call it, once per event or send. */
   tick(node: string): VectorClock {
     checkNodeName('node', node)
-    if (this.#behind.has(node)) throw invalidArgument('node', node, 'a node that has not departed')
+    if (this.#behind.has(node))
+      throw invalidArgument('node', node, 'a node that has not departed (permanently left the system)')
     return new VectorClock(new Map(this.#counts).set(node, this.get(node) + 1), this.#behind, this.#epoch)
   }
 

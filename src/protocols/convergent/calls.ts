@@ -75,7 +75,11 @@ export class Calls {
     const core = this.#core
     if (!core.isHolder) {
       const details = core.view.revision === 0 ? undefined : { holders: copiesOf(core.view) }
-      return refusal('unavailable', 'this replica of the shard is catching up', details)
+      return refusal(
+        'unavailable',
+        'this replica of the shard is catching up with the other replicas; retry shortly',
+        details,
+      )
     }
     if (core.isSealed) return refusal('unavailable', 'this replica of the shard is moving to another node')
     if (onPartition === 'continue' || core.hasQuorum) return undefined

@@ -86,7 +86,10 @@ export class Bully implements ElectionMachine<BullyMessage> {
     return Math.min(this.#phaseEndsMs, this.#heartbeatMs)
   }
 
-  /** Handles an event and returns the effects for you to perform. `nowMs` must never decrease. */
+  /**
+   * Handles an event, and returns the actions for you to perform, such as sending messages. `nowMs` must
+   * never decrease.
+   */
   step(event: ElectionEvent<BullyMessage>, nowMs: number): ElectionEffect<BullyMessage>[] {
     this.#nowMs = nowMs
     switch (event.type) {

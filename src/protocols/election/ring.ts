@@ -23,11 +23,17 @@ export interface RingToken {
     | 'alive'
     | 'resigned'
   readonly about: NodeId
-  /** Distinguishes tokens about the same node, so that duplicates are forwarded only once. */
+  /**
+   * A serial number that distinguishes election messages about the same node, so that duplicates are
+   * forwarded only once.
+   */
   readonly serial: number
   /** The leader's term, or for a candidate's token the highest term seen so far. */
   readonly term: number
-  /** The number of nodes visited. An orphaned token is dropped after one round. */
+  /**
+   * The number of nodes that this election message has visited. It is dropped after a full round if no node
+   * has consumed it.
+   */
   readonly hops: number
 }
 
@@ -99,7 +105,10 @@ export class RingElection implements ElectionMachine<RingMessage> {
     return Math.min(ownMs, this.#successors.nextDeadlineMs)
   }
 
-  /** Handles an event and returns the effects for you to perform. `nowMs` must never decrease. */
+  /**
+   * Handles an event, and returns the actions for you to perform, such as sending messages. `nowMs` must
+   * never decrease.
+   */
   step(event: ElectionEvent<RingMessage>, nowMs: number): ElectionEffect<RingMessage>[] {
     this.#nowMs = nowMs
     switch (event.type) {

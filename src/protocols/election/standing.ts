@@ -52,7 +52,10 @@ export class Standing<Message> {
   static termIn(state: Uint8Array): number {
     const term = Number(textFromBytes(state))
     if (Number.isSafeInteger(term) && term >= 0) return term
-    throw new AlthingError('corrupt', 'the saved election state is not a valid term')
+    throw new AlthingError(
+      'corrupt',
+      "the saved election state is not a valid term number: the file in the elector's folder may be damaged",
+    )
   }
 
   /** The effects of the step: a change of state comes before what is sent, so that a leader has stopped before another hears that it has. */

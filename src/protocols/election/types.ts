@@ -87,10 +87,14 @@ export const electionMachineDefaults = {
 } as const
 
 /**
- * A deterministic leader election without I/O. You feed it events and perform the effects that it returns.
+ * A deterministic leader election without I/O. You pass it events, and perform the actions that it returns,
+ * such as sending messages.
  */
 export interface ElectionMachine<Message> {
-  /** Handles an event and returns the effects for you to perform. `nowMs` must never decrease. */
+  /**
+   * Handles an event, and returns the actions for you to perform, such as sending messages. `nowMs` must
+   * never decrease.
+   */
   step(event: ElectionEvent<Message>, nowMs: number): ElectionEffect<Message>[]
   /** When the next `tick` event is due, in monotonic milliseconds. */
   readonly nextDeadlineMs: number

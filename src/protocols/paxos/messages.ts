@@ -90,7 +90,7 @@ export function encodeMessage(message: PaxosMessage): Uint8Array {
 /** `undefined` when the bytes are not a message of a sender that has promised `ballot`. The data of values are views of `data`. */
 export function decodeMessage(data: Uint8Array, ballot: number): PaxosMessage | undefined {
   try {
-    return readMessage(new BinaryReader(data, 'a message of Paxos'), ballot)
+    return readMessage(new BinaryReader(data, 'a Paxos message from another node'), ballot)
   } catch (error) {
     if (isAlthingError(error, 'corrupt')) return undefined
     throw error

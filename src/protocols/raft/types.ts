@@ -44,7 +44,9 @@ export interface Configuration {
   readonly historyDigest?: string
 }
 
-/** What must survive a crash besides the log (paper figure 2, "persistent state"). */
+/**
+ * The Raft state that must survive a crash besides the log: the current term and vote (Raft paper, figure 2).
+ */
 export interface HardState {
   readonly term: number
   /** The candidate voted for in `term`; 0 for none. */
@@ -66,7 +68,10 @@ export interface SnapshotMeta {
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
 
-/** Every message names its sender, its receiver and the sender's term (0 is never sent). */
+/**
+ * The fields of every Raft message: its sender, its receiver and the sender's election term, which is never
+ * 0.
+ */
 interface MessageHead {
   readonly from: NodeId
   readonly to: NodeId
@@ -237,7 +242,9 @@ export type RaftEvent =
 export type RaftEffect =
   | {
       readonly type: 'persist'
-      /** Numbers the `persist` effects consecutively. */
+      /**
+       * The sequence number of this disk write. The `persisted` event reports it once the write is durable.
+       */
       readonly sequence: number
       readonly hardState?: HardState
       /** The entries to write. They replace the log from the first entry's index onwards. */
@@ -422,6 +429,9 @@ export interface RaftStatus {
   readonly progress: ReadonlyMap<NodeId, ProgressStatus>
   /** When the next `tick` event is due, in monotonic milliseconds. */
   readonly nextDeadlineMs: number
-  /** Leader only: it has committed an entry of its own term, so it knows the commit index (thesis section 6.4). */
+  /**
+   * On the leader: whether it has committed an entry in its own term, and therefore knows the latest commit
+   * index (Raft thesis, section 6.4).
+   */
   readonly committedInTerm: boolean
 }

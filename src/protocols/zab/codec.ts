@@ -66,13 +66,15 @@ function readEntries(reader: BinaryReader): readonly Entry[] {
   const firstIndex = reader.uint()
   const length = reader.count(2)
   if (length === 0) throw reader.corrupt('has an empty list')
-  if (firstIndex === 0 || !Number.isSafeInteger(firstIndex + length)) throw reader.corrupt('has a bad index')
+  if (firstIndex === 0 || !Number.isSafeInteger(firstIndex + length))
+    throw reader.corrupt('has an invalid log index')
   const entries: Entry[] = []
   for (let at = 0; at < length; at++) {
     const kind = entryKind.read(reader)
     const term = reader.uint()
     const data = reader.bytes()
-    if (term < (entries[at - 1]?.term ?? 1)) throw reader.corrupt('has decreasing epochs')
+    if (term < (entries[at - 1]?.term ?? 1))
+      throw reader.corrupt('has leader epochs (election numbers) that are out of order')
     if (kind === 'configuration') decodeConfiguration(data)
     entries.push({ index: firstIndex + at, term, kind, data })
   }

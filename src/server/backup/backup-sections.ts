@@ -28,7 +28,7 @@ export async function* chunksOf(
 ): AsyncGenerator<[Uint8Array, 'data' | 'frames'], void, undefined> {
   for (let offset = 0; ; ) {
     const { data, frames, done } = answerFields(await node.operate('backup.read', { id, offset }))
-    if (!(data instanceof Uint8Array)) throw malformed('reply to a backup request: invalid data')
+    if (!(data instanceof Uint8Array)) throw malformed('data in the reply to a backup request')
     if (done === true) return
     yield [data, frames === true ? 'frames' : 'data']
     offset += data.byteLength
@@ -50,7 +50,7 @@ export function wholeIn(answer: Readonly<Record<string, unknown>>): (name: strin
   return (name) => {
     const value = answer[name]
     if (typeof value !== 'number' || !Number.isSafeInteger(value))
-      throw malformed(`reply to a backup request: invalid ${name}`)
+      throw malformed(`${name} in the reply to a backup request`)
     return value
   }
 }

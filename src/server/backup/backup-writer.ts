@@ -68,7 +68,8 @@ export class BackupWriter {
   }
 
   #openGroup(): { readonly digest: Hash; bytes: number } {
-    if (this.#group === undefined) throw new Error('backup data was written before its group was started')
+    if (this.#group === undefined)
+      throw new Error('internal error: backup data was written before the header of its replication group')
     return this.#group
   }
 

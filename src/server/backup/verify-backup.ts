@@ -70,7 +70,9 @@ export async function verifyBackup(
   for (const each of checks) Object.assign(backup, each.finish(own))
   return {
     ...backup,
-    manifest: readOf(name, 'group 1', () => withGaps(backup.manifest, gapsIn(backup, own?.state))),
+    manifest: readOf(name, 'group 1 (the default store)', () =>
+      withGaps(backup.manifest, gapsIn(backup, own?.state)),
+    ),
   }
 }
 

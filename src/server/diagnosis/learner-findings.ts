@@ -27,6 +27,6 @@ export function learnerFindings(learner: MemberStatus, lastIndex: number): Findi
   if (learnerForMs <= catchUpMsMax)
     return [ok('learner', `${doing}; it becomes a voter once it has caught up`, about)]
   const advice =
-    'it is too slow for this load, or has a bad connection to the leader. Check its disk and network'
+    'the node is too slow for this load, or has a bad connection to the leader. Check its disk and network'
   return [warning('learner', `${doing}: this is taking too long`, advice, about)]
 }

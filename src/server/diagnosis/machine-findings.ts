@@ -49,7 +49,7 @@ function clockFindings(members: readonly MemberAnswer[]): Finding[] {
     ]
   const message = `the clock of node ${fast.id} is ${formatDurationMs(skewMs)} ahead of that of node ${slow.id} (measurement accuracy: ${bound})`
   const advice =
-    'run NTP or chrony on every machine. The times in locks, logs and traces are wrong, but no decision depends on them'
+    'run NTP or chrony on every machine. Until then, the timestamps shown for locks, logs and traces are inaccurate, but locks and leases still work correctly'
   return [warning('clock', message, advice)]
 }
 
@@ -88,7 +88,7 @@ function heapFinding({ id, vitals }: NodeStatus): Finding[] {
   const heap = vitals?.heap
   if (heap === undefined || heap.usedBytes < heapShareWarning * heap.limitBytes) return []
   const message = `node ${id} uses ${shownBytes(heap.usedBytes)} of its heap limit of ${shownBytes(heap.limitBytes)}`
-  const advice = `it crashes at the limit. Restart it with NODE_OPTIONS=--max-old-space-size=${Math.round((2 * heap.limitBytes) / 1024 ** 2)}, on a machine with enough memory`
+  const advice = `the node crashes at the limit. Restart it with NODE_OPTIONS=--max-old-space-size=${Math.round((2 * heap.limitBytes) / 1024 ** 2)}, on a machine with enough memory`
   return [warning('heap', message, advice, { node: id })]
 }
 
@@ -130,7 +130,8 @@ function leadershipFinding({ id, operations }: NodeStatus): Finding[] {
     ]
   }
   const message = `node ${id} has given up leadership: a write to its disk took longer than an election timeout`
-  const advice = 'see its findings on disk and event loop: a slow disk or a stalled process causes this'
+  const advice =
+    'a slow disk or a stalled process causes this: see the disk and event-loop findings for this node'
   return [warning('leadership', message, advice, { node: id })]
 }
 

@@ -67,6 +67,6 @@ function watcherFinding({ id, operations, watchers }: NodeStatus): Finding[] {
   if (setAside === 0) return []
   const message = `${setAside} of ${watchers} watchers of node ${id} do not read their events`
   const advice =
-    'look for blocked clients. If a watcher falls behind a compaction, it gets its whole range again'
+    'look for blocked clients. If a watcher falls behind a compaction, it receives all its watched keys again'
   return [warning('watchers', message, advice, { node: id })]
 }

@@ -31,6 +31,6 @@ function wireFinding(members: readonly MemberAnswer[]): Finding[] {
   const list = old.map(({ id, protocol }) => `node ${id} version ${protocol}`).join(', ')
   const message = `some nodes use an older peer protocol than this release's version ${peerVersion}: ${list}`
   const advice =
-    'upgrade those nodes. Until then, they are not monitored. Below version 2, you cannot change members and groups, set quotas or compare replicas'
+    'upgrade those nodes. Until then, they are not monitored. While any node uses a protocol version below 2, you cannot change members and groups, set quotas or compare replicas'
   return [warning('version', message, advice, { subject: 'wire' })]
 }

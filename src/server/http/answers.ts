@@ -49,8 +49,12 @@ const operationsStatus = z.object({
         state: z.enum(['nearly-full', 'full']),
       }),
     )
-    .describe('other groups on this node that are full or nearly full'),
-  leaderless: z.array(z.string()).describe('other groups on this node that have no known leader'),
+    .describe(
+      'replication groups on this node, apart from the default store, that are at or near their quota',
+    ),
+  leaderless: z
+    .array(z.string())
+    .describe('replication groups on this node, apart from the default store, that have no known leader'),
   blocks: z
     .object({ blocks: z.number(), degraded: z.number(), unreadable: z.number() })
     .optional()
@@ -123,10 +127,18 @@ const memberSight = z
     state: z.enum(['alive', 'degraded', 'suspect', 'failed', 'recovered', 'left']),
     forMs: z.number(),
     incarnation: whole,
-    degraded: z.string().optional().describe('why the member is degraded'),
+    degraded: z
+      .string()
+      .optional()
+      .describe('why the member is considered slow or unhealthy, although it still responds'),
     suspectedBy: z.array(whole).optional().describe('members whose probes this member did not answer'),
     roundTripMs: z.number().optional(),
-    healthScore: z.number().optional().describe("the member's local health score: 0 is best, 8 is worst"),
+    healthScore: z
+      .number()
+      .optional()
+      .describe(
+        "the member's estimate of its own slowness in answering and receiving pings: 0 is best, 8 is worst",
+      ),
   })
   .describe("the member's health, as seen by the reporting node") satisfies Describes<MemberSight>
 

@@ -49,7 +49,10 @@ async function readTopic({ name: topic, partitions }: TopicSettings, log: Log): 
     const end = Math.min(highWatermark, ...open.map(({ offset }) => offset))
     for (let offset = start; offset < end; ) {
       const { next } = await log.read({ topic, partition }, { offset })
-      if (next <= offset) throw new Error(`partition ${partition} ends at offset ${offset}, before ${end}`)
+      if (next <= offset)
+        throw new Error(
+          `a topic is missing messages: partition ${partition} ends at offset ${offset}, before ${end}`,
+        )
       offset = next
     }
   }

@@ -34,7 +34,7 @@ const roles = ['follower', 'pre-candidate', 'candidate', 'leader']
 export const memberMetrics: MetricTable<NodeGauges> = {
   ready: ['1 if this node knows a leader and has caught up', (node) => node.isReady],
   'raft_role{role}': [
-    '1 for the role that the node has, 0 for the others',
+    "1 for the node's current role (leader, follower, candidate or pre-candidate), 0 for the other roles",
     ({ role }) => roles.map((each) => [each, each === role]),
   ],
   raft_term: ['Term', (node) => node.term],
@@ -47,7 +47,7 @@ export const memberMetrics: MetricTable<NodeGauges> = {
     "Index of the last log entry synced to this node's disk",
     (node) => node.persistedIndex,
   ],
-  store_revision: ['Revision of the replica of this node', (node) => node.revision],
+  store_revision: ['Latest store revision that this node has applied', (node) => node.revision],
   store_compact_revision: ['Oldest revision that can be read', (node) => node.compactRevision],
   store_keys: ['Keys', (node) => node.keys],
   store_leases: ['Leases', (node) => node.leases],
@@ -73,7 +73,7 @@ export const memberMetrics: MetricTable<NodeGauges> = {
     ],
   ],
   'member_state{member,state}': [
-    '1 for the state in which this node sees a member',
+    "Always 1; the label holds a member's health as this node sees it, such as alive, suspect or failed",
     ({ members }) =>
       members.flatMap(({ id, seen }) => (seen === undefined ? [] : [[String(id), seen.state, 1]])),
   ],
@@ -82,7 +82,7 @@ export const memberMetrics: MetricTable<NodeGauges> = {
     ({ members }) => members.map(({ id, seen }) => [String(id), seconds(seen?.roundTripMs)]),
   ],
   'member_health_score{member}': [
-    'Local health score that the member last reported: 0 is best, 8 is worst',
+    "The member's estimate of its own slowness in answering and receiving pings: 0 is best, 8 is worst",
     ({ members }) => members.map(({ id, seen }) => [String(id), seen?.healthScore]),
   ],
   'group_copies{kind}': [
@@ -106,8 +106,14 @@ export const upkeepMetrics = (): MetricTable<OperationsStatus> => ({
     ({ store }) => store.historyBytes,
   ],
   store_quota_bytes: ['Quota of the default store', ({ store }) => store.quotaBytes],
-  groups_crowded: ['Full or nearly full named groups on this node', ({ crowded }) => crowded.length],
-  groups_leaderless: ['Named groups on this node without a leader', ({ leaderless }) => leaderless.length],
+  groups_crowded: [
+    'Replication groups on this node, apart from the default store, that are at or near their quota',
+    ({ crowded }) => crowded.length,
+  ],
+  groups_leaderless: [
+    'Replication groups on this node, apart from the default store, that have no leader',
+    ({ leaderless }) => leaderless.length,
+  ],
   leader_stable_seconds: [
     'Time since the leader last changed or was lost',
     ({ leadership }) => seconds(leadership.forMs),

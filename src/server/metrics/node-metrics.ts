@@ -45,7 +45,7 @@ export class NodeMetrics extends MetricRegistry {
     this.#proposals = this.#counter('raft_proposals_total', 'Commands that this node proposed as leader')
     this.#reads = this.#counter(
       'raft_reads_total',
-      'Rounds of linearizable reads (read index) that this node asked for',
+      'Leadership checks (Raft read index) that this node requested to serve linearizable reads',
     )
     this.#leaderChanges = this.#counter(
       'raft_leader_changes_total',

@@ -44,8 +44,12 @@ export class OperationMeter {
   register(registry: Registry): void {
     const all = this.#figures
     const name = 'althing_operation_seconds'
-    registerMetric(registry, name, 'histogram', 'Duration of block operations', () =>
-      [...all.values()].flatMap((figures) => histogramValues(name, figures.labels, figures)),
+    registerMetric(
+      registry,
+      name,
+      'histogram',
+      'Duration of Althing calls, such as acquiring a lock, by block and operation',
+      () => [...all.values()].flatMap((figures) => histogramValues(name, figures.labels, figures)),
     )
     const help = 'Failed operations, by error code'
     registerMetric(registry, 'althing_operation_failures_total', 'counter', help, () =>

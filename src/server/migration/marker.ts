@@ -55,6 +55,6 @@ export function decodeMarker(bytes: Uint8Array): Marker {
   if (marker?.role === 'source' || marker?.role === 'target') return marker as Marker
   throw new AlthingError(
     'corrupt',
-    `the key ${JSON.stringify(markerKey)} does not contain a valid migration marker`,
+    `the key ${JSON.stringify(markerKey)} does not contain a valid migration marker, the record of a migration's progress`,
   )
 }

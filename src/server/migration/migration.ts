@@ -547,5 +547,8 @@ export function stillWritten(): AlthingError {
 }
 
 function filling(): AlthingError {
-  return refusal('conflict', 'the old store is itself being filled by a migration')
+  return refusal(
+    'conflict',
+    'the old store is itself being filled by a migration; finish that migration first',
+  )
 }

@@ -20,7 +20,10 @@ export interface ViolationExplanation {
   readonly operations: readonly Operation[]
   /** The longest valid ordering of operations that the search found. */
   readonly longest: readonly Operation[]
-  /** The operation that had to come next, but whose result the model does not allow. */
+  /**
+   * The operation that had to take effect next in that ordering, but whose recorded result would be
+   * impossible there.
+   */
   readonly blocked: Operation | undefined
   /** A plain-text explanation with a timeline, for a terminal. */
   readonly text: string

@@ -63,7 +63,10 @@ export interface LinearizabilityViolation {
   readonly longest: readonly Operation[]
   /** A readable description of the model's state after the operations in `longest`. */
   readonly stateAfterLongest: string
-  /** The operation that had to come next, but whose result the model does not allow. */
+  /**
+   * The operation that had to take effect next in that ordering, but whose recorded result would be
+   * impossible there.
+   */
   readonly blocked: Operation | undefined
   /** A readable description of the violation. */
   readonly message: string

@@ -37,8 +37,8 @@ export interface SequentialModel<State, Op> {
    */
   partition?(operations: readonly Operation[]): ReadonlyMap<string, readonly Operation[]>
   /**
-   * Returns a test for operations whose effect nothing else in `part` observes. They can be dropped when
-   * their outcome is unknown, or when shrinking.
+   * Returns a function that tells whether no other operation in `part` saw an operation's result. The checker
+   * can drop such an operation if its outcome is unknown, or to shorten a counterexample.
    */
   unobserved?(part: readonly DecodedOperation<Op>[]): (op: Op) => boolean
   /**

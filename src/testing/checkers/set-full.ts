@@ -5,7 +5,10 @@ import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
 /** Options for {@link checkSetFull}. */
 export interface SetFullOptions {
-  /** Whether it is a violation for a read to miss a known element that later reads show. Default: true. */
+  /**
+   * Whether a stale read counts as a violation: one that misses an element that was already added, and that
+   * later reads return. Default: true.
+   */
   readonly isStaleRefused?: boolean
 }
 

@@ -127,7 +127,7 @@ export class OneLog {
     const { index, term } = entry
     const termBefore = this.#terms[index - 1] as number
     if (term < termBefore) {
-      const problem = `node ${id} applies entry ${index} of term ${term} after one of term ${termBefore}`
+      const problem = `node ${id} applies entry ${index} of term ${term} after one of term ${termBefore}, but election terms in the log must never decrease`
       throw new InvariantViolation('terms-never-fall', problem)
     }
     this.#terms.push(term)

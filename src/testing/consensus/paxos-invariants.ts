@@ -43,7 +43,7 @@ export class PaxosInvariants {
       this.#setting.reached('acceptedOutOfOrder')
     const promised = this.#setting.diskOf(from).hardState.term
     if (promised >= ballot) return
-    const problem = `node ${from} sent ${message.kind} in ballot ${ballot}, but the promise saved on its disk is for ballot ${promised}`
+    const problem = `node ${from} sent ${message.kind} in ballot ${ballot}, but the promise saved on its disk is for ballot ${promised}, so a crash could make it break its Paxos promise`
     throw new InvariantViolation('promises-are-durable', problem)
   }
 
@@ -55,7 +55,7 @@ export class PaxosInvariants {
     const entry = entryOf(restoredVote(stored).value, this.#termAt(index - 1))
     const { term, kind, data } = chosen.entry
     if (entry.term === term && entry.kind === kind && Buffer.compare(entry.data, data) === 0) return
-    const problem = `in slot ${index}, node ${id} accepts a different value in ballot ${ballot} than ballot ${chosen.ballot} chose`
+    const problem = `in slot ${index}, node ${id} accepts a different value in ballot ${ballot} than ballot ${chosen.ballot} chose; in Paxos, a chosen value must never change`
     throw new InvariantViolation('chosen-value-stays', problem)
   }
 
@@ -91,7 +91,7 @@ export class PaxosInvariants {
   #judgeOrigin({ index, kind }: Entry, origin: number, ballot: number): void {
     const isGhost = origin < this.#termAt(index - 1)
     if (isGhost && kind !== 'empty') {
-      const problem = `a ${kind} of ballot ${origin} takes effect in slot ${index}, after ballot ${this.#termAt(index - 1)} had already taken over`
+      const problem = `a ${kind} of ballot ${origin} takes effect in slot ${index}, after ballot ${this.#termAt(index - 1)} had already taken over: a replaced Paxos leader's uncommitted entry has reappeared`
       throw new InvariantViolation('no-ghosts', problem)
     }
     if (origin === noOp(index).term) this.#setting.reached('gapsFilled')

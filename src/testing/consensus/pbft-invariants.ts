@@ -35,7 +35,7 @@ export class PbftInvariants {
         if (index - 1 > this.#executedMax + 4 * this.#checkpointInterval + term)
           throw new InvariantViolation(
             'within-watermarks',
-            `node ${id} holds slot ${index - 1}, too far beyond the last executed slot, ${this.#executedMax}`,
+            `node ${id} holds slot ${index - 1}, too far beyond the last executed slot, ${this.#executedMax}: PBFT must limit how far its log runs ahead of execution`,
           )
       } else if (effect.type === 'send' && effect.after === 0 && effect.message.type === 'protocol') {
         const { data } = effect.message

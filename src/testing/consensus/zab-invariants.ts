@@ -41,7 +41,7 @@ export class ZabInvariants {
         )
       else if (effect.type === 'proposalsAppended') {
         if (machine.term(machine.status().commitIndex) === effect.term) continue
-        const problem = `node ${id} proposes in epoch ${effect.term} before its initial history is committed`
+        const problem = `node ${id} proposes in epoch ${effect.term} before its initial history is committed; a new Zab leader must first commit the log that it inherited`
         throw new InvariantViolation('primary-integrity', problem)
       }
     }
@@ -52,7 +52,7 @@ export class ZabInvariants {
     const other = this.#epochs.get(first.term)
     this.#epochs.set(first.term, { leader: id, index: first.index })
     if (other === undefined) return
-    const problem = `nodes ${other.leader} and ${id} both make an initial history for epoch ${first.term}`
+    const problem = `nodes ${other.leader} and ${id} both make an initial history for epoch ${first.term}, so that Zab epoch has two leaders`
     throw new InvariantViolation('one-history-an-epoch', problem)
   }
 
@@ -63,7 +63,7 @@ export class ZabInvariants {
     if (currentEpoch === 0 || currentEpoch < acceptedEpoch) return
     const index = this.#epochs.get(currentEpoch)?.index
     if (index !== undefined && holds(disk, index, currentEpoch)) return
-    const problem = `node ${id} has the current epoch ${currentEpoch} on its disk, but not that epoch's history`
+    const problem = `node ${id} has the current epoch ${currentEpoch} on its disk, but not the log entries that the leader of that epoch started with`
     throw new InvariantViolation('epoch-has-history', problem)
   }
 

@@ -21,7 +21,10 @@ export class Member {
   readonly durable = new DurableState()
   /** Whether the member has begun to discard its replica since it last started. */
   hasGivenUp = false
-  /** Whether {@link durable} was read from disk at startup, instead of from the state machine. */
+  /**
+   * Whether {@link durable} was initialized from the member's disk at startup, rather than from the state
+   * that its protocol reports.
+   */
   isReadFromDisk = false
 
   constructor(id: NodeId) {
@@ -29,7 +32,10 @@ export class Member {
   }
 }
 
-/** One event handled by a member's Raft state machine, with its effects. */
+/**
+ * One event that a member's Raft state machine handled, with the actions that it requested, such as disk
+ * writes and messages.
+ */
 export interface MemberStep {
   /** The simulated time since the start of the run, in milliseconds. */
   readonly timeMs: number
@@ -44,7 +50,7 @@ export interface MemberStep {
 
 export interface CommittedEntry {
   readonly term: number
-  /** Term of the leader that first knew it to be committed. */
+  /** The election term of the leader that first knew this log entry to be committed. */
   readonly inTerm: number
 }
 
@@ -59,7 +65,10 @@ export interface RaftInvariant {
   readonly name: string
   /** Returns a description of the violation, if any. `cluster` already includes the step. */
   check(step: MemberStep, cluster: ClusterView): string | undefined
-  /** Checks the first step after a start, while `member.durable` still holds the state from before it. */
+  /**
+   * Checks the first event that a member handles after a restart, while `member.durable` still describes its
+   * disk before the restart.
+   */
   checkRestart?(step: MemberStep): string | undefined
 }
 
@@ -89,7 +98,7 @@ export class ClusterView {
     return this.#members
   }
 
-  /** Machine steps checked so far. */
+  /** The number of events, handled by any member's state machine, that have been checked so far. */
   get steps(): number {
     return this.#steps
   }
@@ -134,8 +143,8 @@ export class ClusterView {
   }
 
   /**
-   * Records the state that a member restored from disk, for protocols whose stored terms differ from the
-   * reported ones.
+   * Records the state that a member restored from disk. It is needed for protocols that store different
+   * election terms than their status reports.
    */
   opened(id: NodeId, { hardState, snapshot, entries }: Omit<RestoredState, 'initialConfiguration'>): void {
     const member = this.#member(id)

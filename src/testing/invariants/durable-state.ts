@@ -24,12 +24,15 @@ export class DurableState {
     return this.#terms[index - this.baseIndex - 1]
   }
 
-  /** Whether the durable log reaches `index` and has `term` there. */
+  /** Whether the log on disk has an entry at `index` from the election term `term`, or a snapshot covers it. */
   holds(index: number, term: number): boolean {
     return index <= this.baseIndex || this.termAt(index) === term
   }
 
-  /** Records the disk writes that these effects start. */
+  /**
+   * Records the disk writes among the actions (`effects`) that a member's protocol has requested. They count
+   * as in flight until {@link complete}.
+   */
   begin(effects: readonly MachineEffect[]): void {
     for (const effect of effects) if (effect.type === 'persist') this.#pending.push(effect)
   }

@@ -6,11 +6,16 @@ import type { UserProgram } from './user.ts'
 
 /** How long recovery may take after all faults end, in simulated milliseconds. */
 export const recipeHealingLimits = {
-  /** The time allowed for clients to complete as many operations as there are clients. */
+  /**
+   * The time after the last fault within which the clients must complete, in total, one operation per client.
+   */
   progressMs: 60_000,
   /** The time allowed for all clients to finish. */
   usersEndMs: 45_000,
-  /** The time allowed for the first client of a takeover test to acquire its resource. */
+  /**
+   * In the test that one client takes over from another: the time allowed for the first client to acquire the
+   * lock or other resource.
+   */
   entersMs: 20_000,
   /** The time allowed for watchers to catch up. A watch takes 25 s to detect a silent node. */
   convergeMs: 60_000,

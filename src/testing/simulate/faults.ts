@@ -20,7 +20,10 @@ export type FaultKind = (typeof faultKinds)[number]
 
 /** A record of an injected fault. */
 export interface Fault {
-  /** The name of the point at which the fault was injected. */
+  /**
+   * Identifies where in the run the fault was injected, such as `shop.request2` for a request of the process
+   * `shop`.
+   */
   readonly point: string
   readonly kind: FaultKind
   /** The simulated time since the start of the run, in milliseconds. */

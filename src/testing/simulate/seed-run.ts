@@ -31,11 +31,11 @@ export interface Failure {
 export interface Outcome {
   /** The seed of the run. */
   readonly seed: number
-  /** A hash of all events and notes, equal for identical runs. */
+  /** A hash of all events and log lines of the run. Identical runs have equal hashes. */
   readonly hash: string
   readonly eventCount: number
   readonly faults: readonly Fault[]
-  /** The most recent log notes of the run. */
+  /** The most recent log lines of the run. */
   readonly notes: readonly Note[]
   readonly failure: Failure | undefined
 }

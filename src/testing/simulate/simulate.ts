@@ -22,7 +22,7 @@ export interface SimulateResult {
   readonly hashes: readonly string[]
   /** How often each kind of fault happened, over all seeds. */
   readonly faults: Readonly<Partial<Record<FaultKind, number>>>
-  /** The faults and the last 1,000 notes of the last seed. */
+  /** The injected faults and the last 1,000 log lines of the last seed. */
   readonly log: readonly string[]
 }
 

@@ -91,7 +91,8 @@ function judgeGroup(restored: RestoredState | undefined, flip: Damage, { durable
 function judgeLog(restored: RestoredState, flip: Damage, durable: DurableState): DamageVerdict {
   const { hardState, snapshot, entries } = restored
   const where = `damage to ${flip.path} at ${flip.byteOffset} was not detected`
-  if (hardState.term < durable.term) return new InvariantViolation(name, `${where}, and the term goes back`)
+  if (hardState.term < durable.term)
+    return new InvariantViolation(name, `${where}, and the node restarted with an older election term`)
   const terms = new Map(entries.map(({ index, term }) => [index, term]))
   const firstIndex = entries[0]?.index ?? (snapshot?.index ?? 0) + 1
   const snapshotIndex = snapshot?.index ?? 0

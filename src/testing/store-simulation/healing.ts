@@ -24,8 +24,8 @@ export const healingLimits = {
   /** The time allowed for removed nodes and groups to disappear. */
   tidyMs: 40_000,
   /**
-   * The time allowed for every group to regain its replicas, and for nodes to report those that they
-   * discarded.
+   * The time allowed, after the last fault, for every replication group to have all its replicas again, and
+   * for each node to confirm the deletion of replicas that it no longer needs.
    */
   copiesMs: 60_000,
 } as const

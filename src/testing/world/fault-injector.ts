@@ -117,7 +117,8 @@ export class FaultInjector {
   }
 
   /**
-   * Injects one fault now, regardless of the plan. Returns false if the survivability rule leaves no target.
+   * Injects one fault now, regardless of the plan. Returns false if no process can take it without exceeding
+   * the failures that the system must survive (`rule`).
    */
   inject(
     name: FaultClass,
@@ -165,7 +166,10 @@ export class FaultInjector {
     return Math.ceil(this.random.exponential(rate.durationMsMean)) + 1
   }
 
-  /** Picks a running process that the survivability rule allows to stop, if any. */
+  /**
+   * Picks a running process that can be stopped without exceeding the failures that the system must survive
+   * (`rule`), if any.
+   */
   pickToStop(): SimulatedProcess | undefined {
     const down = new Set(this.options.processes.filter((process) => !process.isRunning))
     return this.#pick((process) => process.isRunning && this.options.rule.mayStop(process, down))

@@ -163,8 +163,8 @@ export class SimulatedConnection implements Connection {
   }
 
   /**
-   * Stops sending, and drops a random tail of the frames in flight. Returns the time by which the rest will
-   * have arrived.
+   * Simulates a broken connection: stops sending, and drops a random number of the last frames in flight.
+   * Returns the time by which the others will have arrived.
    */
   sever(): number {
     if (this.#state === 'open') this.#state = 'severed'

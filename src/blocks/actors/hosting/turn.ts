@@ -149,11 +149,11 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const full = `${json.slice(0, -1)},${JSON.stringify({ from: this.id, ...this.#trace() }).slice(1)}`
     // A tell that fits only without its sender and trace goes without.
     const value = checkedValue(
-      'the tell',
+      'the tell() message',
       Buffer.byteLength(full) <= rules.limits.valueBytesMax ? full : json,
       rules,
     )
-    this.#open('the tell').put(
+    this.#open('the tell() message').put(
       rules.kind.keys.of('mail', rules.partitionOf(id), rules.nextOrder(this.#cell)),
       value,
     )

@@ -80,12 +80,12 @@ export class ActorJournals {
     if (stored !== last || (change ?? last) !== last)
       throw new InvariantViolation(
         change === undefined ? 'reads-are-stored' : 'acknowledged-writes',
-        `${id} answered that its change ${length} is ${last}, and the store has ${stored ?? 'none'}`,
+        `actor ${id} reported ${last} as its state change number ${length}, but the store has ${stored ?? 'none'}`,
       )
     if (length < lengthBefore)
       throw new InvariantViolation(
         'reads-are-current',
-        `${id} answered with ${length} changes, and ${lengthBefore} were stored before the call`,
+        `actor ${id} returned stale state with ${length} changes, although ${lengthBefore} were stored before the call`,
       )
   }
 
@@ -117,7 +117,10 @@ export class ActorJournals {
   #takeHead(id: string, head: JournalHead): void {
     const before = this.#heads.get(id)?.token ?? 0
     if (head.token < before)
-      throw new InvariantViolation('no-stale-write', `${id} wrote under token ${head.token} after ${before}`)
+      throw new InvariantViolation(
+        'no-stale-write',
+        `actor ${id} wrote with the stale fencing token ${head.token}, after a write with token ${before}`,
+      )
     this.#heads.set(id, head)
   }
 
@@ -125,11 +128,17 @@ export class ActorJournals {
     const before = this.#journals.get(id) ?? []
     const lost = before.find((change, place) => journal[place] !== change)
     if (lost !== undefined)
-      throw new InvariantViolation('no-stale-write', `${id} has overwritten its stored change ${lost}`)
+      throw new InvariantViolation(
+        'no-stale-write',
+        `actor ${id} has overwritten its state change ${lost}, which was already stored`,
+      )
     for (const change of journal.slice(before.length)) {
       const cause = this.#causes.get(change)
       if (this.#stored.has(change))
-        throw new InvariantViolation('effects-once', `${id} has made change ${change} twice`)
+        throw new InvariantViolation(
+          'effects-once',
+          `actor ${id} has applied the state change ${change} twice`,
+        )
       if (this.#forbidden.has(change)) throw failedButStored(change)
       this.#stored.add(change)
       if (cause !== undefined) this.#told.push([change, cause])
@@ -142,22 +151,25 @@ export class ActorJournals {
     if (inJournal !== inHead)
       throw new InvariantViolation(
         'parts-together',
-        `the journal of ${id} has ${inJournal} changes, and its head says ${inHead}`,
+        `the state fields of actor ${id} were not saved atomically: one lists ${inJournal} changes, but another counts ${inHead}`,
       )
     if (String(this.#lists.get(id)) !== String(this.#journals.get(id)))
       throw new InvariantViolation(
         'collections-commit-with-state',
-        `the list of ${id} differs from its journal`,
+        `the stored list of actor ${id} differs from its state, although both must be saved atomically`,
       )
     for (const [told, cause] of this.#told.splice(0))
       if (!this.#stored.has(cause))
         throw new InvariantViolation(
           'told-once-stored',
-          `change ${told} was told by ${cause}, which is not stored`,
+          `an actor received the message ${told}, although the state change that sent it (${cause}) was never stored`,
         )
   }
 }
 
 function failedButStored(change: number): InvariantViolation {
-  return new InvariantViolation('failed-calls-change-nothing', `change ${change} failed, and is stored`)
+  return new InvariantViolation(
+    'failed-calls-change-nothing',
+    `an actor's state change ${change} was stored, although the call that made it failed`,
+  )
 }

@@ -106,11 +106,14 @@ class ActorWorkload extends Workload {
       if (id === undefined && this.#journals.isStored(change))
         return new InvariantViolation(
           'effects-arrive',
-          `change ${change} is stored, and its job was never added`,
+          `an actor's state change ${change} was stored, but the job that it enqueued never reached the queue`,
         )
     const [owed] = this.#journals.owed
     if (owed === undefined) return undefined
-    return new InvariantViolation('tells-arrive', `change ${owed} was told, and never made`)
+    return new InvariantViolation(
+      'tells-arrive',
+      `the message ${owed} was sent with tell(), but the receiving actor never processed it`,
+    )
   }
 
   open(service: ActorService, user: User) {
@@ -156,7 +159,7 @@ class ActorWorkload extends Workload {
         user.observations.violated('effects-once', `change ${change} added its job under two ids`)
       this.#jobs.set(change, id)
       this.counts.jobs++
-      if (user.random.chance(0.1)) throw refusal('unavailable', 'the queue did not answer')
+      if (user.random.chance(0.1)) throw refusal('unavailable', 'simulated failure: the queue did not answer')
     }
     return { name: 'jobs', add }
   }
@@ -307,7 +310,7 @@ function applied(
       self.timers.set(String(number), { at: timer.atMs, method: 'change', input })
   self.list('journal').push(number)
   self.set('head', { length, token: self.token })
-  if (fails) throw refusal('conflict', `change ${number} fails on purpose`)
+  if (fails) throw refusal('conflict', `simulated failure of actor call ${number}`)
   return { length, last: number }
 }
 

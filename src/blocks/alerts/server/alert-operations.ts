@@ -60,7 +60,9 @@ const silence = z
   .meta({ id: 'AlertSilence' }) satisfies Describes<Silence>
 
 const overview = z.object({
-  alerts: z.array(alert).describe('firing first, then pending, then those that ended in the last week'),
+  alerts: z
+    .array(alert)
+    .describe('the alerts: firing ones first, then pending ones, then those that ended in the last week'),
   silences: z.array(silence),
   problems: z
     .array(z.string())

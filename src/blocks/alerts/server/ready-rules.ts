@@ -17,18 +17,18 @@ export const readyRules: readonly AlertRule[] = [
     name: 'AlthingTwoLeaders',
     severity: 'page',
     ...found('elections', 'problem'),
-    summary: 'Two nodes are leader in the same term',
+    summary: 'Two nodes are leader in the same election term, so their data may diverge',
     advice:
-      'This must never happen. Stop all writers, take a backup of each node, and compare them: althing doctor names the nodes.',
+      'This must never happen. Stop all writers, take a backup of each node, and compare the backups. Run althing doctor to see which nodes are affected.',
   },
   {
     name: 'AlthingReplicasDiffer',
     severity: 'page',
     metric: 'althing_replicas_unsound',
     above: 0,
-    summary: 'Replicas of a group differ',
+    summary: 'Replicas of a group differ: nodes that should hold the same data do not',
     advice:
-      'althing doctor names the node; where most replicas agree it has stopped itself. Replace it: althing member replace ID. On pbft, restore a backup instead.',
+      'Run althing doctor to find the faulty node. A node that disagrees with the majority stops itself. Replace that node: althing member replace ID. On pbft, restore a backup instead: that protocol cannot replace members.',
   },
   {
     name: 'AlthingTokenRefused',
@@ -49,7 +49,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     for: '2m',
     summary: 'althing doctor reports a problem: {check}',
-    advice: 'althing doctor says what is wrong, since when, and what to do.',
+    advice: 'Run althing doctor to see what is wrong, since when, and what to do.',
   },
   {
     name: 'AlthingNodeSilent',
@@ -61,7 +61,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '1m',
     summary: 'Node {instance} does not answer',
     advice:
-      'See whether its process runs and read its log. Started again, it catches up by itself. If its machine is lost: althing member replace ID. On pbft, restore a backup instead.',
+      'Check that the node is running, and read its log. A restarted node catches up automatically. If its machine is lost: althing member replace ID. On pbft, restore a backup instead: that protocol cannot replace members.',
   },
   {
     name: 'AlthingNotReady',
@@ -71,7 +71,8 @@ export const readyRules: readonly AlertRule[] = [
     below: 1,
     for: '2m',
     summary: 'Node {node} is not ready',
-    advice: 'Its /ready says why. Without a quorum: bring the other nodes back; do not restart this one.',
+    advice:
+      'Request /ready from this node to see why. If the cluster has lost its quorum, start the other nodes; do not restart this one.',
   },
   {
     name: 'AlthingNoLeader',
@@ -82,7 +83,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '30s',
     summary: 'The cluster has no leader: nothing can be written',
     advice:
-      'althing status shows which nodes answer. A quorum of the voters must run and reach each other: a majority, or over two thirds with pbft.',
+      'Run althing status to see which nodes answer. A quorum of the voters must run and reach each other: a majority, or over two thirds with pbft.',
   },
   {
     name: 'AlthingLeaderChanges',
@@ -93,7 +94,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 5,
     summary: 'The leader changed more than five times in an hour',
     advice:
-      'Look at althing_event_loop_delay_seconds, althing_disk_sync_seconds and the network between the nodes; althing doctor compares them.',
+      'A stalled process, a slow disk or a bad network causes elections. Run althing doctor, and check althing_event_loop_delay_seconds and althing_disk_sync_seconds.',
   },
   {
     name: 'AlthingGroupWithoutLeader',
@@ -101,15 +102,17 @@ export const readyRules: readonly AlertRule[] = [
     metric: 'althing_groups_leaderless',
     above: 0,
     for: '1m',
-    summary: 'A group has no leader',
-    advice: 'althing doctor names it. Most of its replicas must run: bring their nodes back.',
+    summary: 'A replication group has no leader, so it cannot accept writes',
+    advice:
+      'Run althing doctor to find the group, and start its missing nodes. An election needs a majority of the replicas.',
   },
   {
     name: 'AlthingFollowerLags',
     ...found('lag', 'warning'),
     for: '5m',
     summary: 'A node is far behind the leader',
-    advice: 'If the lag grows, its disk or network is too slow for this load. althing doctor names the node.',
+    advice:
+      'Run althing doctor to find the node. If the lag keeps growing, the disk or network of that node is too slow for this load.',
   },
   {
     name: 'AlthingClockOff',
@@ -117,7 +120,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '5m',
     summary: 'The clocks of the nodes differ by more than half a second',
     advice:
-      'Run NTP or chrony on every machine. The times in locks, logs and traces are wrong, but no decision depends on them.',
+      'Run NTP or chrony on every machine. Until then, the timestamps shown for locks, logs and traces are inaccurate, but locks and leases still work correctly.',
   },
   {
     name: 'AlthingDiskSlow',
@@ -144,7 +147,8 @@ export const readyRules: readonly AlertRule[] = [
     metric: 'althing_disk_low',
     by: ['node'],
     above: 0,
-    summary: 'The disk of node {node} is almost full: it does not lead, and refuses writes that need space',
+    summary:
+      'The disk of node {node} is almost full: the node cannot be leader, and refuses writes that need space',
     advice:
       'Free disk space now; deletes are still accepted. See docs/operations/troubleshooting.md, "A full disk".',
   },
@@ -156,14 +160,14 @@ export const readyRules: readonly AlertRule[] = [
     for: '1m',
     summary: '{value} blocks of files and blobs cannot be read',
     advice:
-      'Bring back the nodes that do not answer, with their disks. If all answer, the bytes are lost: althing fs fsck names the files.',
+      'Restart the unreachable nodes with their disks. If all nodes are up, the data is lost: run althing fs fsck to list the affected files.',
   },
   {
     name: 'AlthingBlocksDegraded',
     metric: 'althing_blob_blocks_degraded',
     above: 0,
     for: '30m',
-    summary: 'Blocks have lacked a replica for half an hour: {value} now',
+    summary: 'Some file data has had too few replicas for half an hour: {value} data blocks are affected',
     advice:
       'If althing_blob_pending_bytes falls, repair is in progress. If it is 0, no node can take the replicas: bring nodes back, add one, or make room.',
   },
@@ -174,9 +178,9 @@ export const readyRules: readonly AlertRule[] = [
     over: '1h',
     by: ['node'],
     above: 0,
-    summary: 'Node {node} found damaged or missing blocks on its disk',
+    summary: 'Node {node} found damaged or missing blocks of file data on its disk',
     advice:
-      'They are replaced from other replicas. If it happens again, replace the disk: althing member replace ID. On pbft, restore a backup instead.',
+      'The data is restored automatically from other replicas. If this happens again, the disk may be failing, so replace the node: althing member replace ID. On pbft, restore a backup instead: that protocol cannot replace members.',
   },
   {
     name: 'AlthingBlocksFillDisk',
@@ -186,7 +190,8 @@ export const readyRules: readonly AlertRule[] = [
     recovers: 0.8,
     for: '5m',
     summary: 'File blocks use more than 85 % of the disk space available to them on node {member}',
-    advice: 'Delete files, or add a node. The replicas of a lost node need room on the others.',
+    advice:
+      'Delete files, or add a node. If a node is lost, the other nodes need free space to rebuild its replicas.',
   },
   {
     name: 'AlthingLoopHeldUp',
@@ -205,7 +210,8 @@ export const readyRules: readonly AlertRule[] = [
     ...found('heap', 'warning'),
     for: '5m',
     summary: 'A node has used most of its heap',
-    advice: 'It crashes at the limit. althing doctor names the node, and the limit to restart it with.',
+    advice:
+      'The node crashes if it reaches its heap limit. Run althing doctor to find the node, and restart it with the higher limit that is suggested.',
   },
   {
     name: 'AlthingStoreNearlyFull',
@@ -220,8 +226,9 @@ export const readyRules: readonly AlertRule[] = [
     metric: 'althing_groups_crowded',
     above: 0,
     for: '5m',
-    summary: 'A group is nearly full',
-    advice: 'althing doctor names it: delete from it, or althing quota SIZE --group NAME.',
+    summary: 'A replication group has used most of its storage quota',
+    advice:
+      'Run althing doctor to find the group. Then delete some of its data, or raise its quota: althing quota SIZE --group NAME.',
   },
   {
     name: 'AlthingWatchersLag',
@@ -231,7 +238,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '10m',
     summary: '{value} watches of node {node} have not been read for ten minutes',
     advice:
-      'Their clients are stuck or too slow. They harm nobody else; one that falls behind a compaction is sent its whole range again.',
+      'The watching clients are stuck or too slow. Other clients are not affected. If the unread events are compacted, the client receives all its watched keys again.',
   },
   {
     name: 'AlthingRateLimited',
@@ -241,7 +248,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 1,
     for: '15m',
     summary: 'Node {node} is rejecting requests from callers that exceed their rate limit',
-    advice: 'Find the caller in its log, and slow it down, or raise the limit.',
+    advice: 'Find the caller in the log of the node. Then slow that caller down, or raise the limit.',
   },
   {
     name: 'AlthingOverloaded',
@@ -260,7 +267,8 @@ export const readyRules: readonly AlertRule[] = [
     ...found('backup', 'warning'),
     for: '1h',
     summary: 'The last backup is more than a week old, or there is none',
-    advice: 'althing backup FILE --all, then althing backup verify FILE; keep it on another machine.',
+    advice:
+      'Run althing backup FILE --all, then althing backup verify FILE. Keep the file on another machine.',
   },
   {
     name: 'AlthingReplicasUnchecked',
@@ -288,7 +296,8 @@ export const readyRules: readonly AlertRule[] = [
     by: ['node'],
     above: 0,
     summary: 'Node {node} cannot write its audit log',
-    advice: 'The node rejects administrative operations until it can. Check its disk.',
+    advice:
+      'The node rejects administrative operations until the log is writable again. Check the disk of the node.',
   },
   {
     name: 'AlthingWorkerStrained',
@@ -297,7 +306,8 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     for: '15m',
     summary: 'Worker {worker} has been short of {resource} for a quarter of an hour',
-    advice: 'althing compute status shows its use. Add workers, or let tasks ask for what they really need.',
+    advice:
+      'Run althing compute status to see resource usage. Add workers, or raise the resources that tasks request, so that fewer run on each worker.',
   },
   {
     name: 'AlthingInstancesMissing',
@@ -306,7 +316,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     for: '5m',
     summary: '{value} instances of service {service} are not running',
-    advice: 'althing compute status shows why they wait.',
+    advice: 'Run althing compute status to see why the instances have not started.',
   },
   {
     name: 'AlthingTransactionsParked',
@@ -314,8 +324,10 @@ export const readyRules: readonly AlertRule[] = [
     where: { state: 'parked' },
     by: ['name'],
     above: 0,
-    summary: 'Transactions of {name} wait for an operator: {value} now',
-    advice: 'althing tx list shows them. Remove the cause, then retry them.',
+    summary:
+      '{value} workflows or transactions of {name} are parked: they have stopped after an error, and wait for an operator',
+    advice:
+      'Run althing tx list to see the errors. Fix the cause, then resume each one with althing tx retry.',
   },
   {
     name: 'AlthingTransactionsFailing',
@@ -324,9 +336,9 @@ export const readyRules: readonly AlertRule[] = [
     by: ['name'],
     above: 0,
     for: '10m',
-    summary: 'Steps of {name} have been failing for ten minutes',
+    summary: 'Steps of the workflow or transaction {name} have been failing for ten minutes',
     advice:
-      'althing tx list shows the failing transactions. An in-doubt participant may be holding locks meanwhile.',
+      'Run althing tx list to see the errors. Until a transaction ends, the databases and services that take part in it may keep holding locks.',
   },
   {
     name: 'AlthingJobsWait',
@@ -337,7 +349,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '2m',
     summary: 'A job in queue {queue} was due 15 minutes ago and has not finished',
     advice:
-      'althing queues list shows whether the queue is paused, has no workers, or gets more jobs than it can do.',
+      'Run althing queues list to see whether the queue is paused, has no workers, or gets more jobs than it can do.',
   },
   {
     name: 'AlthingQueueGrows',
@@ -359,7 +371,8 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     for: '5m',
     summary: 'Queue {queue} has jobs in its dead-letter queue',
-    advice: 'althing queues jobs {queue} --state dead shows why. Then replay or purge them.',
+    advice:
+      'Run althing queues jobs {queue} --state dead to see why the jobs failed. Then replay or purge them.',
   },
   {
     name: 'AlthingStreamFailed',
@@ -368,7 +381,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     summary: 'Stream job {stream} has failed',
     advice:
-      'althing streams show {stream} names the error and its event. Fix the code, or run althing streams skip {stream}.',
+      'Run althing streams show {stream} to see the error and the event that caused it. Fix the code, or run althing streams skip {stream}.',
   },
   {
     name: 'AlthingStreamDropsEvents',
@@ -378,7 +391,7 @@ export const readyRules: readonly AlertRule[] = [
     by: ['stream'],
     combine: 'max',
     above: 0,
-    summary: 'Stream job {stream} has dropped late or bad events',
+    summary: 'Stream job {stream} has dropped events that arrived late or could not be processed',
     advice: "althing streams show {stream} counts them for each stage, and the job's log has examples.",
   },
   {
@@ -388,8 +401,9 @@ export const readyRules: readonly AlertRule[] = [
     by: ['policy'],
     above: 0,
     for: '10m',
-    summary: 'Calls under the policy {policy} have been refused for ten minutes',
-    advice: 'althing resilience list shows who saw the dependency fail, and what it said.',
+    summary: 'The circuit breaker of the policy {policy} has been rejecting calls for ten minutes',
+    advice:
+      'Run althing resilience list to see which processes saw the dependency fail, and with what error.',
   },
   {
     name: 'AlthingVersionsDiffer',

@@ -12,9 +12,15 @@ export interface LiveOptions {
 
 /** The work that produces a live stream: a job, an actor's `self`, a workflow step's context or a lock. */
 export interface LiveOwner {
-  /** An attempt can start and finish only while this fence is valid. */
+  /**
+   * The fencing token of the work that produces the stream. An attempt to write the stream can start and
+   * finish only while this token is current.
+   */
   readonly fence?: Fence | undefined
-  /** Without a `fence`, an attempt cannot replace one that has a higher token. */
+  /**
+   * A fencing token that orders the stream's producers if there is no `fence`. A producer cannot replace one
+   * that has a higher token.
+   */
   readonly token?: number | undefined
   /** Interrupts the attempt. */
   readonly signal?: AbortSignal | undefined
@@ -82,9 +88,12 @@ export interface LiveSnapshot<Chunk = string> {
 
 /** A request of Node.js, Express, Fastify or the Fetch API. */
 export interface LiveRequest {
-  /** Its query parameter `after` says where to resume. */
+  /** The request URL. Its query parameter `after` is the id of the last event that the client received. */
   readonly url?: string | undefined
-  /** `Last-Event-ID` says where to resume, and takes precedence over `after`. */
+  /**
+   * The request headers. `Last-Event-ID` names the event to resume after, and takes precedence over `?after=`
+   * in the URL.
+   */
   readonly headers: Pick<Headers, 'get'> | Readonly<Record<string, string | readonly string[] | undefined>>
 }
 

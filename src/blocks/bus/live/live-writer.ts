@@ -224,7 +224,10 @@ export class LiveWriter {
 }
 
 function superseded(): AlthingError {
-  return refusal('stale-token', 'this attempt no longer owns the live stream: it was replaced or ended')
+  return refusal(
+    'stale-token',
+    'this attempt no longer owns the live stream: it was replaced or ended, for example by a retry of the same job',
+  )
 }
 
 function expired(): AlthingError {

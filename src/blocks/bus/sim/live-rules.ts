@@ -39,7 +39,7 @@ export function checkWriters(
       const [{ key }, { token }] = [event.kv, recordIn<Head>(event.kv)]
       if (token < (current.get(key) ?? 0))
         return violated(
-          `the attempt with token ${token} wrote ${key} after the attempt with token ${current.get(key)}`,
+          `a replaced producer with fencing token ${token} wrote ${key} after the newer producer with token ${current.get(key)}`,
         )
       // A stream that expired and started again may have refused any attempt.
       const hasExpired = highest.has(key) && !current.has(key)
@@ -48,7 +48,12 @@ export function checkWriters(
     }
   }
   const wronged = refused.find(({ name, token }) => token >= (highest.get(liveHeadsPrefix + name) ?? 0))
-  return wronged && violated(`the newest attempt at ${wronged.name}, ${wronged.token}, was refused`)
+  return (
+    wronged &&
+    violated(
+      `a write to the live stream ${wronged.name} was refused, although its fencing token ${wronged.token} is the newest`,
+    )
+  )
 }
 
 function violated(message: string): InvariantViolation {

@@ -23,10 +23,16 @@ export const plugin = blockMetrics({
       'Cache reads that returned an expired value',
       (caches) => byName(caches, 'staleHits'),
     ],
-    'cache_loads{cache}': ['Loads from the source', (caches) => byName(caches, 'loads')],
-    'cache_loads_failed{cache}': ['Loads that failed', (caches) => byName(caches, 'loadsFailed')],
+    'cache_loads{cache}': [
+      "Calls of the cache's load function, which fetches a missing or expired value",
+      (caches) => byName(caches, 'loads'),
+    ],
+    'cache_loads_failed{cache}': [
+      "Calls of the cache's load function that failed",
+      (caches) => byName(caches, 'loadsFailed'),
+    ],
     'cache_staleness_seconds_max{cache}': [
-      'The highest possible staleness of a served value',
+      'Upper bound on how out of date a value returned by the cache can be',
       (caches) => caches.map(({ name, stalenessMsMax }) => [name, seconds(stalenessMsMax)]),
     ],
   },

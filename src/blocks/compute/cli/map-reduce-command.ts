@@ -26,7 +26,7 @@ const takes = {
   '--encoding <name>': 'text encoding of the files, such as windows-1252 or gbk (default utf-8)',
   '--delimiter <character>': 'CSV field delimiter (default: detected from the file)',
   '--skip-lines <number>': 'lines to ignore at the top of each file',
-  '--input <json>': 'other options of the input, such as {"header":false}',
+  '--input <json>': 'further options for parsing the input files, as JSON, such as {"header":false}',
   '--save <path>':
     "write the results to this path in Althing's file storage (`althing fs`) instead of printing them",
   '--params <json>': 'JSON parameters passed to map and reduce',

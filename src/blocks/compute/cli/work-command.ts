@@ -13,8 +13,8 @@ export function registerWorkCommand(compute: Command): void {
     takes: {
       '[tasks]': 'the module that exports the tasks',
       '--commands <programs...>': 'programs that tasks may start',
-      '--cpu <cores>': 'offer only this many cores',
-      '--memory <size>': 'offer only this much memory, such as 4GiB',
+      '--cpu <cores>': 'CPU cores of this machine that tasks may use',
+      '--memory <size>': 'memory of this machine that tasks may use, such as 4GiB',
       '--name <name>': 'name of the worker (default: the host name)',
       '--zone <zone>': 'zone of the worker, such as its rack or data centre',
       '--label <labels...>': 'NAME=VALUE',

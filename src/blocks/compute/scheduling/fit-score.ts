@@ -10,7 +10,7 @@ export interface Candidate {
   readonly load: number
 }
 
-/** The worker with the highest score gets the task. */
+/** A function that scores a worker for a task. The worker with the highest score gets the task. */
 export type FitScore = (needs: Resources, candidate: Candidate) => number
 
 /** Prefers the emptiest worker: tasks disturb each other least. */

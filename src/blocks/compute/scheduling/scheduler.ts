@@ -152,7 +152,7 @@ class SchedulerTerm {
           logUserError(
             world,
             'error',
-            'the custom score function threw; using spread placement instead',
+            'the custom score function threw while ranking workers for a task; spreading tasks over the workers instead',
             error,
             { needs },
           )

@@ -144,7 +144,12 @@ export class Attempt {
   /** False: the run may still be there, and must be given back. */
   async #report(task: TaskRecord, outcome: TaskOutcome, isSame: Compare): Promise<boolean> {
     if ('failure' in outcome) return await this.#fail(outcome.failure)
-    if (this.#isService) return await this.#fail({ reason: 'failed', message: 'the service ended by itself' })
+    if (this.#isService)
+      return await this.#fail({
+        reason: 'failed',
+        message:
+          'the service ended by itself: its task returned, but a service must keep running until it is stopped',
+      })
     const { world, worker } = this.#parts
     const { key, token } = this.fence
     const end = {
@@ -160,7 +165,11 @@ export class Attempt {
         [deleteKey(key), ...ending(this.#id, task, end), ...outcome.writes],
       )
       if (isWritten || compare.length === 0) return isWritten
-      return await this.#fail({ reason: 'failed', message: 'a condition of atEnd did not hold' })
+      return await this.#fail({
+        reason: 'failed',
+        message:
+          'a condition of atEnd did not hold, so the writes that the task passed to atEnd() were not applied',
+      })
     } catch (error) {
       return await this.#fail({
         reason: 'failed',

@@ -39,7 +39,11 @@ export interface ComputeWorkerOptions extends MachineOptions {
   readonly labels?: Labels
   /** The programs that tasks may start here, with any arguments. Default: none. */
   readonly commands?: readonly string[]
-  /** `HOST:PORT` at which other workers fetch map-reduce data. Its host tells which blocks of files are near. Default: a free port on the address through which it reaches the store. */
+  /**
+   * The `HOST:PORT` at which other workers fetch map-reduce data. The scheduler also uses the host to run
+   * tasks near their input files. Default: a free port on the address through which this worker reaches the
+   * store.
+   */
   readonly address?: string
   /** If the worker dies, its tasks are reassigned within this time. Default: `'10s'`. */
   readonly ttl?: Duration
@@ -122,7 +126,7 @@ export class ComputeWorker {
     return untilAborted(this.#drain(), signal)
   }
 
-  /** Called by `althing.drain()`. */
+  /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
     return budget.wait(this.#drain(), () => [
       {

@@ -184,7 +184,7 @@ function registerRollbackAndSchema(config: Command): void {
 
 function registerReleases(config: Command): void {
   addCommand(config, 'release', {
-    about: 'release the staged version to more instances (--share, --match)',
+    about: 'widen a staged rollout: release the new version to more instances (--share, --match)',
     takes: {
       ...scope,
       ...written,

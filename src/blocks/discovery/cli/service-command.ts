@@ -20,7 +20,7 @@ const registration = {
   '--interval <duration>': 'time between two checks (default: 5s)',
   '--timeout <duration>': 'time limit of a check (default: 2s)',
   '--remove-after <duration>': 'remove the instance after it has been unhealthy for this long',
-  '--take-over': 'replace an instance that a process registered itself',
+  '--take-over': 'overwrite an existing registration with this id, even if a running application created it',
 } as const
 
 type RegisterOptions = Typed<typeof registration>

@@ -79,7 +79,7 @@ export const blocksStatus = z.object({
     }),
   ),
   blocks: whole,
-  coded: whole.describe('blocks that are erasure-coded'),
+  coded: whole.describe('number of data blocks that are stored with erasure coding instead of full replicas'),
   degraded: whole.describe('blocks that are readable, but lack a replica or erasure-coded piece'),
   unreadable: whole.describe('blocks with too few intact replicas on reachable nodes'),
   unreadableKeys: z.array(z.string()).describe('blobs with an unreadable block, up to 100'),
@@ -106,5 +106,5 @@ export const scrubReport = z.object({
   checked: z
     .object({ pieces: whole, bytes: whole, damaged: whole })
     .optional()
-    .describe('scrub result; absent if the node did not respond'),
+    .describe("the result of verifying the node's file data; absent if the node did not respond"),
 }) satisfies Describes<ScrubReport>

@@ -56,7 +56,7 @@ export function decodeBlockPart(data: Uint8Array): BlockPart {
   const buffer = Buffer.from(data.buffer, data.byteOffset, data.byteLength)
   const idEnd = buffer.indexOf('\n', numberBytes)
   const id = idEnd < 0 ? '' : buffer.toString('latin1', numberBytes, idEnd)
-  if (!blockIdForm.test(id)) throw new Error('a chunk of the backup has no block ID')
+  if (!blockIdForm.test(id)) throw new Error('the backup is damaged: a chunk of file data has no block ID')
   const part = {
     id,
     size: buffer.readUInt32LE(0),
@@ -64,7 +64,7 @@ export function decodeBlockPart(data: Uint8Array): BlockPart {
     bytes: buffer.subarray(idEnd + 1),
   }
   if (part.offset % chunkBytes !== 0 || part.offset + part.bytes.length > part.size)
-    throw new Error(`a chunk of block ${id} is out of order`)
+    throw new Error(`the backup is damaged: a chunk of data block ${id} is out of order`)
   return part
 }
 
@@ -87,7 +87,8 @@ export class BlocksTally {
 
   add(data: Uint8Array): void {
     const { id, size, offset, bytes } = decodeBlockPart(data)
-    if (this.whole.has(id)) throw new Error(`block ${id} has data beyond its declared length`)
+    if (this.whole.has(id))
+      throw new Error(`the backup is damaged: data block ${id} has data beyond its declared length`)
     if (offset !== (this.#reached.id === id ? this.#reached.offset : 0)) return
     this.#reached = { id, offset: offset + bytes.length }
     if (this.#reached.offset < size) return

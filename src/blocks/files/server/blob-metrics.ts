@@ -8,9 +8,12 @@ interface Source {
 }
 
 export const blobMetrics: MetricTable<Source> = {
-  blob_written_bytes_total: ['Bytes of blocks that this node has stored', ({ blobs }) => blobs?.writtenBytes],
+  blob_written_bytes_total: [
+    'Bytes of file and blob data that this node has stored',
+    ({ blobs }) => blobs?.writtenBytes,
+  ],
   blob_read_bytes_total: [
-    'Bytes of blocks that this node has read, including for repair and scrubbing',
+    'Bytes of file and blob data that this node has read, including for repair and verification',
     ({ blobs }) => blobs?.readBytes,
   ],
   blob_damaged_total: [
@@ -19,10 +22,16 @@ export const blobMetrics: MetricTable<Source> = {
   ],
 
   blob_blocks: ['Number of blocks in blob storage', ofCluster('blocks')],
-  blob_blocks_coded: ['Blocks that are erasure-coded', ofCluster('coded')],
-  blob_blocks_degraded: ['Blocks that can be read, but lack a replica or piece', ofCluster('degraded')],
+  blob_blocks_coded: [
+    'Blocks of file data that are stored with erasure coding instead of full replicas',
+    ofCluster('coded'),
+  ],
+  blob_blocks_degraded: [
+    'Blocks of file data that can be read, but lack a replica or an erasure-coded piece',
+    ofCluster('degraded'),
+  ],
   blob_blocks_unreadable: [
-    'Blocks with too few intact replicas or pieces to be read',
+    'Blocks of file data that cannot be read, because too few replicas or erasure-coded pieces are intact',
     ofCluster('unreadable'),
   ],
   blob_bytes: ['Total size of all blocks before replication, in bytes', ofCluster('bytes')],
@@ -33,7 +42,7 @@ export const blobMetrics: MetricTable<Source> = {
   ],
 
   'member_blob_state{member,state}': [
-    '1 for the current block storage state of a member',
+    "Always 1; the label holds the state of a node's file storage: up, full, silent (unreachable), dead or leaving",
     byMember(({ state }) => [state, 1]),
   ],
   'member_blob_pieces{member}': [
@@ -41,7 +50,7 @@ export const blobMetrics: MetricTable<Source> = {
     byMember(({ pieces }) => [pieces]),
   ],
   'member_blob_bytes{member}': [
-    'Bytes of blocks assigned to a member',
+    'Bytes of file and blob data assigned to a node',
     byMember(({ usedBytes }) => [usedBytes]),
   ],
   'member_blob_free_bytes{member}': [
@@ -49,7 +58,7 @@ export const blobMetrics: MetricTable<Source> = {
     byMember(({ freeBytes }) => [freeBytes]),
   ],
   'member_blob_fill_ratio{member}': [
-    "A member's block bytes divided by its block bytes plus free bytes",
+    "How full a node's file storage is, from 0 to 1: used bytes divided by used plus free bytes",
     byMember(({ usedBytes, freeBytes }) => [
       freeBytes === undefined ? undefined : usedBytes / Math.max(1, usedBytes + freeBytes),
     ]),

@@ -167,7 +167,7 @@ export class BlockServer {
     await this.#assertRoom()
     const name = fileName(record.id, { index, generation })
     if (files.isIncoming(name))
-      throw refusal('unavailable', `block ${name} is already being copied to this node`)
+      throw refusal('unavailable', `the file data block ${name} is already being copied to this node`)
     const bytes = pieceBytes(record.size, index)
     const reader = new BlockReader(link(), self)
     const steps = Array.from({ length: Math.ceil(chunksIn(bytes) / windowChunks) }, (_, i) => async () => {

@@ -118,7 +118,7 @@ class HeldBlocks implements HeldData {
     }).catch((error: unknown) =>
       world.logger.log(
         'warn',
-        'could not update the hold that protects blocks from deletion during a backup; if the backup fails, take it again',
+        'could not renew the protection that keeps file data from being deleted during a backup; if the backup fails, take it again',
         {
           error: errorText(error),
         },

@@ -56,7 +56,10 @@ export class PieceFiles {
     const incoming = this.#incoming.get(name)
     try {
       if (incoming?.bytes !== framedBytes(bytes))
-        throw refusal('unavailable', `a chunk of block ${name} did not reach this node`)
+        throw refusal(
+          'unavailable',
+          `the write of file data was interrupted: a chunk of block ${name} did not reach this node`,
+        )
       const file = await incoming.file
       await file.sync()
       await disk.rename(incoming.path, `${this.#directory}/${name}`)
@@ -149,5 +152,5 @@ function writeFailure(error: unknown): unknown {
   const isFull = ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(
     String((cause as { code?: unknown } | undefined)?.code),
   )
-  return refusal(isFull ? 'no-space' : 'unavailable', `a block could not be written: ${message}`)
+  return refusal(isFull ? 'no-space' : 'unavailable', `a block of file data could not be written: ${message}`)
 }

@@ -67,23 +67,32 @@ export const serviceMetrics: MetricTable<Services> = {
   ],
   'gateway_retries_total{service}': ['Retries of failed attempts', byService('retries')],
   'gateway_retries_denied_total{service}': [
-    'Retries that the budget did not allow',
+    'Retries that were skipped because the retry budget, a cap on the share of retried requests, was used up',
     byService('retriesDenied'),
   ],
-  'gateway_hedges_total{service}': ['Requests sent to a second instance too', byService('hedges')],
-  'gateway_hedges_won_total{service}': ['Hedges that the second instance answered', byService('hedgesWon')],
+  'gateway_hedges_total{service}': [
+    'Hedged requests: slow requests that were also sent to a second instance',
+    byService('hedges'),
+  ],
+  'gateway_hedges_won_total{service}': [
+    'Hedged requests that the second instance answered first',
+    byService('hedgesWon'),
+  ],
   'gateway_broken_total{service}': ['Responses that an instance aborted midway', byService('broken')],
   'gateway_abandoned_total{service}': [
     'Requests whose client disconnected before the response was complete',
     byService('abandoned'),
   ],
-  'gateway_ejections_total{service}': ['Times that an instance was ejected', byService('ejections')],
+  'gateway_ejections_total{service}': [
+    'Times that a failing instance was temporarily taken out of load balancing',
+    byService('ejections'),
+  ],
   'gateway_websockets_total{service}': ['WebSockets opened', byService('tunnelsOpened')],
   'gateway_requests_open{service}': ['Requests in flight', byService('requestsOpen')],
   'gateway_websockets_open{service}': ['WebSockets open', byService('tunnelsOpen')],
   'gateway_sessions{service}': ['Sticky sessions that the gateway tracks', byService('sessions')],
   'gateway_instances{service,state}': [
-    'Instances, by state',
+    'Service instances that the gateway knows, by their load-balancing state',
     (all) =>
       all.flatMap(({ service, instances }) =>
         [...grouped(instances, ({ state }) => state)].map(

@@ -88,9 +88,13 @@ export const operations = {
       user: text(256).optional().describe('user id of the client'),
       device: text(256).optional().describe('device id of the client'),
       address: text(64).optional().describe('IP address of the client'),
-      method: text(32).default('GET').describe('method of the request'),
-      host: text(253).optional().describe('host name of the request'),
-      path: text(1_024).default('/').describe('path of the request'),
+      method: text(32)
+        .default('GET')
+        .describe('HTTP method of the hypothetical request, to match against the routing rules'),
+      host: text(253)
+        .optional()
+        .describe('Host header of the hypothetical request, such as shop.example.com'),
+      path: text(1_024).default('/').describe('URL path of the hypothetical request, such as /orders'),
     },
     answer: z.array(nextRoute),
     run: (gateways, client, call) => gateways.next(client, call),

@@ -16,7 +16,10 @@ const countMax = 1_000_000
 const newForm = {
   '--kind <kind>': ['kind of ID to generate', 'snowflake', kinds],
   '--count <n>': ['number of IDs, up to 1,000,000', '1'],
-  '--name <name>': ['Snowflake namespace, or name of the segment sequence', 'default'],
+  '--name <name>': [
+    'namespace of the Snowflake IDs, or with --kind segment the name of the sequence',
+    'default',
+  ],
   '--accept <guarantee...>': ['run even if the store lacks this guarantee', undefined, guarantees],
 } as const
 

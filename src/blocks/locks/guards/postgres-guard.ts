@@ -56,7 +56,7 @@ export class PostgresGuard {
     if (rowCount !== 0) {
       throw new AlthingError(
         'internal',
-        `PostgreSQL reported ${rowCount} rows for a fence, but at most one was expected`,
+        `PostgreSQL reported ${rowCount} rows when it checked a fencing token, but at most one was expected`,
         {
           outcome: 'unknown',
         },

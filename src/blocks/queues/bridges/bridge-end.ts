@@ -21,7 +21,10 @@ export interface BridgeReceiveOptions {
   readonly signal: AbortSignal
 }
 
-/** Forwards one message. `lost` fires once the source is certain to redeliver it. */
+/**
+ * A function that forwards one message to a bridge's destination. `lost` fires once the source broker is
+ * certain to deliver the message again.
+ */
 export type Take = (message: BridgedMessage, lost: AbortSignal) => Promise<void>
 
 /** A bridge's open connection to one queue of a message broker. */

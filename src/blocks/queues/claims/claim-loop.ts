@@ -43,9 +43,8 @@ const sliceMs = 10
 const alarmMsMax = 3_600_000
 
 /**
- * Claims jobs for one worker and keeps its slots full. It goes on through outages: after a lost lease it joins again under a new name.
- *
- *     claim --> ready --a slot is free--> running --claim.end--> its end is in flight --> forgotten
+ * The loop that fetches (claims) jobs for one worker, up to its concurrency limit. It keeps running through
+ * outages: if its lease expires, it registers again under a new worker name.
  */
 export class ClaimLoop implements Claimer, ClaimOwner {
   readonly link: QueueLink
@@ -122,7 +121,10 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     await this.closed
   }
 
-  /** Returns the claim to include in the next batch, if any. */
+  /**
+   * Returns this worker's request for more jobs, to send with the next batch of queue operations, if it wants
+   * any.
+   */
   nextClaim(addsJobs: boolean): JobCommand | undefined {
     const member = this.#member
     const isHeldBack = this.#isBackingOff || this.#unstoredEnds > 0 || this.#room <= 0
@@ -134,7 +136,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     return { queue: this.link.queue, type: 'claim', worker: member.name, most: this.#asked }
   }
 
-  /** Receives the result of a claim. */
+  /** Receives the jobs that the queue has assigned to this worker. */
   claimed(reply: ClaimReply): void {
     this.#keepSetsYoung(reply.jobs.length)
     for (const job of reply.jobs) {
@@ -156,7 +158,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     else queueMicrotask(start)
   }
 
-  /** Receives the error of a failed claim. */
+  /** Receives the error of a failed request for jobs. */
   claimFailed(error: unknown): void {
     if (!isAlthingError(error) || error.outcome !== 'none') this.#doubt()
     if (isAlthingError(error, 'closed')) return
@@ -165,7 +167,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     queueMicrotask(() => this.#options.onError?.(error))
   }
 
-  /** Releases the claim's concurrency slot. */
+  /** Frees the job's concurrency slot, so that the worker can start another job. */
   free(claim: Claim): void {
     if (!this.#running.delete(claim)) return
     if (this.#member !== undefined) this.#member.isActive = true

@@ -7,15 +7,15 @@ import { retry } from '../../../core/contracts/waiting.ts'
 import type { JobUpdate, QueueLink } from '../queue-link.ts'
 
 /**
- * Computes a job's update. It is called again with the stored job after a conflict. The change must set
- * `ifDelivery`, and also `ifVersion` if it depends on the note or body.
+ * A function that computes an update from a job's stored state, and runs again after a conflicting write. The
+ * update must set `ifDelivery`, and also `ifVersion` if it depends on the job's progress or payload.
  */
 export type Decide = (job: StoredJob) => JobUpdate | Promise<JobUpdate>
 
 export interface ClaimOwner {
   readonly link: QueueLink
   readonly closing: AbortSignal
-  /** Releases the claim's concurrency slot. */
+  /** Frees the job's concurrency slot, so that the worker can start another job. */
   free(claim: Claim): void
   /** Retries the write while the store is full, and starts no jobs in the meantime. */
   untilRoom(claim: Claim, write: () => Promise<boolean>): Promise<boolean>
@@ -52,8 +52,9 @@ export class Claim {
   }
 
   /**
-   * Ends the delivery, retrying while the store is unavailable or full. Its slot is released immediately, so
-   * the next claim can share the request. Returns false if a condition of `txn` fails.
+   * Stores the outcome of this attempt, retrying while the store is unavailable or full. The job's
+   * concurrency slot is freed at once, so the same request can fetch the next job. Returns false if a
+   * condition of `txn` fails.
    */
   async end(decide: Decide): Promise<boolean> {
     if (this.#changing !== undefined) await this.#changing

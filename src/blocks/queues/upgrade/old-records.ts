@@ -127,7 +127,10 @@ export class OldRecords {
     return inPlaceOf(entry, [{ op: 'put', key: this.key(`jobs/${entry.id}`), value }])
   }
 
-  /** Writes an open job with its attempts and its assignment. `nowMs` is by the engine's clock. */
+  /**
+   * Writes an unfinished job in the storage format of Althing 0.1.0, with its attempts and its assigned
+   * worker. `nowMs` is the time on the engine's clock.
+   */
   restore(entry: OldEntry, job: StoredJob, nowMs: number): Operation[] {
     const { id, state, worker, body } = job
     const { failure: last, losses } = noteOf(job)
@@ -142,7 +145,11 @@ export class OldRecords {
     return inPlaceOf({ ...entry, standIn: undefined }, puts)
   }
 
-  /** An old worker's fencing token is a revision, and the tokens of PostgreSQL and Redis run ahead of those. False: they are too far ahead to catch up. */
+  /**
+   * Advances the store's revision up to a job's fencing token. Workers of Althing 0.1.0 use revisions as
+   * tokens, whereas tokens on PostgreSQL and Redis can be higher. Returns false if the gap is too large to
+   * close.
+   */
   async raiseRevision(token: number, knownRevision: number): Promise<boolean> {
     if (token <= knownRevision) return true
     const { store, keys, world } = this.link

@@ -30,12 +30,15 @@ const passesMax = 30
 const mergedMax = 10_000
 
 /**
- * Hides the layout of version 0.1.0. A queue stays in it, and its old workers go on, until the first new worker starts. Then it is moved. A queue that is known to
- * be in the new layout costs one lookup for each call.
+ * A job store that also handles queues in the storage format of Althing 0.1.0. Such a queue keeps its format,
+ * and its old workers keep running, until the first upgraded worker starts and converts it. For a converted
+ * queue, the overhead is one lookup per call.
  */
 export class UpgradingJobs implements SqlJobStore {
   readonly sql: SqlJobs
-  /** The producers' next checks for old workers. */
+  /**
+   * The timers with which producers periodically check whether a queue still has workers of Althing 0.1.0.
+   */
   readonly patrols = new Set<Timer>()
   isClosed = false
   readonly #jobs: JobStore
@@ -51,7 +54,7 @@ export class UpgradingJobs implements SqlJobStore {
     this.#linkTo = linkTo
   }
 
-  /** The maximum number of jobs in one atomic step. */
+  /** The maximum number of jobs that one atomic operation can add or change. More fail with `too-large`. */
   get atomicJobsMax(): number {
     return this.#jobs.atomicJobsMax
   }
@@ -127,7 +130,7 @@ export class UpgradingJobs implements SqlJobStore {
     await this.#isOld(queue, call, true)
   }
 
-  /** The next call finds out again which layout the queue is in. */
+  /** Forgets which storage format the queue uses, so that the next call detects it again. */
   forget(queue: string): void {
     this.#current.delete(queue)
   }
@@ -142,7 +145,10 @@ export class UpgradingJobs implements SqlJobStore {
     return this.#moves.has(queue)
   }
 
-  /** Afterwards, reads show every job that was added under `jobs/`. */
+  /**
+   * Imports the jobs that were added in the storage format of Althing 0.1.0, so that later reads include
+   * them.
+   */
   catchUp(queue: string, call: CallOptions = {}): Promise<void> {
     const old = this.oldRecords(queue)
     const { store, world } = old.link
@@ -162,7 +168,10 @@ export class UpgradingJobs implements SqlJobStore {
     })
   }
 
-  /** Returns the queue to the old layout if it has only old workers, or if it has no worker and jobs in both layouts. */
+  /**
+   * Converts the queue back to the storage format of Althing 0.1.0 if all its workers run that version, or if
+   * it has no worker and has jobs in both formats.
+   */
   handBack(queue: string): Promise<void> {
     const old = this.oldRecords(queue)
     let [isMerging, sorts] = [false, 0]

@@ -12,7 +12,10 @@ type PathParameters<Path> = Path extends `${string}{${infer Name}}${infer Rest}`
   ? { readonly [Key in Name]: string | number } & PathParameters<Rest>
   : unknown
 
-/** Picks one property of an operation, preserving whether it is optional. */
+/**
+ * A helper type that picks one property of an HTTP operation, such as its body, and preserves whether it is
+ * optional.
+ */
 type Part<Operation, Name extends string> = Name extends keyof Operation
   ? Pick<Operation, Name>
   : { readonly [Key in Name]?: undefined }

@@ -24,7 +24,7 @@ export interface CallOptions {
   readonly headers?: Readonly<Record<string, string>> | Headers
   /** Aborts the call. */
   readonly signal?: AbortSignal
-  /** `consistent-hash`: calls of the same key go to the same instance. */
+  /** With the `consistent-hash` balancing policy, calls with the same key go to the same instance. */
   readonly key?: string
   /**
    * Whether the call is idempotent, and so safe to retry. Default: true for `GET`, `HEAD`, `OPTIONS`, `PUT`

@@ -32,16 +32,25 @@ export const plugin = blockMetrics({
   isOfEveryNode: true,
   read,
   table: {
-    'place_admitted_total{place,program}': ['Requests that were admitted', byPlace('admitted')],
-    'place_shed_total{place,program}': ['Requests that were refused as overloaded', byPlace('shed')],
+    'place_admitted_total{place,program}': [
+      'Requests that load shedding let through, by request queue (place) and process',
+      byPlace('admitted'),
+    ],
+    'place_shed_total{place,program}': [
+      'Requests that were refused as overloaded, by request queue (place) and process',
+      byPlace('shed'),
+    ],
     'place_expired_total{place,program}': [
-      'Requests whose deadline passed while they waited',
+      'Requests whose deadline passed while they waited in a request queue (place)',
       byPlace('expired'),
     ],
     'place_wait_seconds_total{place,program}': [
-      'Time that admitted requests waited',
+      'Total time that requests waited in a request queue (place) before they started',
       byPlace('waitedMs', 1_000),
     ],
-    'place_waiting{place,program}': ['Requests that wait now', byPlace('waiting')],
+    'place_waiting{place,program}': [
+      'Requests that are waiting in a request queue (place)',
+      byPlace('waiting'),
+    ],
   },
 })

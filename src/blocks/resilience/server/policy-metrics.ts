@@ -11,7 +11,7 @@ export const plugin = blockMetrics({
       (policies) => byField(policies, ['calls', 'failures', 'timeouts', 'retries', 'fallbacks', 'refused']),
     ],
     'policy_instances{policy,state}': [
-      'Instances that use a policy: in total, with a circuit breaker that is not closed, and alone in failing to reach the dependency',
+      'Instances that use a resilience policy: all of them, those whose circuit breaker is not closed, and those that cannot reach a dependency that others can',
       (policies) =>
         policies.flatMap(({ name, instances, open, alone }): Series[] => [
           [name, 'all', instances],

@@ -23,7 +23,10 @@ export interface ShardCall extends CallOptions {
    * first. Requests with neither are retried.
    */
   readonly work?: 'new' | 'finishing' | undefined
-  /** Inspects a reply, and throws if the shard rejected the call without checking for earlier attempts. */
+  /**
+   * Inspects a reply, and throws if the shard rejected the call without checking whether an earlier attempt
+   * had already been applied.
+   */
   readonly check?: (answer: unknown) => void
 }
 

@@ -55,7 +55,11 @@ export class ShardTxns {
       options.session === undefined ? this.#own : new SessionMarks(options.session, this.#router.map)
     if (marks.handovers > this.#router.map.handovers) await call.join(this.#router.catchUp(call.options))
     if (marks.time > this.#seen + trustedLead && !(await this.hasReached(marks.time, call)))
-      throw invalidArgument('session', marks.time, 'at a revision that this store has reached')
+      throw invalidArgument(
+        'session',
+        marks.time,
+        'at a revision that this store has reached: the session token may come from another store',
+      )
     const needsLeader = (options.consistency ?? 'linearizable') === 'linearizable'
     return await this.#attempts(txn, call, marks, needsLeader, (parts, isRetry) => {
       const after = Math.max(this.#seen, marks.time)

@@ -23,7 +23,10 @@ export interface Transfer extends ShardTransfer {
   readonly spans: Spans
 }
 
-/** A sharded store. Kept as JSON under `\0shards/NAME` of group 1. Every position is in the spans of exactly one shard. */
+/**
+ * The layout of a sharded store: which shard owns which keys. Every key belongs to exactly one shard. It is
+ * stored as JSON under `\0shards/NAME` in the cluster's default store.
+ */
 export interface ShardMap {
   readonly settings: ShardSettings
   /** The ID of the store's first shard. It tells the store from a later one with the same name. */
@@ -34,7 +37,10 @@ export interface ShardMap {
   readonly transfers: readonly Transfer[]
   /** The number of transfers that have changed which shard owns which keys. */
   readonly handovers: number
-  /** Changes up to this revision may belong to a shard that no longer exists. */
+  /**
+   * The revision up to which the change history may be incomplete, because a shard that held some of it no
+   * longer exists.
+   */
   readonly forgottenRevision: number
 }
 

@@ -46,8 +46,12 @@ const copyReport = z.object({
       "how stale this replica's non-linearizable reads were, measured by comparing a sample with other replicas",
     ),
   conflicts: whole.optional().describe('number of conflicts between concurrent writes'),
-  tombstones: whole.optional().describe('tombstones that not every replica has confirmed yet'),
-  hints: whole.optional().describe('keys awaiting hinted handoff to a replica that was down'),
+  tombstones: whole
+    .optional()
+    .describe('markers of deleted keys, kept until every replica has confirmed the deletion'),
+  hints: whole
+    .optional()
+    .describe('keys whose writes are held for delivery to a replica that was down (hinted handoff)'),
 }) satisfies Describes<CopyReport>
 
 const copy = z.object({

@@ -83,7 +83,8 @@ export const shardBackup: BlockBackup = {
       },
       finish(own) {
         const shards = tallies.map(({ saved }) => saved)
-        if (own !== undefined) readOf(fileName, 'group 1', () => assertSaved(own.state, shards))
+        if (own !== undefined)
+          readOf(fileName, 'group 1 (the default store)', () => assertSaved(own.state, shards))
         return { shards, shardFiles: new Map(tallies.map(({ saved, files }) => [saved.store, files])) }
       },
     }
@@ -155,5 +156,7 @@ async function* copyBlocks(copies: ReadonlyMap<number, CalledNode>): AsyncGenera
 function assertSaved(own: StoreState, shards: readonly SavedShards[]): void {
   for (const { settings } of shardMapsIn(own))
     if (!shards.some(({ store }) => store === settings.name))
-      throw new Error(`it lists the sharded store ${settings.name}, which the backup lacks`)
+      throw new Error(
+        `the backup's metadata lists the sharded store ${settings.name}, which the backup lacks`,
+      )
 }

@@ -54,7 +54,7 @@ export function changesAfter(
 
 /** Throws `corrupt`. */
 export function decodeChanges(wire: unknown): ShardChanges {
-  const [epoch, revision, more, events] = list(wire, 'changes of a shard')
+  const [epoch, revision, more, events] = list(wire, 'a list of the changes of a shard')
   return {
     epoch: uint(epoch, 'epoch'),
     revision: uint(revision, 'revision'),

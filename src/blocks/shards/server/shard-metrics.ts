@@ -40,23 +40,23 @@ const table: MetricTable<readonly ShardsStatus[]> = {
     byCopy(({ conflicts }) => conflicts),
   ],
   'shard_tombstones{shard,store,member}': [
-    'Tombstones that not every replica has confirmed yet',
+    'Markers of deleted keys, kept until every replica has confirmed the deletion',
     byCopy(({ tombstones }) => tombstones),
   ],
   'shard_hints{shard,store,member}': [
-    'Keys awaiting hinted handoff to a replica that was down',
+    'Keys whose writes are held for delivery to a replica that was down (hinted handoff)',
     byCopy(({ hints }) => hints),
   ],
   'shard_checked_reads_total{shard,store,member}': [
-    'Weak reads that a replica has checked against the others',
+    'Non-linearizable reads that were compared with other replicas to measure staleness',
     byCopy(({ staleness }) => staleness.checked),
   ],
   'shard_stale_reads_total{shard,store,member}': [
-    'Weak reads that proved stale when checked against other replicas',
+    'Non-linearizable reads that proved stale when compared with other replicas',
     byCopy(({ staleness }) => staleness.stale),
   ],
   'shard_staleness_max_seconds{shard,store,member}': [
-    'Greatest staleness among the weak reads checked against other replicas',
+    'Greatest staleness among the non-linearizable reads that were compared with other replicas',
     byCopy(({ staleness }) => seconds(staleness.behindMsMax)),
   ],
 }

@@ -266,7 +266,7 @@ function changeable(map: ShardMap, neededDivision = map.settings.by): ShardMap {
   if (isConvergent(replication))
     throw refusal(
       'invalid-argument',
-      `${name} has a fixed number of shards, because its replication is ${replication}`,
+      `${name} has a fixed number of shards, because its replication is ${replication}, which cannot split or merge shards`,
     )
   if (by !== neededDivision)
     throw refusal(

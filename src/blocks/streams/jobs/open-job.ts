@@ -83,7 +83,7 @@ async function publishMerges(parts: JobParts, view: JobView, graph: Graph, call:
     if (mergeable === undefined)
       throw refusal(
         'conflict',
-        `the state of '${name}' in the stream job '${keys.name}' needs an aggregate with merge`,
+        `the state of '${name}' in the stream job '${keys.name}' needs an aggregate with merge, because it was saved as partial results that must be merged`,
       )
     const merge = mergeNameOf(mergeable)
     names.push([name, merge])

@@ -114,7 +114,10 @@ function sourceStage(source: SourceNode, partitions: number, earlier: readonly S
 function checked(stages: Stage[]): Stage[] {
   const count = stages.reduce((sum, { record }) => sum + record.partitions, 0)
   if (count === 0)
-    throw refusal('invalid-argument', 'the pipeline does nothing: it needs an operator with state, or to()')
+    throw refusal(
+      'invalid-argument',
+      'the pipeline does nothing: it needs an operator with state, or to() to write its results to a topic',
+    )
   if (count <= instancesMax) return stages
   throw refusal(
     'invalid-argument',

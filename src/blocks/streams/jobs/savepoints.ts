@@ -54,13 +54,19 @@ export async function takeSavepoint(
   const { store, world, keeper } = parts
   const { keys, job } = await JobView.read(store, request.job, { signal })
   if (job.ends !== undefined)
-    throw refusal('conflict', `'${request.job}' is a batch run, which has no savepoints`)
+    throw refusal(
+      'conflict',
+      `'${request.job}' is a batch run, which has no savepoints; only continuously running stream jobs do`,
+    )
   const hasShuffles = job.stages.some(({ inputs }) => inputs.some((from) => 'stage' in from))
   // Repeated events are taken without having been counted as sent, so nobody can tell when none is on its way.
   const isExact = async () =>
     job.isTransactional ?? (await parts.topics.catalog.log()).capabilities.transactions === 'markers'
   if (hasShuffles && !(await isExact()))
-    throw refusal('missing-guarantee', `'${request.job}' delivers at least once, so it has no savepoints`)
+    throw refusal(
+      'missing-guarantee',
+      `'${request.job}' delivers at least once, so it has no savepoints; they need exactly-once delivery`,
+    )
   // A process that may not open the state must not pause the job.
   shelvesOf(parts, job)
   const lease = await keeper.keep(pauseTtlMs, { signal })

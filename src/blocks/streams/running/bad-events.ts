@@ -52,7 +52,7 @@ export class LostEvents {
     const fields = { ...this.#subject(event), behindMs: event.clockMs - event.timeMs }
     this.#parts.world.logger.log(
       'warn',
-      'a stream job drops late events; raise maxDelay or allowedLateness',
+      'a stream job drops late events; raise maxDelay or allowedLateness to wait longer for them',
       fields,
     )
   }

@@ -94,7 +94,7 @@ export function progressRecord(sender: number, progress: Progress): Uint8Array {
 
 /** Throws `corrupt`. */
 export function readShuffled(bytes: Uint8Array): Shuffled {
-  const reader = new BinaryReader(bytes, 'a record between two stages')
+  const reader = new BinaryReader(bytes, 'a record sent between two stages of a stream job')
   const first = reader.uint()
   if (first !== formatMark) return readFirstFormat(first, reader)
   const sender = reader.uint()

@@ -30,7 +30,7 @@ export const plugin = blockMetrics({
       ({ stages }) => stages.map(({ job, stage, eventsBad }) => [job, stage, eventsBad]),
     ],
     'stream_dropped_events_total{stream,stage}': [
-      'Late and bad events that a stage has discarded',
+      'Events that a stage has discarded, because they arrived late or could not be processed',
       ({ stages }) => stages.map(({ job, stage, eventsDropped }) => [job, stage, eventsDropped]),
     ],
     'stream_failed{stream}': [

@@ -7,7 +7,10 @@ import { logs } from '../otlp/otlp-messages.ts'
 import { Outgoing, type OutgoingOptions } from './outgoing.ts'
 import type { ProgramLog } from './own-log.ts'
 
-/** Sends what a program logs to the nodes of its cluster, and to a back end. */
+/**
+ * Sends an application's log lines to its Althing cluster, and to an OpenTelemetry backend if one is
+ * configured.
+ */
 export class ProgramLogs implements ProgramLog {
   readonly #options: OutgoingOptions
   readonly #origin: Pick<LogLine, 'service' | 'instance'>

@@ -40,7 +40,7 @@ function otlpRoutes({ node }: StoreContext): Route[] {
       at: 'POST /v1/metrics',
       id: 'sendFigures',
       tag: 'figures',
-      summary: 'Ingest monotonic sums with delta temporality over OTLP',
+      summary: 'Ingest counter increments over OTLP (monotonic sums with delta temporality)',
       call: 'telemetry.figures.add',
       refused: ['rejectedDataPoints', 'only monotonic sums with delta temporality are accepted'],
     }),

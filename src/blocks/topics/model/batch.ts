@@ -116,11 +116,14 @@ function readHeaders(reader: BinaryReader): Record<string, string> {
 
 function bodyOf(batch: Uint8Array): BinaryReader {
   const body = batch.subarray(1)
-  if (batch[0] === plain) return new BinaryReader(body, 'a batch')
+  if (batch[0] === plain) return new BinaryReader(body, 'a batch of topic messages')
   if (batch[0] !== deflated)
     throw new AlthingError('corrupt', 'a batch of topic messages uses an unknown compression codec')
   try {
-    return new BinaryReader(inflateRawSync(body, { maxOutputLength: logLimits.batchBytesMax }), 'a batch')
+    return new BinaryReader(
+      inflateRawSync(body, { maxOutputLength: logLimits.batchBytesMax }),
+      'a batch of topic messages',
+    )
   } catch (cause) {
     throw new AlthingError('corrupt', 'a batch of topic messages is damaged, and cannot be decompressed', {
       cause,

@@ -84,7 +84,7 @@ export function encodeTrim(offset: number): Uint8Array {
 
 /** Throws `corrupt`. The batch of an append is a view of `bytes`, and is not looked into. */
 export function decodeLogCommand(bytes: Uint8Array): LogCommand {
-  const reader = new BinaryReader(bytes, 'a command of a partition')
+  const reader = new BinaryReader(bytes, 'a write to a topic partition')
   const command = readCommand(reader)
   reader.end()
   return command

@@ -71,7 +71,7 @@ export async function handOver(parts: HandOverParts, topics: readonly TopicSetti
       if (heads.kvs.length > 0 && copy.count !== copy.end)
         throw refusal(
           'conflict',
-          `the event store ${topic.name} cannot move: its topic has gaps, so moving it would change the offsets that its event streams refer to`,
+          `the event store ${topic.name} cannot move: its topic has gaps in its offsets, so moving it would change the offsets that its event streams refer to`,
         )
       copies.push(copy)
     }

@@ -87,7 +87,10 @@ export const topicBackup: BlockBackup = {
       open: (head) => (head.type === 'partition' ? checkPartition(head.partition, partitions) : undefined),
       finish(own) {
         const saved = new Set(partitions.map(({ group }) => group))
-        const listed = own === undefined ? [] : readOf(fileName, 'group 1', () => partitionsIn(own.state))
+        const listed =
+          own === undefined
+            ? []
+            : readOf(fileName, 'group 1 (the default store)', () => partitionsIn(own.state))
         return { partitions, missing: listed.filter(({ group }) => !saved.has(group)) }
       },
     }

@@ -9,7 +9,7 @@ export const plugin = blockMetrics({
   read: readTopics,
   table: {
     'topic_messages{topic}': [
-      'Messages that a topic retains, counted in offsets',
+      'Approximate number of messages that a topic retains: its end offsets minus its start offsets',
       (topics) => byName(topics, 'messages'),
     ],
     'topic_bytes{topic}': ['Size of one replica of a topic', (topics) => byName(topics, 'bytes')],

@@ -151,7 +151,9 @@ export class Commit {
     const { nonce, kind } = this.#saga.record
     const participant = this.#participants[party]
     if (participant?.[call] === undefined)
-      throw new Error(`this coordinator has no participant ${party} that can ${call}`)
+      throw new Error(
+        `this coordinator has no participant ${party} that can ${call}: define the same participants in every process that runs the transaction`,
+      )
     const branch = {
       id: `${nonce}.${party}`,
       attempt: token,

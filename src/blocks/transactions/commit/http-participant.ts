@@ -99,16 +99,25 @@ export async function replyOf(
   try {
     asked = checkedDocument('body', request, body)
     const { call, branch, payload } = asked
-    if (participant[call] === undefined) throw reject(`this participant cannot ${call}`)
+    if (participant[call] === undefined)
+      throw reject(
+        `this participant cannot ${call}: it does not implement that step of the transaction protocol`,
+      )
     const state = await participant[call](branch, payload as never)
     return { status: 200, body: call === 'state' ? { state: state as BranchState } : {} }
   } catch (error) {
     const status = asked === undefined ? 400 : wishOf(error).reason === 'rejected' ? 409 : 503
     if (status === 503)
-      logUserError(world, 'warn', 'a participant failed', error, {
-        call: asked?.call,
-        branch: asked?.branch.id,
-      })
+      logUserError(
+        world,
+        'warn',
+        'a participant failed to handle a request of a distributed transaction; responding to the coordinator with status 503',
+        error,
+        {
+          call: asked?.call,
+          branch: asked?.branch.id,
+        },
+      )
     return { status, body: { error: errorText(error) } }
   }
 }

@@ -55,7 +55,10 @@ export function ledgerParticipant<Local, Payload>(
       if (state === undefined) throw refusedCall(call, branch, entry.state)
       // A decision is right whoever brings it. Only the present coordinator may work towards one.
       if (attempt < entry.attempt && !isDecided({ state }))
-        throw refusal('stale-token', `branch ${id} has a newer coordinator`)
+        throw refusal(
+          'stale-token',
+          `branch ${id} has a newer coordinator: another process has taken over this part of the distributed transaction`,
+        )
       if (job !== undefined) await work[job]?.(local, structuredClone(entry.payload) as Payload)
       return { ...entry, state, attempt: Math.max(attempt, entry.attempt) }
     })

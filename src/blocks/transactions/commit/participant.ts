@@ -4,7 +4,10 @@ import type { BranchCall, BranchState } from '../../../protocols/commit/branch-r
 
 /** One participant's share of a distributed transaction. */
 export interface Branch {
-  /** A unique id of the form `<transaction>.<participant>`, with at most 100 characters. */
+  /**
+   * The unique id of this participant's part of the transaction, in the form `<transaction>.<participant>`,
+   * with at most 100 characters.
+   */
   readonly id: string
   /** A number that increases whenever another coordinator takes over. */
   readonly attempt: number
@@ -35,18 +38,30 @@ export interface Participant<Payload = unknown> {
   commit(branch: Branch): Promise<void>
   /** Discards the prepared change ("cancel" in TCC). */
   abort(branch: Branch): Promise<void>
-  /** For protocol `saga`: as `abort`, but also undoes a commit. */
+  /**
+   * Undoes the participant's change, whether it was only prepared or already committed. Only the `saga`
+   * protocol needs it.
+   */
   compensate?(branch: Branch): Promise<void>
   /** Records that all participants have voted yes. Only `3pc` needs it. */
   precommit?(branch: Branch): Promise<void>
-  /** Returns the branch's current state. Only `3pc` needs it. */
+  /**
+   * Returns the state of this participant's part of a transaction, such as prepared or committed. Only `3pc`
+   * needs it.
+   */
   state?(branch: Branch): Promise<BranchState>
-  /** Lists up to 1,000 branches that await a decision. Only `standIn` needs it. */
+  /**
+   * Lists up to 1,000 transactions that this participant has yet to commit or abort. Only
+   * `transactions.standIn`, which recovers three-phase commits, needs it.
+   */
   undecided?(): Promise<readonly Branch[]>
 }
 
 export function refusedCall(call: BranchCall, { id }: Branch, state: BranchState): Error {
   return reject(
-    refusal('conflict', `cannot ${call} branch ${id}: it is ${state === 'none' ? 'not prepared' : state}`),
+    refusal(
+      'conflict',
+      `cannot ${call} branch ${id}: it is ${state === 'none' ? 'not prepared' : state} (a branch is one participant's part of a distributed transaction)`,
+    ),
   )
 }

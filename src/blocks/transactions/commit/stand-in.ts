@@ -37,7 +37,7 @@ export async function standIn(parts: StandIn): Promise<void> {
         logUserError(
           world,
           'warn',
-          'three-phase commit recovery could not read the undecided branches',
+          'three-phase commit recovery could not read which transactions a participant has yet to commit or abort',
           error,
           { party },
         )

@@ -114,7 +114,7 @@ export class StoreLedger implements Ledger<StoreChanges> {
     }
     throw refusal(
       'overloaded',
-      `could not update branch ${id}: all ${conflictsMax} attempts conflicted with other writes`,
+      `could not update transaction branch ${id}: all ${conflictsMax} attempts conflicted with other writes`,
     )
   }
 

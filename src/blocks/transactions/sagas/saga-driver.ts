@@ -100,7 +100,10 @@ export class SagaDriver {
     }
     this.parts.jobs.work(queue, concurrency, async (job) => {
       // The saga `a/b` shares its queue with the step `b` of the choreography `a`.
-      if (!job.data.startsWith(ownPaths)) throw new Error('the job belongs to another saga')
+      if (!job.data.startsWith(ownPaths))
+        throw new Error(
+          'the job belongs to another saga whose name maps to the same queue, so this worker cannot run it',
+        )
       const fresh = this.#fresh.get(job.id)
       if (fresh === undefined) await this.#resume(job, queue, definition)
       else await this.#begin(job, fresh, definition)

@@ -34,8 +34,8 @@ export interface SagaJob {
   readonly fence: Fence
   readonly signal: AbortSignal
   /**
-   * Set when an execution failed without recording anything. The next delivery must then have a higher
-   * `attempt`.
+   * Set if running the saga failed before anything was stored. The job's next delivery must then have a
+   * higher `attempt`, so that the failure is counted.
    */
   mustCount?: boolean
 }
@@ -68,9 +68,12 @@ export interface SagaJobs {
   work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void
   /** Whether this process's worker for the queue has stopped taking jobs. */
   isDraining?(queue: string): boolean
-  /** Wraps a caller's wait for the end of a saga, or for the reply under `replyKey`. */
+  /**
+   * A hook around a caller's wait for a saga's result, or for the update reply under `replyKey`. The test kit
+   * uses it to advance its fake clock.
+   */
   awaiting?<End>(path: string, end: Promise<End>, replyKey?: string): Promise<End>
-  /** Wraps each commit of a saga's history. */
+  /** A hook around each write of a saga's history. The test kit uses it to simulate crashes. */
   committing?<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome>
   /** Stops taking new jobs and waits for the running ones to finish. */
   drain(): Promise<void>

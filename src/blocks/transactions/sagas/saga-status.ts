@@ -25,7 +25,10 @@ export const sagaActions = ['cancel', 'retry', 'skip'] as const
 export interface StepStatus {
   /** The step's name. Repeated names get the suffixes `#2`, `#3` and so on. */
   readonly name: string
-  /** `undoing` and `undone` refer to its compensation. `dropped` means that it lost a race, or that the saga stopped first. */
+  /**
+   * The step's state. `undoing` and `undone` mean that its compensation is running or has finished. `dropped`
+   * means that the step lost a race, or that the saga stopped first.
+   */
   readonly state: (typeof stepStates)[number]
   /** The number of attempts so far. */
   readonly attempts: number

@@ -6,7 +6,7 @@ export const plugin = blockMetrics({
   read: async ({ store, timeoutMs }) => (await readUnfinished(store, 0, { timeoutMs })).counts,
   table: {
     'transactions{name,state}': [
-      'Unfinished sagas and transactions; the state open is their total',
+      'Unfinished sagas and transactions, by state: open (all of them), failing, or parked (waiting for an operator)',
       (transactions) => byField(transactions, ['open', 'failing', 'parked']),
     ],
   },

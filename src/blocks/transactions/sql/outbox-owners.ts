@@ -48,7 +48,8 @@ export class OutboxOwners {
       .txn({ then: [putJson(keyOf(this.#tag), this.#name)] }, { signal })
       .catch((error: unknown) => {
         if (!isPermanent(error)) throw error
-        const text = 'could not register an outbox relay; other relays on its table may send its messages'
+        const text =
+          "could not register an outbox relay in the store; relays of other outboxes that share the SQL table may send this outbox's messages"
         reportFailure(this.#world, text, error, { outbox: this.#name })
       })
   }

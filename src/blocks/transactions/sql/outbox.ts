@@ -79,13 +79,19 @@ export class Outbox<Connection> {
     return rows.map(({ message, error }) => ({ ...(parseExactJson(message) as OutboxMessage), error }))
   }
 
-  /** Sends all parked messages again. Resolves with their number. */
+  /**
+   * Sends again all messages that were set aside (parked) after their attempts had failed. Resolves with
+   * their number.
+   */
   async retry(): Promise<number> {
     const sql = `update TABLE set due_ms = 0, failures = 0 where due_ms = ? and ${await this.#isOwn()}`
     return (await this.#table.alone(sql, neverMs)).changed
   }
 
-  /** Deletes a parked message. Returns false if none has this id. */
+  /**
+   * Deletes a message that was set aside (parked) after its attempts had failed. Returns false if none has
+   * this id.
+   */
   async discard(id: string): Promise<boolean> {
     const sql = 'delete from TABLE where due_ms = ? and id = ?'
     return (await this.#table.alone(sql, neverMs, checkedName('id', id))).changed > 0

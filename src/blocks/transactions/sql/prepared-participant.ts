@@ -54,7 +54,7 @@ export async function preparedParticipant<Connection, Payload>(
         if (!(await fence(table, connection, branch, 'committed')))
           throw refusal(
             'conflict',
-            `branch ${branch.id} was committed or aborted while it was being prepared`,
+            `transaction branch ${branch.id} was committed or aborted while it was being prepared`,
           )
         await work(database.source === undefined ? connection : withNesting(connection, 'postgres'), payload)
         signal?.throwIfAborted()

@@ -34,12 +34,14 @@ export class Edit {
     this.nowMs = Math.floor(link.world.clock.wallMs())
   }
 
-  /** Whether the edit has nothing to commit. */
+  /** Whether this transaction has nothing to commit. */
   get isEmpty(): boolean {
     return this.#commands.length + this.#writes.size === 0 && this.#entries.every(({ change }) => !change)
   }
 
-  /** Adds a new or already loaded job to the edit, and returns the entry that the edit uses for it. */
+  /**
+   * Adds a new or already loaded job to this transaction, and returns the object through which to change it.
+   */
   include(entry: Entry): Entry {
     const known = this.#known.get(nameOf(entry))
     if (entry.stored === undefined && (known?.state === 'removed' || known?.isBare)) entry.replace(known)
@@ -68,7 +70,7 @@ export class Edit {
       }
   }
 
-  /** Reads a key within the edit. An empty value is returned as `null`. */
+  /** Reads a store key, including this transaction's own writes. An empty value is returned as `null`. */
   async read<T>(key: string): Promise<T | undefined> {
     if (!this.#values.has(key)) {
       const [kv] = (await this.link.store.range({ key })).kvs
@@ -84,7 +86,7 @@ export class Edit {
     this.apply(value === undefined ? deleteKey(key) : putJson(key, value))
   }
 
-  /** Returns whether the edit deletes this key. */
+  /** Returns whether this transaction deletes the key. */
   deletes(key: string): boolean {
     return this.#writes.get(key)?.op === 'delete'
   }

@@ -7,15 +7,21 @@ import type { QueueLink } from '../../../blocks/queues/queue-link.ts'
 import { Edit } from './edit.ts'
 import { Entry } from './entry.ts'
 
-/** The body of an edit. It may be retried, so it must have no side effects outside the edit. */
+/** The body of a transaction on jobs. It may be retried, so it must have no other side effects. */
 export type Work<T> = (edit: Edit) => T | Promise<T>
 
 export interface EditOptions {
-  /** Edits with the same lane run in order and share commits, which avoids conflicts over a job or key. */
+  /**
+   * Groups transactions that touch the same job or key. Those with the same lane run in order and share
+   * commits, which avoids conflicts.
+   */
   readonly lane?: string | undefined
   /** The id of the job being edited. Two edits of one job never share a commit. */
   readonly id?: string
-  /** The worker's claim on the job. Its cached copy saves a read, and is updated by the edit. */
+  /**
+   * The worker's ownership of the running job. It caches the job, which saves a read, and the transaction
+   * updates that copy.
+   */
   readonly claim?: Claim | undefined
   /** Called immediately before each attempt to commit. */
   readonly beforeCommit?: (() => void) | undefined

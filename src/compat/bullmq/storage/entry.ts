@@ -31,11 +31,17 @@ export interface BullFields {
   readonly opts: JobsOptions
   readonly parent?: (JobPlace & { readonly family?: string }) | undefined
   readonly scheduler?: string | undefined
-  /** Added with `compatibility: '0.1'`. */
+  /**
+   * True if the job keeps its position in the queue when it is retried or delayed. It is set for jobs added
+   * with `compatibility: '0.1'`.
+   */
   readonly keepsPlace?: true | undefined
   /** Legacy layout only: true if the job has children listed under `pending/`. */
   readonly hasChildren?: true | undefined
-  /** The legacy layout's equivalent of `deferredFailure`. */
+  /**
+   * In the storage format of earlier releases: the message with which the next worker fails the job.
+   * `deferredFailure` replaces it.
+   */
   readonly failure?: string | undefined
 }
 
@@ -68,7 +74,7 @@ export interface BullNote extends Mutable<JobNote> {
   processedBy?: string | undefined
   /** If set, the next worker fails the job with this message. */
   deferredFailure?: string | undefined
-  /** The token that `getNextJob` was given, for the delivery with this number. */
+  /** The lock token that was passed to `getNextJob`, with the number of the delivery to which it applies. */
   lock?: readonly [delivery: number, token: string] | undefined
   hasLogs?: true
   family?: Family
@@ -141,7 +147,10 @@ export class Entry implements JobPlace {
     return this.state === 'completed' || this.state === 'dead'
   }
 
-  /** True for a finished native job of which only the result remains. Its id can be reused. */
+  /**
+   * True for a finished job that was added through Althing's own queue API, and of which only the result
+   * remains. Its id can be reused.
+   */
   get isBare(): boolean {
     return this.stored?.body === '' && !this.#hasNewBody
   }
@@ -162,7 +171,8 @@ export class Entry implements JobPlace {
   }
 
   /**
-   * Stages a change to the job's fields and note. Without fields, it only makes the edit depend on this job.
+   * Stages a change to the job's fields and progress details. Without fields, it only makes the transaction
+   * fail if another writer changes this job.
    */
   set(fields?: Omit<JobChange, 'id'>): this {
     this.change = Object.assign(this.change ?? {}, fields)

@@ -16,7 +16,10 @@ export class Hold {
   readonly cancelling = new LazySignal()
   /** Resolves when this worker no longer holds the job. */
   readonly over = createDeferred<void>()
-  /** True once the processor has returned, so the next claim can be batched with the job's completion. */
+  /**
+   * True once the processor has returned, so that the request for the next job can be sent together with this
+   * job's completion.
+   */
   hasReturned = false
   /** This process has taken the job out of the state `active`. */
   hasMoved = false
@@ -47,7 +50,10 @@ export class Hold {
     this.over.resolve()
   }
 
-  /** Repeats the write through outages and a full store, since the work must not run again. */
+  /**
+   * Runs a write of the job's outcome, and retries it while the store is unavailable or full, so that the job
+   * does not have to run again.
+   */
   async store(write: () => Promise<boolean>): Promise<boolean> {
     const hasMoved = await write().catch(async (error: unknown) => {
       const again = (): Promise<boolean> => insist(this.#owner.link.world, this.#owner.closing, write)

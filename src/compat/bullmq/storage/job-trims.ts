@@ -33,8 +33,8 @@ export class JobTrims {
   }
 
   /**
-   * Trims completed jobs in the same commit as the next completion; call it just before that is sent. Returns
-   * false if {@link keep} must still run to remove further jobs or their keys.
+   * Removes old completed jobs in the same commit that completes the next job. Call it just before that
+   * commit is sent. Returns false if {@link keep} must still run to remove further jobs or their keys.
    */
   keepWithEnd({ count: keep, age, limit = pageMax }: KeepJobs): Promise<boolean> {
     const { link, keys, world } = this.#data

@@ -13,7 +13,7 @@ export interface Metrics {
   readonly count: number
 }
 
-/** Values for `maxDataPoints`. */
+/** Common periods in minutes, for a worker's `metrics.maxDataPoints` option. */
 export const MetricsTime = {
   ONE_MINUTE: 1,
   FIVE_MINUTES: 5,

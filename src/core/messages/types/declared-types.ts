@@ -81,7 +81,7 @@ function nextForm(
   if (latest > 0 && latest < oldest)
     throw refusal(
       'conflict',
-      `${name} has messages of version ${latest}, and version ${version} does not read them: add from[${latest}]`,
+      `${name} has messages of version ${latest}, and version ${version} does not read them: add from[${latest}], a function that converts them`,
       { field: `from.${latest}`, type: name, version },
     )
   return form ?? null

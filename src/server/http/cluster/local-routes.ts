@@ -46,8 +46,10 @@ function partition(http: HttpContext): Route {
     access: 'operator',
     id: 'partition',
     tag: 'local',
-    summary: 'Cuts a node off from all other members, both ways, or connects it again',
-    description: 'Only traffic between members is blocked. Clients can still reach the node.',
+    summary:
+      'Simulates a network partition for testing: isolates a node from all other nodes, or reconnects it',
+    description:
+      'The simulated partition blocks only traffic between nodes, in both directions. Clients can still reach the isolated node.',
     body: {
       json: z.strictObject({ node: z.number().int().min(1), isolated: z.boolean() }),
       bytesMax: 1_024,
@@ -59,7 +61,7 @@ function partition(http: HttpContext): Route {
           .describe('for each member, the peers that it is cut off from'),
         silent: z
           .array(z.number().int())
-          .describe('members that did not respond, and keep their previous partition settings'),
+          .describe('nodes that did not respond, so the simulated network partition was not changed on them'),
       }),
     },
     handle: async ({ body }) => {

@@ -33,7 +33,7 @@ const readFields = {
 const ifRevisionField = wholeField
   .optional()
   .describe(
-    'fail with `conflict` unless the key has this mod revision; 0 requires that the key does not exist',
+    'fail with `conflict` unless the key was last modified at this revision; 0 requires that the key does not exist',
   )
 
 export function kvRoutes(http: StoreContext): Route[] {
@@ -110,7 +110,8 @@ function getItem(http: StoreContext): Route {
     id: 'getItem',
     tag: 'store',
     summary: 'Returns the value and metadata of a key',
-    description: 'With `raw=true`, the response body is the raw value. The `ETag` is the mod revision.',
+    description:
+      'With `raw=true`, the response body is the raw value. The `ETag` is the revision at which the key was last modified.',
     params: keyParam,
     query: z.object({ ...readFields, raw: flagField.optional() }),
     answer: { json: answers.item, headers: ['ETag', sessionHeader] },

@@ -20,7 +20,7 @@ export const storeFields = {
     .string()
     .optional()
     .describe(
-      `name of an existing sharded store; pass the ${sessionHeader} response header to later requests to continue a session`,
+      `name of an existing sharded store; pass the ${sessionHeader} response header to later requests so that they see your earlier writes`,
     ),
   timeout: timeoutField,
 }

@@ -26,8 +26,8 @@ export interface CellOptions {
   /** The value of every key before its first change. Default `null`. */
   readonly initial?: JsonValue
   /**
-   * Whether a read of `null` means that the value was missing (`'empty'`, the default) or is unknown, as in
-   * Knossos.
+   * What a read of `null` means: that the key had no value (`'empty'`, the default), or that the result was
+   * not recorded (`'unknown'`), as in the Knossos checker.
    */
   readonly nilRead?: 'empty' | 'unknown'
 }

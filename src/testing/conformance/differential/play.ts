@@ -66,7 +66,9 @@ class Differs extends Error {
   readonly actual: string
 
   constructor(expected: unknown, actual: unknown) {
-    super('the engine and the model differ')
+    super(
+      'the engine and the model differ: the engine under test returned a different result than the reference store',
+    )
     this.expected = textOf(expected)
     this.actual = textOf(actual)
   }

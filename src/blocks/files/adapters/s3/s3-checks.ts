@@ -43,6 +43,7 @@ function conditionCheck({ capabilities }: Blobs): ServerCheck {
   return {
     severity: 'warning',
     message: 'the server does not check every write condition, so blobs refuse ifMatch and ifAbsent',
-    advice: 'files need neither. If your own code does, use a server that checks them (docs/engines/s3.md)',
+    advice:
+      'the files block does not use these options. If your own code does, use an S3 server that supports conditional writes (docs/engines/s3.md)',
   }
 }

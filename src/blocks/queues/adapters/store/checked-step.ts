@@ -33,7 +33,11 @@ export function checkedStep({ commands, isAtomic, txn, unlessKeysIn, orKeysIn }:
     if (orKeysIn !== undefined) validateKeyRange(orKeysIn, 'orKeysIn')
     const isWhole = isAtomic === true || txn !== undefined
     if (isWhole && commands.some(({ type }) => type === 'claim'))
-      throw invalidArgument('type', 'claim', 'a command that is allowed in an atomic queue operation')
+      throw invalidArgument(
+        'type',
+        'claim',
+        'a command that is allowed in an atomic queue operation: jobs cannot be claimed in one',
+      )
     const jobs = commands.reduce((sum, command) => sum + checkCommand(command), 0)
     if (jobs <= atomicJobsMax || !isWhole) return { commands, isAtomic, txn, unlessKeysIn, orKeysIn }
     throw refusal(

@@ -95,10 +95,14 @@ export class KafkaProducers {
       // The broker has forgotten the producer. Under a new id it would not recognise what it has stored.
       const retryable = state === 'unsent'
       if (retryable) this.#last.delete(key)
-      throw new AlthingError('unavailable', "Kafka no longer recognizes this producer's ID", {
-        cause,
-        retryable,
-      })
+      throw new AlthingError(
+        'unavailable',
+        "Kafka no longer recognizes this producer's ID, which it uses to detect duplicate messages",
+        {
+          cause,
+          retryable,
+        },
+      )
     }
   }
 

@@ -104,7 +104,7 @@ class RedisTopics implements LogServer {
           )
         : refusal(
             'stale-token',
-            `the append is stale: this producer already wrote to ${nameOf(to)} with epoch ${first} and sequence ${second}`,
+            `the append is stale (out of order, or from a replaced producer): this producer already wrote to ${nameOf(to)} with epoch ${first} and sequence ${second}`,
           )
     return numberOf((await this.#at(to, topicScripts.append, args, refusals, call))[0])
   }
