@@ -174,6 +174,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
       expect(await actors.call('b', 'get', undefined, none('ActorCallOptions'))).toBe(1)
       await actors.tell('b', 'get', undefined, none('ActorTellOptions'))
       expect(await actors.list(none('ActorPageOptions'))).toEqual([])
+      await actors.setHomes(['main'], none('ActorHomesOptions'))
     })
   })
 

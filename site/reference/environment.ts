@@ -23,6 +23,8 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     ALTHING_CONFIG_KEYS:
       'Master keys for configuration secrets, one `ID:BASE64` per line. The first encrypts.',
     ALTHING_CONFIG_KEYS_FILE: 'A file with those keys.',
+    ALTHING_HOMES: 'The stores over which actors are spread, as `NAME=URL` separated by whitespace.',
+    ALTHING_HOMES_FILE: 'A file with such entries. It is read again when a new home is added.',
     ALTHING_COMPATIBILITY: 'Set it to `0.1` to run a program written for that release unchanged.',
     ALTHING_ZOOKEEPER_DIGEST: '`USER:PASSWORD` for the ZooKeeper that `althing migrate` reads.',
     'ALTHING_ZOOKEEPER_TLS{_CA,_CERT,_KEY,_SERVER_NAME}':

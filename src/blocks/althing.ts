@@ -34,6 +34,7 @@ import { NodeHttpClient } from '../world/http-client.ts'
 import { simulatedPlace } from '../world/simulated-place.ts'
 import { declaredAdapters } from './declared-adapters.ts'
 import { openedStores } from '../core/block/opened-store.ts'
+import { checkHomes, type HomePlaces, HomeStores } from './actors/adapters/home-stores.ts'
 
 /** Options for {@link open}. */
 export interface OpenOptions extends EngineOptions {
@@ -64,6 +65,11 @@ export interface OpenOptions extends EngineOptions {
    * Default: the store's engine, which must then be `memory:`, `file:`, `althing://` or `postgres://`.
    */
   readonly blobs?: string | BlobPlace
+  /**
+   * The URLs of further stores for actors, by name; see `setHomes`. Each is opened when first needed. Other
+   * names are looked up as `NAME=URL` in `ALTHING_HOMES`, and then in the file `ALTHING_HOMES_FILE`.
+   */
+  readonly homes?: HomePlaces
   /** Records traces for the console or an OpenTelemetry backend. Default false. */
   readonly traces?: boolean | TraceOptions
   /** Exports the lines of `althing.logs` to the same destination as traces. Default false. */
@@ -101,6 +107,7 @@ const optionNames = Object.keys({
   configKeys: true,
   log: true,
   blobs: true,
+  homes: true,
   traces: true,
   logs: true,
   compatibility: true,
@@ -143,6 +150,7 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
   // Before anything is opened: what is open must be closed by someone.
   maxStallMsOf(options)
   chosenCompatibility(options.compatibility)
+  checkHomes(options.homes)
   warnOfUnknownOptions(options, optionNames)
   const observers = await observersOf(kind.schemes[0], options)
   const pairedLog = await pairedLogOf(options)
@@ -235,6 +243,7 @@ export class Althing {
   readonly #sentLogs: ProgramLogs | undefined
   readonly #pairedLog: PairedLog | undefined
   readonly #pairedBlobs: PairedBlobs | undefined
+  readonly #homes: HomeStores
   #closing: Promise<void> | undefined
   #isLeaving = false
 
@@ -250,13 +259,14 @@ export class Althing {
   constructor(
     raw: Store,
     given: World,
-    options: Pick<OpenOptions, 'maxStall' | 'accept' | 'configKeys' | 'compatibility'> &
+    options: Pick<OpenOptions, 'maxStall' | 'accept' | 'configKeys' | 'compatibility' | 'homes'> &
       Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs; url?: string } = {},
   ) {
     const { pairedLog, pairedBlobs } = options
     this.raw = raw
     this.#pairedLog = pairedLog
     this.#pairedBlobs = pairedBlobs
+    this.#homes = new HomeStores(options, declaredAdapters)
     this.#sentLogs = options.startLogs?.({ store: raw, world: given })
     this.logs = this.#sentLogs ?? ownLog(given.logger)
     const logging = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
@@ -278,6 +288,7 @@ export class Althing {
               (await import('./compute/adapters/node-machine.ts')).openNodeMachine(world, machine),
       openLog: pairedLog && (() => pairedLog.openLog()),
       openBlobs: pairedBlobs && (() => pairedBlobs.openBlobs()),
+      openHome: (name) => this.#homes.open(name),
       topics: () => this.#block('topics') as Blocks['topics'],
       files: () => this.#block('files') as Blocks['files'],
       openDisk: world.isSimulated === true ? undefined : (folder) => new NodeDisk(folder),
@@ -408,7 +419,12 @@ export class Althing {
       await this.#tracing?.close()
       await this.#sentLogs?.close()
     } finally {
-      await Promise.all([this.raw.close(), this.#pairedLog?.close(), this.#pairedBlobs?.close()])
+      await Promise.all([
+        this.raw.close(),
+        this.#pairedLog?.close(),
+        this.#pairedBlobs?.close(),
+        this.#homes.close(),
+      ])
     }
   }
 }

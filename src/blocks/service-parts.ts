@@ -29,6 +29,8 @@ export interface BlockParts {
   readonly openLog?: () => Promise<Log>
   /** Where the bytes of files are kept. Default: in the store's own blobs. */
   readonly openBlobs?: () => Promise<Blobs>
+  /** Returns the store behind the name of a home of actors. */
+  readonly openHome?: (name: string) => Promise<Store>
   /** The policies of this program: other blocks add theirs. */
   resilience(): ResilienceService
   /** The topics of this program. */

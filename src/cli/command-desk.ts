@@ -9,6 +9,7 @@ import { print } from './output.ts'
 import { addressesOf, type TargetOptions, withStore } from './target.ts'
 import { userName } from './user-name.ts'
 import { declared } from '../blocks/declared.ts'
+import { openedStores } from '../core/block/opened-store.ts'
 
 /** The node asks the others in its turn. */
 const askTimeoutMs = 10_000
@@ -62,6 +63,7 @@ export function withDesk<T>(options: DeskOptions, work: (desk: Desk, url: string
         blobsUrl === undefined
           ? undefined
           : async () => (await (blobs ??= pairedBlobs(blobsUrl))).openBlobs(),
+      openHome: openedStores.get(store)?.parts.openHome,
       openDisk: (folder) => new NodeDisk(folder),
       secrets: () => secrets(options.configKeys),
       signer: (given) => given ?? userName(),

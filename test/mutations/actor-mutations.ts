@@ -119,7 +119,7 @@ export const actorMutations: readonly Mutation[] = [
   },
   {
     name: 'actor-forgets-the-receipt-of-its-straggler',
-    file: 'blocks/actors/hosting/tenure.ts',
+    file: 'blocks/actors/hosting/takeover.ts',
     find: 'readRecord(asBuffer(value),',
     replace: 'readRecord(asBuffer(value.subarray(0, 0)),',
     source: 'the last write comes after the takeover has read the receipts',

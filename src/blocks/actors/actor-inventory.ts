@@ -17,5 +17,11 @@ export const actorInventory: BlockData = {
     { prefix: '/althing/actors/*/due/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/actors/*/outbox/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/actors/*/dead/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/actors/*/live/homes', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/actors/*/live/relays', lifetime: 'durable' },
+    { prefix: '/althing/actors/*/home/paused', lifetime: 'process' },
+    { prefix: '/althing/actors/*/relay/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/actors/*/recent/', lifetime: 'expiring' },
+    { prefix: '/althing/actors/*/kept/', lifetime: 'expiring' },
   ],
 }

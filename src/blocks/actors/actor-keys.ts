@@ -23,6 +23,26 @@
 //     dead/PARTITION/ID ORDER       a dead letter
 //     told/PARTITION/HASH           the idempotency key of a tell         on a lease that nobody renews
 //     receipts/late/PARTITION/TOKEN/ID  the receipt of an actor that stayed behind
+//
+// A type that is spread over homes keeps only the directory in the main store: kind, parts, live/ and figures/.
+//
+//     live/homes               the home of each partition, and the move in progress
+//     live/mover               the lock of moves                          on the mover's lease
+//     live/owners/PARTITION    permanent; the mod revision is the token
+//     live/relays              present once a type that is not spread has sent to one that is
+//     figures/HOST/homes       the homes that the host can use            on the host's lease
+//     published/ORDER          a message is in its topic, and its effect is not deleted yet
+//
+// Each home holds the gates, its partitions' keys from above, and these:
+//
+//     home/name                which home this store is
+//     home/mover               the stamp of the last write of a mover
+//     home/paused              no tells are relayed to this home          on a backup's lease
+//     fence/PARTITION          the owner's token, or 0. It exists only where the partition is served
+//     late/PARTITION/TOKEN/ID  fences an actor that stays behind
+//     recent/PARTITION/HOST.WRITE, kept/PARTITION/HASH    replace receipts/ and results/
+//     relay/PARTITION/TYPE/TO/ORDER    a tell to another partition. TYPE is empty within a type
+//     heard/PARTITION/TYPE/FROM        the last tells that were relayed from there
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { textHash } from '../../core/base/text-hash.ts'
 import { keySegment } from '../../core/block/names.ts'
@@ -67,6 +87,8 @@ export interface HostRecord {
 
 export interface OwnerRecord {
   readonly host: string
+  /** Set when a key on a lease is made permanent, which must not change its token. */
+  readonly token?: number | undefined
   /** The host's instance id in service discovery, for gateways. */
   readonly instance?: string | undefined
 }
@@ -102,7 +124,13 @@ export interface EffectRecord {
 /** Keys that wait to be delivered, in order. */
 export type Tray = 'mail' | 'due' | 'outbox'
 
-export type Family = Tray | 'data' | 'ids' | 'timers' | 'dead' | 'told' | 'receipts/late'
+/** The keys that begin with their partition, and move with it. */
+export const families = [
+  ...(['mail', 'due', 'outbox', 'data', 'ids', 'timers', 'dead', 'told', 'receipts/late'] as const),
+  ...(['late', 'recent', 'kept', 'relay', 'heard'] as const),
+]
+
+export type Family = (typeof families)[number]
 
 export class ActorKeys {
   readonly root: string
@@ -119,6 +147,12 @@ export class ActorKeys {
   readonly receipts: string
   readonly results: string
   readonly mail: string
+  readonly homes: string
+  readonly mover: string
+  readonly relays: string
+  readonly identity: string
+  readonly stamp: string
+  readonly paused: string
 
   constructor(name: string) {
     const root = `${actorsPrefix}${keySegment('name', name)}/`
@@ -136,10 +170,32 @@ export class ActorKeys {
     this.receipts = `${root}receipts/`
     this.results = `${root}results/`
     this.mail = `${root}mail/`
+    this.homes = `${root}live/homes`
+    this.mover = `${root}live/mover`
+    this.relays = `${root}live/relays`
+    this.identity = `${root}home/name`
+    this.stamp = `${root}home/mover`
+    this.paused = `${root}home/paused`
   }
 
   owner(partition: number): string {
     return `${this.owners}${partition}`
+  }
+
+  fence(partition: number): string {
+    return `${this.root}fence/${partition}`
+  }
+
+  reach(host: string): string {
+    return `${this.figures}${host}/homes`
+  }
+
+  /** Where a partition of a spread type stores a key that it writes, so that all of them move with it. */
+  inHome(partition: number, key: string): string {
+    if (key.startsWith(this.results)) return this.of('kept', partition, key.slice(this.results.length))
+    if (!key.startsWith(this.mail)) return key
+    const rest = key.slice(this.mail.length)
+    return Number.parseInt(rest, 10) === partition ? key : this.of('relay', partition, `/${rest}`)
   }
 
   /** A partition's prefix in a family of keys, followed by `text`. */
@@ -155,6 +211,10 @@ export class ActorKeys {
 /** Text that sorts like the whole number. */
 export function sortable(number: number): string {
   return number.toString(36).padStart(11, '0')
+}
+
+export function orderOf(key: string): string {
+  return key.slice(key.lastIndexOf('/') + 1)
 }
 
 export function partitionOf(id: string, partitions: number): number {

@@ -7,14 +7,17 @@ import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { type CallOptions, limitsOf, type Store } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { textOfKey } from '../../core/store/keys.ts'
-import { ActorKeys, type Family, type KindRecord, type PartsRecord } from './actor-keys.ts'
+import { ActorKeys, type Family, type KindRecord, partitionOf, type PartsRecord } from './actor-keys.ts'
 import type { ActorPageOptions } from './actor-types.ts'
+import { homeOf, homesIn, type HomesRecord, mainHome } from './homes/home-map.ts'
+import { type HomeAccess, Locator } from './homes/locator.ts'
 
 /** Where an actor type keeps its data. */
 export interface Layout extends KindRecord {
   readonly keys: ActorKeys
   /** Includes the fields of earlier versions. */
   readonly parts: readonly string[]
+  readonly homes: HomesRecord | undefined
 }
 
 /** `undefined` if the type has never been used. */
@@ -24,11 +27,15 @@ export async function findLayout(
   call?: CallOptions,
 ): Promise<Layout | undefined> {
   const keys = new ActorKeys(name)
-  const [kind, ...lists] = await readKeys(store, [keys.kind, keys.parts, keys.schema], call)
+  const [kind, homes, ...lists] = await readKeys(
+    store,
+    [keys.kind, keys.homes, keys.parts, keys.schema],
+    call,
+  )
   const { partitions, prefix } = (kind && objectFromBytes<KindRecord>(kind.value)) ?? {}
   if (partitions === undefined || prefix === undefined) return undefined
   const parts = new Set(lists.flatMap((kv) => (kv && objectFromBytes<PartsRecord>(kv.value)?.parts) ?? []))
-  return { keys, partitions, prefix, parts: [...parts] }
+  return { keys, partitions, prefix, parts: [...parts], homes: homesIn(homes) }
 }
 
 /** Rejects with `not-found`. */
@@ -42,56 +49,121 @@ export function unknownKind(name: string): Error {
   return refusal('not-found', `no process has called or hosted an actor type named '${name}'`, { name })
 }
 
-export async function listActors(store: Store, name: string, options: ActorPageOptions): Promise<string[]> {
-  const page = await mergedPage(store, name, options, true, (layout) => [
+/** Reads from an actor type's homes, and starts again if a partition has moved meanwhile. Rejects with `not-found`. */
+export async function withLayout<T>(
+  access: HomeAccess,
+  name: string,
+  call: CallOptions | undefined,
+  read: (layout: Layout, locator: Locator) => Promise<T>,
+  known?: Layout,
+): Promise<T> {
+  for (let layout = known ?? (await readLayout(access.store, name, call)); ; ) {
+    const before = layout.homes
+    const locator = new Locator(access, layout.keys)
+    locator.follow(before)
+    const result = await read(layout, locator)
+    layout = await readLayout(access.store, name, call)
+    if (layout.homes?.epoch === before?.epoch && String(layout.homes?.of) === String(before?.of))
+      return result
+  }
+}
+
+export async function listActors(
+  access: HomeAccess,
+  name: string,
+  options: ActorPageOptions,
+): Promise<string[]> {
+  const page = await mergedPage(access, name, options, true, (layout, home) => [
     ...layout.parts.map((part) => byteStringFromText(`${layout.prefix}${part}/`)),
-    ...prefixesOf(layout, 'ids'),
-    ...prefixesOf(layout, 'timers'),
+    ...prefixesOf(layout, 'ids', home),
+    ...prefixesOf(layout, 'timers', home),
   ])
   return page.map(([id]) => id)
 }
 
-export function prefixesOf({ keys, partitions }: Layout, family: Family): string[] {
-  return Array.from({ length: partitions }, (_, partition) => keys.of(family, partition))
+export function prefixesOf({ keys, partitions, homes }: Layout, family: Family, home: string): string[] {
+  return Array.from({ length: partitions }, (_, partition) => keys.of(family, partition)).filter(
+    (_, partition) => homeOf(homes, partition) === home,
+  )
 }
 
-/** The first distinct names under several key prefixes, with their values. */
+type Page = [name: string, value: Uint8Array][]
+
+/** The first distinct names under several key prefixes in each home, with their values. A name begins with its actor's id. */
 export async function mergedPage(
-  store: Store,
+  access: HomeAccess,
   name: string,
   options: ActorPageOptions,
   keysOnly: boolean,
-  rootsOf: (layout: Layout) => readonly string[],
-): Promise<[string, Uint8Array][]> {
+  rootsOf: (layout: Layout, home: string) => readonly string[],
+): Promise<Page> {
   assertKnownOptions(options, ['prefix', 'after', 'limit', 'signal', 'timeoutMs'])
   const { prefix = '', after = '', limit = 100, ...call } = options
   for (const [field, text] of Object.entries({ prefix, after }))
     if (typeof text !== 'string' || text.length > 400)
       throw invalidArgument(field, text, 'text of at most 400 characters')
   wholeNumber('limit', limit, 1, 1_000)
-  const layout = await findLayout(store, name, call)
-  const spans = (layout === undefined ? [] : rootsOf(layout))
+  const known = await findLayout(access.store, name, call)
+  if (known === undefined) return []
+  const read = (layout: Layout, locator: Locator) =>
+    Promise.all(
+      [...new Set(layout.homes?.of ?? [mainHome])].map(async (home) => {
+        const isHere = (key: string): boolean =>
+          homeOf(layout.homes, partitionOf(textOfKey(key).split('\t')[0] as string, layout.partitions)) ===
+          home
+        return await pageIn(
+          await locator.open(home),
+          rootsOf(layout, home),
+          { prefix, after, limit, keysOnly, isHere },
+          call,
+        )
+      }),
+    )
+  const pages = await withLayout(access, name, call, read, known)
+  return firstOf(pages.flat(), limit).map(([key, value]) => [textOfKey(key), value])
+}
+
+interface PageRequest extends Required<Pick<ActorPageOptions, 'prefix' | 'after' | 'limit'>> {
+  readonly keysOnly: boolean
+  /** False for the copies that a move has in a home. */
+  readonly isHere: (name: string) => boolean
+}
+
+async function pageIn(
+  store: Store,
+  roots: readonly string[],
+  { prefix, after, limit, keysOnly, isHere }: PageRequest,
+  call: CallOptions,
+): Promise<Page> {
+  const spans = roots
     .map((root) => {
       const { key, end } = prefixRange(root + byteStringFromText(prefix))
       const next = `${root}${byteStringFromText(after)}\0`
       return { root, range: { key: next > key ? next : key, end, limit, keysOnly } }
     })
     .filter(({ range }) => range.key < range.end)
-  let page: [string, Uint8Array][] = []
+  let page: Page = []
   while (spans.length > 0) {
     const some = spans.splice(0, Math.min(32, limitsOf(store.capabilities).txnOperationsMax))
     const { replies } = await store.txn({ then: some.map(({ range }) => ({ op: 'range', ...range })) }, call)
     const found = new Map(page)
     for (const [index, { root, range }] of some.entries()) {
       const reply = replies[index]
-      const isWhole = reply?.op === 'range' && (!reply.more || reply.kvs.length === limit)
+      const isWhole =
+        reply?.op === 'range' &&
+        (!reply.more || reply.kvs.filter(({ key }) => isHere(key.slice(root.length))).length === limit)
       let left = limit
       for await (const { key, value } of isWhole ? reply.kvs : keysIn(store, range, call)) {
+        if (!isHere(key.slice(root.length))) continue
         found.set(key.slice(root.length), value)
         if (--left === 0) break
       }
     }
-    page = [...found].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, limit)
+    page = firstOf([...found], limit)
   }
-  return page.map(([key, value]) => [textOfKey(key), value])
+  return page
+}
+
+function firstOf(page: Page, limit: number): Page {
+  return page.sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, limit)
 }

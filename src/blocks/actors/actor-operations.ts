@@ -9,8 +9,9 @@ import type { ActorHostOverview, ActorKindOverview } from './actor-types.ts'
 import { listDeadLetters, resolveDeadLetter } from './dead-letters.ts'
 import type { ActorDeadLetter } from './effect-types.ts'
 import { readActor, requestDestroy, tellsReadMax } from './stored-actor.ts'
+import { mainHome } from './homes/home-map.ts'
 
-export const about = 'inspect and destroy actors, and replay their dead letters'
+export const about = 'inspect and destroy actors, replay their dead letters, and spread them over stores'
 
 const host = z
   .object({
@@ -90,16 +91,14 @@ const page = {
   after: text(400).optional().describe('the last id of the previous page'),
   limit: wholeFrom(1, 1_000).default(100).describe('the maximum number of results'),
 }
-const { read } = operationsOn(({ store }) => store)
-const { change } = operationsOn((desk) => desk)
+const { read, change } = operationsOn((desk) => desk)
 
 const onDeadLetter = (action: 'replay' | 'drop', summary: string, done: string) =>
   change({
     summary,
     input: { name, id: text(400).describe('the id of the dead letter') },
     answer: z.object({ id: z.string() }),
-    run: ({ store }, { name, id }, call) =>
-      resolveDeadLetter(store, name, id, action, call).then(() => ({ id })),
+    run: (desk, { name, id }, call) => resolveDeadLetter(desk, name, id, action, call).then(() => ({ id })),
     show: ({ id }) => `${done} ${id}\n`,
   })
 
@@ -107,7 +106,7 @@ export const operations = {
   list: read({
     summary: 'list the actor types with their hosts, loaded actors and undelivered messages',
     answer: z.array(kind),
-    run: (store, _, call) => readOverview(store, call),
+    run: ({ store }, _, call) => readOverview(store, call),
     show: (kinds) =>
       kinds.length === 0
         ? 'there are no actors\n'
@@ -129,7 +128,7 @@ export const operations = {
     summary: 'list the hosts of an actor type with their partitions and loaded actors',
     input: { name },
     answer: z.array(host),
-    run: async (store, { name }, call) => (await readKnownKind(store, name, call)).hosts,
+    run: async ({ store }, { name }, call) => (await readKnownKind(store, name, call)).hosts,
     show: (hosts) =>
       hosts.length === 0
         ? 'no process hosts these actors, so calls wait; call host() in at least one\n'
@@ -138,11 +137,37 @@ export const operations = {
             ...hosts.map((each) => [each.id, each.program, each.address, each.partitions, each.awake]),
           ]),
   }),
+  homes: read({
+    summary: "list the stores that hold an actor type's partitions, with the move in progress",
+    input: { name },
+    answer: z.array(
+      z.object({
+        name: z.string(),
+        partitions: whole,
+        incoming: whole.describe('partitions that are being copied to this home'),
+      }),
+    ),
+    run: async ({ store }, { name }, call) => {
+      const { homes, partitions } = await readLayout(store, name, call)
+      if (homes === undefined) return [{ name: mainHome, partitions, incoming: 0 }]
+      const { names, of, move } = homes
+      return names.map((home) => ({
+        name: home,
+        partitions: of.filter((each) => each === home).length,
+        incoming: move?.to === home ? move.partitions.filter((each) => of[each] !== home).length : 0,
+      }))
+    },
+    show: (homes) =>
+      formatTable([
+        ['HOME', 'PARTITIONS', 'INCOMING'],
+        ...homes.map((each) => [each.name, each.partitions, each.incoming]),
+      ]),
+  }),
   show: read({
     summary: 'show where an actor lives and what it has stored, without waking it',
     input: { name, id },
     answer: storedActor,
-    run: (store, { name, id }, call) => readActor(store, name, id, call),
+    run: (desk, { name, id }, call) => readActor(desk, name, id, call),
     show: ({ partition, host, tells, parts, collections, timers }) =>
       `${formatTable([
         ['partition', String(partition)],
@@ -160,9 +185,9 @@ export const operations = {
     summary: 'list the ids of actors that have stored data, without waking them',
     input: { name, ...page },
     answer: z.array(z.string()),
-    run: (store, { name, ...page }, { signal, timeoutMs }) =>
-      readLayout(store, name, { signal, timeoutMs }).then(() =>
-        listActors(store, name, { ...page, signal, timeoutMs }),
+    run: (desk, { name, ...page }, { signal, timeoutMs }) =>
+      readLayout(desk.store, name, { signal, timeoutMs }).then(() =>
+        listActors(desk, name, { ...page, signal, timeoutMs }),
       ),
     show: (ids) => (ids.length === 0 ? 'no actors match\n' : `${ids.join('\n')}\n`),
   }),
@@ -180,9 +205,9 @@ export const operations = {
     summary: 'list the dead letters: tells, timers and effects that have used up their attempts',
     input: { name, ...page },
     answer: z.array(deadLetter),
-    run: (store, { name, ...page }, { signal, timeoutMs }) =>
-      readLayout(store, name, { signal, timeoutMs }).then(() =>
-        listDeadLetters(store, name, { ...page, signal, timeoutMs }),
+    run: (desk, { name, ...page }, { signal, timeoutMs }) =>
+      readLayout(desk.store, name, { signal, timeoutMs }).then(() =>
+        listDeadLetters(desk, name, { ...page, signal, timeoutMs }),
       ),
     show: (letters) =>
       letters.length === 0

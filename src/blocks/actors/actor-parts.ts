@@ -5,10 +5,12 @@ import type { World } from '../../core/contracts/world.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { TopicService } from '../topics/topic-service.ts'
 import type { ActorKind } from './actor-kind.ts'
+import type { OpenHome } from '../../core/block/operation.ts'
 
 /** What callers and hosts of one kind are made of. */
 export interface ActorParts {
   readonly store: Store
+  readonly openHome?: OpenHome | undefined
   readonly world: World
   readonly keeper: LeaseKeeper
   readonly program: string

@@ -1,20 +1,23 @@
+import { withAnySignal } from '../../core/base/any-signal.ts'
+import { closedOr, keepingAlive } from '../../core/contracts/waiting.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { handlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { lateModule } from '../../core/base/late-module.ts'
-import { refusal } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import type { CallOptions } from '../../core/contracts/store.ts'
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { currentOperation, isTraced, traceMethods, traceOperation } from '../../core/contracts/tracing.ts'
-import type { Requirements } from '../../core/block/guarantees.ts'
+import { assertGuarantees, type Requirements } from '../../core/block/guarantees.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import type { TopicService } from '../topics/topic-service.ts'
 import { ActorKind, type AnyOptions, kindsOfHandles } from './actor-kind.ts'
 import { type ActorParts, builtIn } from './actor-parts.ts'
 import type {
   ActorCallOptions,
+  ActorHomesOptions,
   ActorHost,
   ActorHostOptions,
   ActorKindOverview,
@@ -40,6 +43,8 @@ export interface ActorServiceOptions extends ServiceOptions {
   readonly program?: string
   /** Returns the topics of the same store. Without it, a crash can make `self.publish` deliver a message twice. */
   readonly topics?: () => TopicService
+  /** Returns the store behind the name of a home. The service does not close it. Default: only `'main'` exists. */
+  readonly openHome?: (name: string) => Promise<Store>
 }
 
 /**
@@ -49,11 +54,20 @@ export interface ActorServiceOptions extends ServiceOptions {
 export class ActorService extends Service {
   readonly #program: string
   readonly #topics: ActorServiceOptions['topics']
+  readonly #openHome: ActorServiceOptions['openHome']
 
   constructor(options: ActorServiceOptions) {
     super('actors', actorRequirements, options)
     this.#program = options.program ?? 'unnamed'
     this.#topics = options.topics
+    const { openHome } = options
+    this.#openHome =
+      openHome &&
+      (async (name) => {
+        const home = await openHome(name)
+        assertGuarantees(home, actorRequirements, options)
+        return home
+      })
     traceMethods('actors', OpenActors)
   }
 
@@ -89,7 +103,16 @@ export class ActorService extends Service {
     const kind = new ActorKind(name, options as unknown as AnyOptions)
     const { store, world, keeper } = this
     const actors = new OpenActors(
-      { store, world, keeper, program: this.#program, topics: this.#topics, kind, context: detached },
+      {
+        store,
+        world,
+        keeper,
+        program: this.#program,
+        topics: this.#topics,
+        openHome: this.#openHome,
+        kind,
+        context: detached,
+      },
       () => this.held.delete(actors),
     )
     kindsOfHandles.set(actors, kind)
@@ -157,19 +180,36 @@ class OpenActors {
   async list(options: ActorPageOptions = {}): Promise<string[]> {
     this.#assertOpen()
     const { listActors } = await lateModule(() => import('./actor-listing.ts'))
-    return await listActors(this.#parts.store, this.name, options)
+    return await listActors(this.#parts, this.name, options)
   }
 
   async deadLetters(options: ActorPageOptions = {}): Promise<ActorDeadLetter[]> {
-    return await (await this.#deadLetters()).listDeadLetters(this.#parts.store, this.name, options)
+    return await (await this.#deadLetters()).listDeadLetters(this.#parts, this.name, options)
   }
 
   async replayDeadLetter(id: string, options?: CallOptions): Promise<void> {
-    await (await this.#deadLetters()).resolveDeadLetter(this.#parts.store, this.name, id, 'replay', options)
+    await (await this.#deadLetters()).resolveDeadLetter(this.#parts, this.name, id, 'replay', options)
   }
 
   async dropDeadLetter(id: string, options?: CallOptions): Promise<void> {
-    await (await this.#deadLetters()).resolveDeadLetter(this.#parts.store, this.name, id, 'drop', options)
+    await (await this.#deadLetters()).resolveDeadLetter(this.#parts, this.name, id, 'drop', options)
+  }
+
+  async setHomes(homes: readonly string[], options: ActorHomesOptions = {}): Promise<void> {
+    assertKnownOptions(options, ['onProgress', 'signal'])
+    const { onProgress } = options
+    if (onProgress !== undefined && typeof onProgress !== 'function')
+      throw invalidArgument('onProgress', onProgress, 'a function')
+    const { ending } = await this.#load()
+    const { settlePartitions } = await lateModule(() => import('./directory.ts'))
+    const { setHomes } = await lateModule(() => import('./homes/set-homes.ts'))
+    const moving = withAnySignal([options.signal, ending], async (signal) => {
+      await settlePartitions(this.#parts, { signal })
+      await setHomes(this.#parts, this.name, { choose: () => homes, onProgress, signal })
+    })
+    await keepingAlive(this.#parts.world, moving).catch((error: unknown) => {
+      throw closedOr(error, ending, options.signal)
+    })
   }
 
   async host(options: ActorHostOptions = {}): Promise<ActorHost> {

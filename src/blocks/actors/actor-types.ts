@@ -238,6 +238,26 @@ export interface ActorPageOptions extends CallOptions {
   readonly limit?: number
 }
 
+/** The progress of `setHomes`. */
+export interface ActorMoveProgress {
+  /** The number of partitions that have reached their new home. */
+  readonly moved: number
+  /** The number of partitions to move, or 0 until that is known. */
+  readonly total: number
+  /** The number of keys copied so far. */
+  readonly keys: number
+  /** The current step, for display. */
+  readonly status: string
+}
+
+/** Options for changing the homes of an actor type. */
+export interface ActorHomesOptions {
+  /** Called as the move advances. */
+  readonly onProgress?: (progress: ActorMoveProgress) => void
+  /** Stops the move. Partitions that have already moved stay in their new home. */
+  readonly signal?: AbortSignal
+}
+
 /** Runs a share of one type's actors in this process. */
 export interface ActorHost extends AsyncDisposable {
   /** The `host:port` at which other processes reach this host. */
@@ -320,6 +340,19 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
    * order. Rejects if one of their methods throws. The clock does not change.
    */
   skipTime(id: string, duration: Duration): Promise<void>
+  /**
+   * Spreads the actors' data evenly over exactly these stores, while the actors keep running. `'main'` is the
+   * store that you opened, and other names come from `open`'s `homes` option. After a failure or a crash,
+   * call it again to continue. Hosts of Althing 0.2 and earlier can no longer run this type afterwards.
+   * @throws `not-found` if a home has no URL, or `conflict` if a host cannot use it or its URL is wrong.
+   *
+   * @example
+   * ```ts
+   * const carts = althing.actors.open('cart', { state: {}, methods: {} })
+   * await carts.setHomes(['main', 'pg2'], { onProgress: ({ moved, total }) => console.log(moved, total) })
+   * ```
+   */
+  setHomes(homes: readonly string[], options?: ActorHomesOptions): Promise<void>
   /** Starts hosting a share of the actors in this process. Calls wait until some process hosts them. */
   host(options?: ActorHostOptions): Promise<ActorHost>
   /** Stops calling and hosting these actors in this process. Their state stays in the store. */

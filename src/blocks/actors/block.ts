@@ -1,5 +1,5 @@
 import type { Block } from '../declaration.ts'
-import type { ServerModule } from '../late-parts.ts'
+import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { actorInventory } from './actor-inventory.ts'
 import { actorRequirements, ActorService } from './actor-service.ts'
 
@@ -17,9 +17,18 @@ export const actors = {
   },
   data: { actors: () => actorInventory },
   reserve: {
-    actors: { start: ['actors/*/(receipts|results)/'], upkeep: ['actors/*/(parts|live/|figures/|gates/)'] },
+    actors: {
+      inFlight: ['actors/*/home/mover'],
+      start: ['actors/*/(receipts|results|recent|kept)/'],
+      upkeep: ['actors/*/(parts|live/|figures/|gates/|home/|fence/|late/)'],
+    },
   },
   operations: { actors: () => import('./actor-operations.ts') },
+  commandGroups: {
+    actors: {
+      more: [async (): LateCommand => (await import('./cli/home-commands.ts')).registerHomeCommands],
+    },
+  },
   workloads: { actors: () => import('./sim/actors.ts') },
   metrics: { actors: (): ServerModule => import('./server/actor-metrics.ts') },
 } satisfies Block

@@ -2,14 +2,15 @@
 import { errorText } from '../../core/base/error-text.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
-import { deleteKey, readKeys, recordIn, writtenAt } from '../../core/block/key-operations.ts'
+import { deleteKey, recordIn } from '../../core/block/key-operations.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
-import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
 import { partitionOf, type Tray } from './actor-keys.ts'
 import { mergedPage, prefixesOf, readLayout } from './actor-listing.ts'
 import { type ActorParts, shownMethod } from './actor-parts.ts'
 import type { ActorPageOptions } from './actor-types.ts'
 import type { ActorDeadLetter } from './effect-types.ts'
+import { type HomeAccess, kvsOf, Locator } from './homes/locator.ts'
 
 interface Summary extends Omit<ActorDeadLetter, 'id'> {
   /** A replay puts the record back there. */
@@ -43,13 +44,13 @@ export function deadLetterEntries(
 }
 
 export async function listDeadLetters(
-  store: Store,
+  access: HomeAccess,
   name: string,
   options: ActorPageOptions,
 ): Promise<ActorDeadLetter[]> {
   const after = options.after === undefined ? undefined : splitId('after', options.after).join('\t')
-  const page = await mergedPage(store, name, { ...options, after }, false, (layout) =>
-    prefixesOf(layout, 'dead'),
+  const page = await mergedPage(access, name, { ...options, after }, false, (layout, home) =>
+    prefixesOf(layout, 'dead', home),
   )
   return page.map(([key, value]) => {
     const { tray: _, ...summary } = (objectFromBytes(value) ?? {}) as Summary
@@ -59,20 +60,22 @@ export async function listDeadLetters(
 
 /** Rejects with `not-found`. Of two concurrent calls, only one succeeds. */
 export async function resolveDeadLetter(
-  store: Store,
+  access: HomeAccess,
   name: string,
   id: string,
   action: 'replay' | 'drop',
   call?: CallOptions,
 ): Promise<void> {
   const [actor, order] = splitId('id', id)
-  const { keys, partitions } = await readLayout(store, name, call)
+  const { keys, partitions, homes } = await readLayout(access.store, name, call)
+  const locator = new Locator(access, keys, homes)
   const partition = partitionOf(actor, partitions)
   const both = [
     keys.of('dead', partition, `${actor}\t${order}`),
     keys.data(partition, actor, `dead\t${order}`),
   ]
-  const [summary, record] = await readKeys(store, both, call)
+  const found = await locator.txn(partition, { then: both.map((key) => ({ op: 'range', key })) }, call)
+  const [[summary], [record]] = [kvsOf(found), kvsOf(found, 1)]
   if (summary !== undefined && record !== undefined) {
     const then = both.map(deleteKey)
     if (action === 'replay')
@@ -81,8 +84,8 @@ export async function resolveDeadLetter(
         key: keys.of(recordIn<Summary>(summary).tray, partition, order),
         value: record.value,
       })
-    if ((await store.txn({ compare: [writtenAt(summary.key, summary.modRevision)], then }, call)).succeeded)
-      return
+    const compare = [{ target: 'value', key: summary.key, op: '=', value: summary.value }] as const
+    if ((await locator.txn(partition, { compare, then }, call)).succeeded) return
   }
   throw refusal('not-found', `the actor type '${name}' has no dead letter '${id}'`, { name, id })
 }

@@ -7,6 +7,7 @@ import { byCreation } from '../../core/block/range-pages.ts'
 import { followRange } from '../../core/block/range-follower.ts'
 import type { ActorKeys, HostRecord, KindRecord, OwnerRecord, SchemaRecord } from './actor-keys.ts'
 import type { ActorParts } from './actor-parts.ts'
+import { homesIn, type HomesRecord } from './homes/home-map.ts'
 
 export interface LiveHost extends HostRecord {
   readonly id: string
@@ -30,6 +31,11 @@ export interface View {
   readonly pins?: ReadonlyMap<number, string>
   /** Actors whose method is still running at a former owner of their partition, by id. */
   readonly finishing?: ReadonlyMap<string, Owner>
+  /** Present once the type is spread. */
+  readonly homes?: HomesRecord | undefined
+  readonly ownerKeys?: readonly (KeyValue | undefined)[]
+  readonly hasMover?: boolean
+  readonly hasRelays?: boolean
 }
 
 export function hasLegacyHost({ hosts }: Pick<View, 'hosts'>): boolean {
@@ -65,10 +71,10 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
       hosts.set(id, { ...record, id, lease, address, secret, program, isSealed })
   }
   const byKey = new Map(kvs.map((kv) => [kv.key, kv]))
-  const owners = Array.from({ length: partitions }, (_, partition) => {
-    const kv = byKey.get(keys.owner(partition))
+  const ownerKeys = Array.from({ length: partitions }, (_, partition) => byKey.get(keys.owner(partition)))
+  const owners = ownerKeys.map((kv) => {
     const host = kv && hosts.get(objectFromBytes<OwnerRecord>(kv.value)?.host)
-    return kv && host && { host, token: kv.createRevision }
+    return kv && host && { host, token: tokenOf(kv) }
   })
   const pins = new Map<number, string>()
   const finishing = new Map<string, Owner>()
@@ -82,7 +88,19 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
   }
   const stored = byKey.get(keys.schema)
   const schema = stored && { version: 1, parts: [], ...objectFromBytes<SchemaRecord>(stored.value) }
-  return { hosts: [...hosts.values()], owners, schema, pins, finishing }
+  const homes = homesIn(byKey.get(keys.homes))
+  // Hosts of 0.1 and 0.2 cannot claim the partitions of a spread type, so they get no share.
+  const listed = [...hosts.values()].flatMap((host) => {
+    if (homes === undefined || host.methods !== undefined) return host
+    return owners.some((owner) => owner?.host === host) ? { ...host, isLeaving: true } : []
+  })
+  const [hasMover, hasRelays] = [byKey.has(keys.mover), byKey.has(keys.relays)]
+  return { hosts: listed, owners, ownerKeys, schema, pins, finishing, homes, hasMover, hasRelays }
+}
+
+/** The revision at which an owner key was claimed. */
+export function tokenOf({ lease, createRevision, modRevision, value }: KeyValue): number {
+  return lease === 0 ? (objectFromBytes<OwnerRecord>(value)?.token ?? modRevision) : createRevision
 }
 
 /** Registers the actor type at its first use, and returns its number of partitions. */

@@ -8,10 +8,11 @@ import { checkedName, randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { type MailRecord, partitionOf, sortable } from './actor-keys.ts'
 import type { storedActor } from './actor-operations.ts'
-import { readLayout } from './actor-listing.ts'
+import { type Layout, readLayout, withLayout } from './actor-listing.ts'
 import { builtIn } from './actor-parts.ts'
 import type { ActorTimer } from './collection-types.ts'
 import { viewOf } from './directory.ts'
+import { type HomeAccess, kvsOf, Locator } from './homes/locator.ts'
 
 /** One actor as the store has it. */
 export type StoredActor = Described<typeof storedActor>
@@ -20,13 +21,25 @@ export const tellsReadMax = 1_000
 
 /** Asks no host, so it wakes nothing and works while all hosts are down. Rejects with `not-found` for an unknown kind. */
 export async function readActor(
-  store: Store,
+  access: HomeAccess,
   name: string,
   id: string,
   call: CallOptions,
 ): Promise<StoredActor> {
   checkedName('id', id)
-  const { keys, partitions, prefix, parts: names } = await readLayout(store, name, call)
+  return await withLayout(access, name, call, async (layout, locator) => {
+    const { store } = await locator.locate(partitionOf(id, layout.partitions))
+    return await readFrom({ directory: access.store, store }, layout, id, call)
+  })
+}
+
+async function readFrom(
+  { directory, store }: Record<'directory' | 'store', Store>,
+  layout: Layout,
+  id: string,
+  call: CallOptions,
+): Promise<StoredActor> {
+  const { keys, partitions, prefix, parts: names } = layout
   const partition = partitionOf(id, partitions)
   const [
     live,
@@ -36,7 +49,7 @@ export async function readActor(
     },
     collections,
   ] = await Promise.all([
-    readWholeRange(store, prefixRange(keys.live), call),
+    readWholeRange(directory, prefixRange(keys.live), call),
     store.range({ ...prefixRange(keys.of('mail', partition)), limit: tellsReadMax }, call),
     store.range({ key: keys.of('timers', partition, id) }, call),
     readCollections(store, keys.data(partition, id), call),
@@ -97,20 +110,24 @@ async function readCollections(
 
 /** Goes through the store, so it needs the permission to write, but no route to the host. False if no host has acted yet. */
 export async function requestDestroy(
-  { store, world }: Desk,
+  desk: Desk,
   name: string,
   id: string,
   call: CallOptions,
 ): Promise<boolean> {
   checkedName('id', id)
-  const { keys, partitions } = await readLayout(store, name, call)
+  const { store, world } = desk
+  const { keys, partitions, homes } = await readLayout(store, name, call)
+  const locator = new Locator(desk, keys, homes)
+  const partition = partitionOf(id, partitions)
   const from = randomId(world)
-  const key = keys.of(
-    'mail',
-    partitionOf(id, partitions),
-    `${sortable(Math.floor(world.clock.wallMs()))}.${from}`,
+  const key = keys.of('mail', partition, `${sortable(Math.floor(world.clock.wallMs()))}.${from}`)
+  await locator.txn(
+    partition,
+    { then: [putJson(key, { id, method: builtIn.destroy, from } satisfies MailRecord)] },
+    call,
   )
-  await store.txn({ then: [putJson(key, { id, method: builtIn.destroy, from } satisfies MailRecord)] }, call)
-  const isDone = async (): Promise<boolean> => (await store.range({ key }, call)).count === 0
+  const isDone = async (): Promise<boolean> =>
+    kvsOf(await locator.txn(partition, { then: [{ op: 'range', key }] }, call)).length === 0
   return await pollUntil(world, isDone, { everyMs: 50, timeoutMs: 3_000, signal: call.signal })
 }

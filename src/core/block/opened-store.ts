@@ -8,7 +8,7 @@ export type Collector = (signal: 'traces' | 'logs' | 'metrics', body: Uint8Array
 export interface OpenedStore {
   /** Includes the login. Absent if the application opened the engine itself. */
   readonly url: string | undefined
-  readonly parts: Pick<Desk, 'store' | 'world' | 'secrets' | 'openLog' | 'openBlobs'>
+  readonly parts: Pick<Desk, 'store' | 'world' | 'secrets' | 'openLog' | 'openBlobs' | 'openHome'>
   /** These are closed before the store. */
   readonly attached: Set<{ close(): Promise<void> }>
   /** These receive the traces, logs and counters of this process. */

@@ -8,6 +8,9 @@ import type { SecretKeys } from '../contracts/secret-keys.ts'
 /** What an operation takes, by name. */
 export type Fields = Readonly<Record<string, z.ZodType>>
 
+/** Returns the store behind the name of a home of actors. The caller does not close it. */
+export type OpenHome = (name: string) => Promise<Store>
+
 /** What the place that runs an operation gives it: a node for its HTTP callers, or a command. */
 export interface Desk {
   /** The store, with the rights of who asks. */
@@ -17,6 +20,8 @@ export interface Desk {
   readonly openLog?: (() => Promise<Log>) | undefined
   /** Where the bytes of files are kept, with the rights of who asks. Default: in the store's own blobs. */
   readonly openBlobs?: (() => Promise<Blobs>) | undefined
+  /** Absent where only the main store can be reached. */
+  readonly openHome?: OpenHome | undefined
   /** Any folder of this machine. Only a command has it: a node opens no files for its callers. */
   readonly openDisk?: ((folder: string) => Disk) | undefined
   /** Callers may register health checks that run a program. */

@@ -24,6 +24,7 @@ import { copyOf } from '../wire.ts'
 import { Call, type CallOwner, CopiedCall } from './call.ts'
 import { HostLink } from './host-link.ts'
 import { Teller } from './teller.ts'
+import { homeOf } from '../homes/home-map.ts'
 
 /** The host in this process, as its caller sees it. */
 export interface LocalHost {
@@ -243,7 +244,8 @@ export class Caller implements CallOwner {
   #whyLate(call: Call): string {
     if (this.view === undefined) return 'the store cannot be reached'
     if (this.view.hosts.length === 0) return 'no process hosts these actors; call host() in at least one'
-    const host = this.view.owners[partitionOf(call.id, this.view.owners.length)]?.host
+    const partition = partitionOf(call.id, this.view.owners.length)
+    const host = this.view.owners[partition]?.host
     const trouble = host && this.#links.get(host.id)?.trouble
     if (host !== undefined && trouble !== undefined) {
       const address = host.tlsAddress ?? host.address
@@ -251,6 +253,8 @@ export class Caller implements CallOwner {
     }
     if (host !== undefined && host.methods?.includes(call.method) !== true && !call.isOut)
       return 'its host runs older code, and the actor has not moved to a newer host yet'
+    if (!call.isOut && this.view.homes !== undefined)
+      return `its home '${homeOf(this.view.homes, partition)}' does not answer, or the actor is moving`
     if (!call.isOut) return 'the actor is moving to another host'
     return "a method or the store is slow (set the actor type's 'timeout' for slow methods), or actors are calling each other in a cycle (break it with tell)"
   }

@@ -9,12 +9,16 @@ import type { ActorParts } from '../actor-parts.ts'
 import type { ActorTellOptions } from '../actor-types.ts'
 import { settlePartitions } from '../directory.ts'
 import { messageJson } from '../wire.ts'
+import { Locator } from '../homes/locator.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { Store, TxnRequest } from '../../../core/contracts/store.ts'
 
 /** Stores tells that come from outside any actor. It needs no host. */
 export class Teller {
   readonly #parts: ActorParts
   readonly #name: string
-  readonly #leases: EntryLeases
+  readonly #locator: Locator
+  readonly #leases = new Map<Store, EntryLeases>()
   #partitions: number | undefined
   #lastMs = 0
   #count = 0
@@ -22,11 +26,11 @@ export class Teller {
   constructor(parts: ActorParts) {
     this.#parts = parts
     this.#name = randomId(parts.world)
-    this.#leases = new EntryLeases(parts.store, parts.world)
+    this.#locator = new Locator(parts, parts.kind.keys)
   }
 
   async tell(id: string, method: string, input: unknown, { key, ...call }: ActorTellOptions): Promise<void> {
-    const { store, world, kind } = this.#parts
+    const { world, kind } = this.#parts
     kind.assertMethod(method)
     const record = { id, method, input, from: this.#name, traceparent: currentTraceparent() }
     const value = bytesFromText(messageJson('input', record))
@@ -35,11 +39,23 @@ export class Teller {
     this.#partitions ??= await settlePartitions(this.#parts, call)
     const partition = partitionOf(id, this.#partitions)
     const put = { op: 'put', key: kind.keys.of('mail', partition, order), value } as const
-    if (key === undefined) return void (await store.txn({ then: [put] }, call))
+    if (key === undefined) return void (await this.#locator.txn(partition, { then: [put] }, call))
     const hash = createHash('sha256').update(`${id}\v${method}\v${key}`).digest('base64url')
     const mark = kind.keys.of('told', partition, hash)
-    await this.#leases.write(kind.keepKeysMs, 1, (lease) =>
-      store.txn({ compare: [isAbsent(mark)], then: [put, putJson(mark, true, lease)] }, call),
-    )
+    const once = async (home: Store): Promise<TxnRequest> => {
+      const leases = this.#leases.get(home) ?? new EntryLeases(home, world)
+      this.#leases.set(home, leases)
+      return {
+        compare: [isAbsent(mark)],
+        then: [put, putJson(mark, true, await leases.leaseFor(kind.keepKeysMs, 1))],
+      }
+    }
+    try {
+      await this.#locator.txn(partition, once, call)
+    } catch (error) {
+      if (!isAlthingError(error, 'lease-not-found')) throw error
+      this.#leases.clear()
+      await this.#locator.txn(partition, once, call)
+    }
   }
 }

@@ -1,4 +1,4 @@
-import type { KeyValue } from '../../../core/contracts/store.ts'
+import type { KeyValue, Store } from '../../../core/contracts/store.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 import type { Failure } from '../dead-letters.ts'
 import type { Partition } from './cell.ts'
@@ -28,6 +28,8 @@ export interface Pass {
   next: string
   /** Of its first read. Newer keys wait for the next pass, since an earlier one of their flow may be behind the cursor. */
   revision: number | undefined
+  /** Of the partition's seat when the pass began. */
+  readonly epoch: number | undefined
   limit: number
   /** Actors whose letters this pass leaves alone. */
   readonly skipped: Set<string>
@@ -48,6 +50,9 @@ export class Box {
   pass: Pass | undefined
   /** Another pass must follow this one. */
   isDirty = false
+  /** Only in a spread type, whose boxes are read and watched one by one. */
+  isReading = false
+  watch: { readonly store: Store; stop(): void } | undefined
   alarm: { readonly atMs: number; readonly timer: Timer } | undefined
   readonly #accounts = new Map<string, Account>()
 

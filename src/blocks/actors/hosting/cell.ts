@@ -3,12 +3,15 @@ import type { AnyState } from '../actor-kind.ts'
 import type { Request } from '../actor-parts.ts'
 import type { Receipts } from './receipts.ts'
 import type { Write } from './write.ts'
+import type { Seat } from './seat.ts'
 
 /** One partition for the time that this host owns it. */
 export interface Partition {
   readonly index: number
   readonly token: number
   readonly receipts: Receipts
+  /** Present once the type is spread over homes. */
+  seat: Seat | undefined
   /** False from the start of a handover. */
   isOpen: boolean
   /** Calls that need the receipts of earlier owners. `undefined` once those have been read. */
@@ -21,9 +24,10 @@ export interface Partition {
 
 /** Guards the last write of an actor that stays behind when its partition moves. */
 export interface LateFence {
+  /** In the directory. */
   readonly key: string
-  /** Fails once a host of 0.2 has joined, which would not wait for the actor. */
-  readonly noLegacyHost: Compare
+  /** They fail once another host may have loaded the actor. */
+  readonly compare: readonly [Compare, Compare]
   /** The next owner reads the receipt there. */
   readonly receiptKey: string
 }

@@ -1,15 +1,16 @@
-import { isPresent } from '../../../core/block/key-operations.ts'
 import { Backoff } from '../../../core/base/backoff.ts'
-import { bytesFromText, equalBytes } from '../../../core/base/bytes.ts'
+import { bytesFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import { type AlthingError, asAlthingError } from '../../../core/contracts/errors.ts'
 import type { Compare, LeaseId, Operation, TxnRequest } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { EntryLeases } from '../../../core/leases/entry-leases.ts'
 import { actorLimits, type ActorParts } from '../actor-parts.ts'
-import { laneCount } from './batcher.ts'
 import type { OwnerReads } from './owner-reads.ts'
 import { receiptStepMs } from './receipts.ts'
 import type { Write } from './write.ts'
+import { kvsOf } from '../homes/locator.ts'
+import { Gates } from './gates.ts'
+import { type HomeLink, isRefusal } from './home-link.ts'
 
 export interface CommitterOptions {
   readonly host: string
@@ -28,7 +29,7 @@ const receiptsPerLease = 4_000
 const pauses = { minMs: 20, maxMs: 500 }
 
 /**
- * Brings a batch of writes into the store exactly once.
+ * Brings a batch of writes into one home exactly once.
  *
  * Each transaction compares the owners of its partitions, which fences a former host. It also moves the gate of its lane from the last number to its own. So it
  * can be sent again after an unknown outcome: only one copy applies, and the gate tells whether one has.
@@ -36,44 +37,45 @@ const pauses = { minMs: 20, maxMs: 500 }
 export class Committer {
   readonly #parts: ActorParts
   readonly #options: CommitterOptions
-  readonly #gates = Array.from({ length: laneCount }, () => 0)
+  readonly #home: HomeLink
+  readonly #gates: Gates
   readonly #resultLeases: EntryLeases
-  #count = 0
   #receiptLease: { readonly id: LeaseId; readonly askedMs: number; keysLeft: number } | undefined
   #granting: Promise<LeaseId> | undefined
 
-  constructor(parts: ActorParts, options: CommitterOptions) {
+  constructor(parts: ActorParts, options: CommitterOptions, home: HomeLink) {
+    this.#home = home
+    this.#gates = new Gates(parts, home, options)
     this.#parts = parts
     this.#options = options
-    this.#resultLeases = new EntryLeases(parts.store, parts.world)
+    this.#resultLeases = new EntryLeases(home.store, parts.world)
   }
 
-  /** Resolves to `stored`, to the store's refusal, or to the reason for giving up the lease. */
-  async commit(writes: readonly Write[], lane: number): Promise<string | AlthingError> {
+  /** Resolves to `stored`, to `displaced` if a seat has lost its fence, to the store's refusal, or to the reason for giving up the lease. */
+  async commit(writes: readonly Write[], lane: number, number: number): Promise<string | AlthingError> {
     const { store, world, kind } = this.#parts
+    const home = this.#home
     const resultCount = countUnder(kind.keys.results, writes)
-    const number = ++this.#count
     let backoff: Backoff | undefined
     let mayBeStored = false
     const endMs = world.clock.monotonicMs() + actorLimits.timeoutMsMax
     while (!this.#options.signal.aborted) {
       let isSent = false
       try {
+        if (!this.#gates.isReady(lane)) await this.#gates.create(lane)
         const results =
           resultCount > 0
             ? await this.#resultLeases.leaseFor(Math.max(...writes.map(({ keepMs }) => keepMs)), resultCount)
             : undefined
-        const receipts = this.#freshReceiptLease(writes) ?? (await this.#grantReceiptLease())
+        const receipts = this.#freshReceiptLease(writes) ?? (await home.timed(this.#grantReceiptLease()))
         isSent = true
-        const { succeeded, replies, revision } = await store.txn(
-          this.#transaction(writes, lane, number, { receipts, results }),
-        )
-        const gate = replies[0]?.op === 'range' ? replies[0].kvs[0] : undefined
-        if (!succeeded && !(gate !== undefined && equalBytes(gate.value, gateValue(number))))
-          return 'another host has taken over its actors'
-        this.#gates[lane] = number
-        this.#options.reads.saw(revision)
-        return 'stored'
+        let gate = await this.#send(lane, number, this.#transaction(writes, number, { receipts, results }))
+        // The fence may come back, so the gate must stop any copy that is still on its way.
+        if (gate !== number && writes.some(({ cell }) => cell.partition.seat !== undefined))
+          gate = await this.#send(lane, -number, {})
+        if (Math.abs(gate) !== number) return 'another host has taken over its actors'
+        this.#gates.passed(lane, gate)
+        return gate === number ? 'stored' : 'displaced'
       } catch (thrown) {
         const error = asAlthingError(thrown)
         if (error.code === 'closed') return error.message
@@ -83,7 +85,11 @@ export class Committer {
         } else if (isRefusal(error))
           return mayBeStored ? `the outcome of a write is unknown: ${error.message}` : error
         mayBeStored ||= isSent && error.outcome !== 'none'
-        if (world.clock.monotonicMs() > endMs) return `a write keeps failing: ${error.message}`
+        const hasMoved = writes.some(({ cell }) => cell.partition.seat?.hasLeft(home))
+        if (hasMoved && !mayBeStored) return 'displaced'
+        // The outage of one home must not end the actors of the others.
+        if (world.clock.monotonicMs() > endMs && (hasMoved || home.store === store))
+          return `a write keeps failing: ${error.message}`
       }
       backoff ??= new Backoff(world.random, pauses)
       await pause(world, backoff.nextMs(), this.#options.signal)
@@ -91,53 +97,57 @@ export class Committer {
     return 'ended'
   }
 
-  #transaction(writes: readonly Write[], lane: number, number: number, leases: RecordLeases): TxnRequest {
+  /** Returns the number in the gate afterwards. */
+  async #send(lane: number, number: number, request: TxnRequest): Promise<number> {
+    const { store } = this.#home
+    const reply = await this.#home.timed(store.txn(this.#gates.guard(lane, number, request)))
+    const { succeeded, revision } = reply
+    if (store === this.#parts.store) {
+      this.#options.reads.saw(revision)
+    }
+    return succeeded ? number : Number(textFromBytes(kvsOf(reply)[0]?.value ?? new Uint8Array()))
+  }
+
+  #transaction(writes: readonly Write[], number: number, leases: RecordLeases): TxnRequest {
     const { keys } = this.#parts.kind
-    const { host, lease } = this.#options
-    const key = `${keys.gates}${host}/${lane}`
-    const last = this.#gates[lane] as number
-    const compare: Compare[] = [
-      last === 0
-        ? { target: 'version', key, op: '=', value: 0 }
-        : { target: 'value', key, op: '=', value: gateValue(last) },
-    ]
+    const { host } = this.#options
+    const compare: Compare[] = []
     const owned = writes.filter(({ fence }) => fence === undefined)
-    for (const { index, token } of new Set(owned.map(({ cell }) => cell.partition)))
-      compare.push({ target: 'createRevision', key: keys.owner(index), op: '=', value: token })
-    const then: Operation[] = [{ op: 'put', key, value: gateValue(number), lease }]
-    let receipts = ''
+    for (const { index, token, seat } of new Set(owned.map(({ cell }) => cell.partition)))
+      compare.push(
+        seat?.isOwned ?? { target: 'createRevision', key: keys.owner(index), op: '=', value: token },
+      )
+    const then: Operation[] = []
+    const receipts = new Map<string, string>()
+    const sharedKey = `${keys.receipts}${host}/${number}`
     for (const write of writes) {
       const { fence, spans } = write
-      if (fence === undefined) receipts += write.receipts
-      else {
-        compare.push(isPresent(fence.key), fence.noLegacyHost)
-        if (write.receipts !== '')
-          then.push({
-            op: 'put',
-            key: fence.receiptKey,
-            value: bytesFromText(write.receipts),
-            lease: leases.receipts,
-          })
+      const { index, seat } = write.cell.partition
+      if (fence !== undefined) compare.push(...fence.compare)
+      if (write.receipts !== '') {
+        const key =
+          fence?.receiptKey ??
+          (seat === undefined ? sharedKey : keys.of('recent', index, `${host}.${number}`))
+        receipts.set(key, (receipts.get(key) ?? '') + write.receipts)
       }
       if (spans !== undefined) for (const span of spans) then.push({ op: 'delete', ...span })
-      for (const [key, value] of write.values) {
+      for (const [given, value] of write.values) {
+        const key = seat === undefined ? given : keys.inHome(index, given)
         if (value === undefined) then.push({ op: 'delete', key })
-        else if (key.startsWith(keys.results)) then.push({ op: 'put', key, value, lease: leases.results })
+        else if (given.startsWith(keys.results)) then.push({ op: 'put', key, value, lease: leases.results })
         else then.push({ op: 'put', key, value })
       }
     }
-    if (receipts !== '') {
-      const value = bytesFromText(receipts)
-      then.push({ op: 'put', key: `${keys.receipts}${host}/${number}`, value, lease: leases.receipts })
-    }
-    return { compare, then, else: [{ op: 'range', key }] }
+    for (const [key, lines] of receipts)
+      then.push({ op: 'put', key, value: bytesFromText(lines), lease: leases.receipts })
+    return { compare, then }
   }
 
   /** Receipts hang on leases that nobody renews, so the store removes them even when all hosts are gone. */
   #freshReceiptLease(writes: readonly Write[]): LeaseId | undefined {
     if (this.#receiptLease === undefined) return undefined
     const ageMs = this.#parts.world.clock.monotonicMs() - this.#receiptLease.askedMs
-    this.#receiptLease.keysLeft -= 1 + writes.filter(({ fence }) => fence !== undefined).length
+    this.#receiptLease.keysLeft -= new Set(writes.map(({ fence, cell }) => fence ?? cell.partition.seat)).size
     if (ageMs > receiptStepMs || this.#receiptLease.keysLeft < 0) return undefined
     // A busy host has the next one ready. If that fails, the write that needs it asks again.
     if (ageMs > receiptStepMs * 0.8) this.#grantReceiptLease().catch(() => {})
@@ -145,9 +155,8 @@ export class Committer {
   }
 
   #grantReceiptLease(): Promise<LeaseId> {
-    const { store, world } = this.#parts
-    const askedMs = world.clock.monotonicMs()
-    this.#granting ??= store
+    const askedMs = this.#parts.world.clock.monotonicMs()
+    this.#granting ??= this.#home.store
       .grantLease({ ttlMs: actorLimits.receiptMs + receiptStepMs })
       .then(({ lease }) => {
         this.#receiptLease = { id: lease, askedMs, keysLeft: receiptsPerLease }
@@ -164,12 +173,4 @@ function countUnder(prefix: string, writes: readonly Write[]): number {
   let count = 0
   for (const { values } of writes) for (const key of values.keys()) if (key.startsWith(prefix)) count++
   return count
-}
-
-function isRefusal({ code, retryable, outcome }: AlthingError): boolean {
-  return !retryable && outcome !== 'unknown' && code !== 'session-expired'
-}
-
-function gateValue(number: number): Uint8Array {
-  return bytesFromText(String(number))
 }

@@ -7,7 +7,7 @@ import { formatAddress, isLoopback, parseAddress } from '../../../core/contracts
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-import { abortedError, pause, pollUntil, untilFired } from '../../../core/contracts/waiting.ts'
+import { abortedError, pause, pollUntil, settledWithin, untilFired } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { Connection, Listener, PeerKey, Timer } from '../../../core/contracts/world.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
@@ -22,6 +22,8 @@ import { addressOptions, hostKey } from '../handshake.ts'
 import { HostPort } from './host-port.ts'
 import { joinWithSchema } from './migration.ts'
 import { Tenure, type TenureSettings } from './tenure.ts'
+import { Locator } from '../homes/locator.ts'
+import { isRefusal } from './home-link.ts'
 
 interface Settings extends TenureSettings {
   readonly listen: string | undefined
@@ -38,6 +40,7 @@ interface Term {
 
 const rejoinMs = 250
 const startMsMax = 5_000
+const homeCheckMs = 2_000
 
 /** Hosts actors until it is closed. After the loss of a lease it joins again as a new host. */
 export class Host implements ActorHost, LocalHost {
@@ -160,9 +163,23 @@ export class Host implements ActorHost, LocalHost {
     this.#caller.follow()
     // A host with the wrong settings must not be listed, or others would hand actors to it.
     await until(() => this.#caller.view !== undefined)
+    await this.#checkHomes()
     await this.#join()
     this.#serving = this.#serve()
     await until(() => this.receiver?.isSettled === true)
+  }
+
+  /** Rejects if this process has no URL for a home, or a wrong one. A home that is down does not stop it. */
+  async #checkHomes(): Promise<void> {
+    const homes = this.#caller.view?.homes
+    if (homes === undefined) return
+    const locator = new Locator(this.#parts, this.#parts.kind.keys, homes)
+    const errors: unknown[] = []
+    const opened = [...new Set(homes.of)].map((name) =>
+      locator.open(name).catch((error: unknown) => errors.push(error)),
+    )
+    await settledWithin(this.#parts.world, Promise.all(opened), homeCheckMs)
+    if (errors.some(isRefusal)) throw errors.find(isRefusal)
   }
 
   async #listen(): Promise<void> {

@@ -3,7 +3,6 @@ import { byteStringFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { type KeyValue, limitsOf } from '../../../core/contracts/store.ts'
-import { insist } from '../../../core/block/insist.ts'
 import type { SchemaRecord } from '../actor-keys.ts'
 import { type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
@@ -12,9 +11,10 @@ import { Batcher, laneCount } from './batcher.ts'
 import type { Cell } from './cell.ts'
 import type { OtherVersion } from './migration.ts'
 import type { OwnerReads } from './owner-reads.ts'
+import { settledWithin } from '../../../core/contracts/waiting.ts'
+import { kvsOf } from '../homes/locator.ts'
 
 export interface LoaderOptions {
-  readonly signal: AbortSignal
   readonly reads: OwnerReads
   readonly lingerMs: number
   schema(): SchemaRecord | undefined
@@ -22,6 +22,9 @@ export interface LoaderOptions {
   /** Without an error, its calls are sent again. */
   failed(cell: Cell, error: unknown): void
 }
+
+/** A home that takes longer does not hold up the actors of the others. */
+const slowHomeMs = 250
 
 /** Reads the parts of waking actors, many in one transaction. The rest wait for admission, as after a takeover. */
 export class Loader {
@@ -46,7 +49,7 @@ export class Loader {
           : Math.max(1, Math.floor(txnOperationsMax / (parts.kind.parts.size + former.length + 1)))
       },
       run: async (cells) => {
-        await this.#load(cells.filter(({ phase }) => phase === 'waking'))
+        await this.#loadAll(cells.filter(({ phase }) => phase === 'waking'))
         for (let left = cells.length; left > 0; left--) this.#queue.leave()
       },
     })
@@ -75,11 +78,22 @@ export class Loader {
     this.#queue.refuseAll(refusal('closed', 'the actor host has stopped'))
   }
 
+  #loadAll(cells: readonly Cell[]): Promise<void> {
+    const seats = new Set(cells.map(({ partition }) => partition.seat))
+    if (seats.size === 1 && seats.has(undefined)) return this.#load(cells)
+    const loads = [...seats].map((seat) =>
+      this.#load(cells.filter(({ partition }) => partition.seat === seat)),
+    )
+    return settledWithin(this.#parts.world, Promise.all(loads), slowHomeMs, false)
+  }
+
   async #load(cells: readonly Cell[]): Promise<void> {
     const former = this.#formerParts()
     const keys = cells.flatMap((cell) => this.#keysOf(cell, former))
     const requests = () => cells.flatMap(({ mailbox = [] }) => mailbox)
-    const found = await inTraceOf(requests, () => this.#readTogether(keys)).catch(() => undefined)
+    const found = await inTraceOf(requests, () => this.#readTogether(cells[0] as Cell, keys)).catch(
+      () => undefined,
+    )
     const partCount = keys.length / cells.length
     for (const [index, cell] of cells.entries()) {
       if (cell.phase !== 'waking') continue
@@ -89,7 +103,7 @@ export class Loader {
         // One actor that is too large or forbidden does not keep the others asleep.
         const kvs =
           found?.slice(index * partCount, (index + 1) * partCount) ??
-          (await this.#readSingly(this.#keysOf(cell, former)))
+          (await this.#readSingly(cell, this.#keysOf(cell, former)))
         state = this.#stateOf(kvs)
         other = former && this.#otherVersion(kvs, former)
       } catch (error) {
@@ -132,18 +146,23 @@ export class Loader {
   }
 
   /** `undefined` when the reply was cut. */
-  async #readTogether(keys: readonly string[]): Promise<(KeyValue | undefined)[] | undefined> {
+  async #readTogether(
+    { partition }: Cell,
+    keys: readonly string[],
+  ): Promise<(KeyValue | undefined)[] | undefined> {
     if (keys.length === 0) return []
-    const { replies } = await this.#options.reads.read(keys.map((key) => ({ op: 'range', key })))
+    const { replies } = await this.#options.reads.read(
+      partition,
+      keys.map((key) => ({ op: 'range', key })),
+    )
     if (replies.some((reply) => reply.op !== 'range' || reply.more)) return undefined
     return replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
   }
 
   /** Only this host writes these keys, so they need not be read at one revision. */
-  async #readSingly(keys: readonly string[]): Promise<(KeyValue | undefined)[]> {
-    const { store, world } = this.#parts
-    const read = (key: string) => insist(world, this.#options.signal, () => store.range({ key }))
-    return (await Promise.all(keys.map(read))).map(({ kvs }) => kvs[0])
+  async #readSingly({ partition }: Cell, keys: readonly string[]): Promise<(KeyValue | undefined)[]> {
+    const read = (key: string) => this.#options.reads.read(partition, [{ op: 'range', key }])
+    return (await Promise.all(keys.map(read))).map((reply) => kvsOf(reply)[0])
   }
 
   #stateOf(kvs: readonly (KeyValue | undefined)[]): AnyState {

@@ -1,28 +1,38 @@
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { insist } from '../../../core/block/insist.ts'
-import { deleteKey, putJson, writtenAt } from '../../../core/block/key-operations.ts'
-import { isAlthingError } from '../../../core/contracts/errors.ts'
-import type { KeyValue, Operation } from '../../../core/contracts/store.ts'
+import { deleteKey, isAbsent, putJson } from '../../../core/block/key-operations.ts'
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
 import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
-import { type EffectRecord, type MailRecord, partitionOf } from '../actor-keys.ts'
+import { type EffectRecord, type MailRecord, orderOf, type OwnerRecord, partitionOf } from '../actor-keys.ts'
 import { type Layout, readLayout } from '../actor-listing.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import type { ActorMessageSettings, ActorQueue, ActorTopic, ActorWorkflow } from '../effect-types.ts'
-import { type Delivery, orderOf, type PostmanOptions, type Route } from './postman.ts'
+import { type Delivery, isWaiting, type PostmanOptions, type Route } from './postman.ts'
+import { keySegment } from '../../../core/block/names.ts'
+import type { Partition } from './cell.ts'
+import type { Relay } from './relay.ts'
+
+interface OutboxOptions extends PostmanOptions {
+  readonly host: string
+}
 
 /** Delivers committed effects, in order for each sender and target. The end of an effect's key is its id, by which targets ignore repeats. */
 export class Outbox implements Route {
   readonly tray = 'outbox'
   readonly #parts: ActorParts
-  readonly #options: PostmanOptions
+  readonly #options: OutboxOptions
   /** The last delivery of each flow. */
   readonly #tails = new Map<string, Promise<void>>()
   readonly #layouts = new Map<string, Layout>()
   /** Topics that cannot publish in a transaction with the store. */
   readonly #plainTopics = new Set<object>()
+  readonly #relay: Relay
+  #hasRelayed = false
 
-  constructor(parts: ActorParts, options: PostmanOptions) {
+  constructor(parts: ActorParts, options: OutboxOptions, relay: Relay) {
+    this.#relay = relay
     this.#parts = parts
     this.#options = options
   }
@@ -34,7 +44,8 @@ export class Outbox implements Route {
     const flow = `${id}\t${type}\t${target}`
     const deliver = (delivery: Delivery): void => {
       const tail = Promise.resolve(this.#tails.get(flow)).then(async () => {
-        await this.#attempt(kv, record as EffectRecord, delivery)
+        const attempt = this.#attempt(kv, record as EffectRecord, delivery)
+        await (delivery.partition.seat === undefined ? this.#options.reads.homes.unfenced(attempt) : attempt)
         if (this.#tails.get(flow) === tail) this.#tails.delete(flow)
       })
       this.#tails.set(flow, tail)
@@ -44,15 +55,13 @@ export class Outbox implements Route {
 
   async #attempt(kv: KeyValue, record: EffectRecord, delivery: Delivery): Promise<void> {
     if (delivery.isWithdrawn()) return delivery.later()
-    const { store, world, kind } = this.#parts
+    const { kind } = this.#parts
+    const { partition } = delivery
     const remote = parseTraceparent(record.traceparent)
     try {
-      const writes = await traceOperation({ name: 'althing.actors.effect', subject: kind.name, remote }, () =>
-        this.#perform(kv, record),
+      await traceOperation({ name: 'althing.actors.effect', subject: kind.name, remote }, () =>
+        record.type === 'send' ? this.#send(partition, kv, record) : this.#perform(partition, kv, record),
       )
-      const txn = { compare: [writtenAt(kv.key, kv.modRevision)], then: [deleteKey(kv.key), ...writes] }
-      const { revision } = await insist(world, this.#options.signal, () => store.txn(txn))
-      this.#options.reads.saw(revision)
     } catch (error) {
       // The process is shutting down, and the next host will deliver it.
       return isAlthingError(error, 'closed') ? delivery.later() : delivery.failed(error)
@@ -60,40 +69,83 @@ export class Outbox implements Route {
     delivery.done()
   }
 
-  /** Returns what must be written together with the deletion of the effect. */
-  async #perform(kv: KeyValue, { type, target, input, settings }: EffectRecord): Promise<Operation[]> {
-    const { store, kind } = this.#parts
-    const id = orderOf(kv.key)
-    if (type === 'send') {
-      const layout = this.#layouts.get(target) ?? (await readLayout(store, target))
-      this.#layouts.set(target, layout)
-      return [
-        putJson(layout.keys.of('mail', partitionOf((input as MailRecord).id, layout.partitions), id), input),
-      ]
+  /** Moves the tell to the receiver's mail, or to the relay if either type is spread. */
+  async #send(from: Partition, kv: KeyValue, { target, input }: EffectRecord): Promise<void> {
+    const { store, world, kind } = this.#parts
+    const { reads, signal } = this.#options
+    const layout = this.#layouts.get(target) ?? (await readLayout(store, target))
+    this.#layouts.set(target, layout)
+    const to = partitionOf((input as MailRecord).id, layout.partitions)
+    if (from.seat === undefined && layout.homes === undefined) {
+      const compare = [isWaiting(from, kv), isAbsent(layout.keys.homes)]
+      const then = [deleteKey(kv.key), putJson(layout.keys.of('mail', to, orderOf(kv.key)), input)]
+      if ((await reads.write(from, { compare, then })).succeeded) return
+      const current = await readLayout(store, target)
+      if (current.homes === undefined) return
+      this.#layouts.set(target, current)
     }
-    const handle = kind.target(type, target)
-    const options = { id, ...settings } as never
-    if (type === 'job') await (handle as ActorQueue<unknown>).add(input, options)
-    else if (type === 'workflow') await (handle as ActorWorkflow<unknown>).start(input, options)
-    else await this.#publish(kv, handle as ActorTopic<unknown>, input, settings ?? {})
-    return []
+    if (from.seat === undefined && !this.#hasRelayed) {
+      await insist(world, signal, () => store.txn({ then: [putJson(kind.keys.relays, true)] }))
+      this.#hasRelayed = true
+    }
+    const key = kind.keys.of('relay', from.index, `${keySegment('name', target)}/${to}/${orderOf(kv.key)}`)
+    await reads.write(from, {
+      compare: [isWaiting(from, kv)],
+      then: [deleteKey(kv.key), putJson(key, input)],
+    })
+    this.#relay.ring(from, key)
   }
 
+  async #perform(
+    from: Partition,
+    kv: KeyValue,
+    { type, target, input, settings }: EffectRecord,
+  ): Promise<void> {
+    const { store, world, kind } = this.#parts
+    const { reads, signal } = this.#options
+    const id = orderOf(kv.key)
+    const handle = kind.target(type as Exclude<typeof type, 'send'>, target)
+    const options = { id, ...settings } as never
+    let mark: string | undefined
+    if (type === 'job') await (handle as ActorQueue<unknown>).add(input, options)
+    else if (type === 'workflow') await (handle as ActorWorkflow<unknown>).start(input, options)
+    else mark = await this.#publish(from, kv, handle as ActorTopic<unknown>, input, settings ?? {})
+    await reads.write(from, { compare: [isWaiting(from, kv)], then: [deleteKey(kv.key)] }, false)
+    if (mark !== undefined)
+      await insist(world, signal, () => reads.homes.linkTo(store).txn({ then: [deleteKey(mark)] }))
+  }
+
+  /** A topic's transaction cannot delete an effect in a home, so it leaves a mark. Returns the mark's key. */
   async #publish(
+    from: Partition,
     kv: KeyValue,
     topic: ActorTopic<unknown>,
     data: unknown,
     { key, headers }: ActorMessageSettings,
-  ): Promise<void> {
+  ): Promise<string | undefined> {
+    const { keys } = this.#parts.kind
     const options = { key, headers: { ...headers, 'effect-id': orderOf(kv.key) } }
     const topics = this.#plainTopics.has(topic) ? undefined : this.#parts.topics?.()
+    const mark = from.seat && `${keys.root}published/${orderOf(kv.key)}`
     if (topics !== undefined) {
       try {
-        return await topics.transaction(async (tx) => {
-          if ((await tx.get(kv.key)) === undefined) return
+        await topics.transaction(async (tx) => {
+          if (mark === undefined) {
+            if ((await tx.get(kv.key)) === undefined) return
+            tx.delete(kv.key)
+          } else {
+            const [marked, owner] = await Promise.all([
+              tx.get(mark),
+              tx.get<OwnerRecord>(keys.owner(from.index)),
+            ])
+            if (owner?.host !== this.#options.host || !from.isOpen)
+              throw refusal('closed', "the actor's partition has left this host")
+            if (marked !== undefined) return
+            tx.put(mark, true)
+          }
           tx.publish(topic, data, options)
-          tx.delete(kv.key)
         })
+        return mark
       } catch (error) {
         const isForeign = isAlthingError(error, 'invalid-argument') && error.details?.['field'] === 'topic'
         if (!isForeign && !isAlthingError(error, 'missing-guarantee')) throw error
@@ -101,5 +153,6 @@ export class Outbox implements Route {
       }
     }
     await topic.publish(data, options as never)
+    return undefined
   }
 }

@@ -1,13 +1,19 @@
+import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { insist } from '../../../core/block/insist.ts'
-import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
+import { deleteKey, isPresent, writtenAt } from '../../../core/block/key-operations.ts'
 import { loopFailed, reportFailure } from '../../../core/contracts/background-failure.ts'
 import { untilBeatMs } from '../../../core/contracts/beat.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
-import { type KeyValue, limitsOf, type Operation } from '../../../core/contracts/store.ts'
+import {
+  type Compare,
+  type KeyValue,
+  limitsOf,
+  type Operation,
+  type Store,
+} from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import { sortable, type Tray } from '../actor-keys.ts'
+import { orderOf, sortable, type Tray } from '../actor-keys.ts'
 import { type ActorParts, shownMethod } from '../actor-parts.ts'
 import { deadLetterEntries } from '../dead-letters.ts'
 import { Box, type Letter, type Pass } from './box.ts'
@@ -45,20 +51,27 @@ const maxInFlight = 65_536
 const retryMs = 1_000
 /** Later timers are not even read. */
 const horizonMs = 60_000
+/** An outbox without a watch is also read every so many ticks, to find replayed dead letters. */
+const pollTicks = 5
 
 /**
  * Delivers the tells, due timers or effects of a host's partitions. Each is a key that is deleted with its effect, so it
  * survives any crash. The watch only says where to look: a backlog stays in the store.
+ *
+ * In a spread type, a host watches only its own partitions' mail. It learns of timers and effects from its commits.
  */
 export class Postman {
   readonly #parts: ActorParts
   readonly #route: Route
+  readonly #root: string
   readonly #signal: AbortSignal
   readonly #reads: OwnerReads
   /** Under load, reads start this far apart. */
   readonly #readGapMs: number
   readonly #boxes = new Map<number, Box>()
   readonly #due = new Set<Box>()
+  readonly #wholeWatch: LinkedSignal
+  #ticks = 0
   #inFlight = 0
   #isReading = false
   #isStopped = false
@@ -66,25 +79,51 @@ export class Postman {
   constructor(parts: ActorParts, { signal, reads, lingerMs }: PostmanOptions, route: Route) {
     this.#parts = parts
     this.#route = route
+    this.#root = `${parts.kind.keys.root}${route.tray}/`
     this.#signal = signal
     this.#reads = reads
     this.#readGapMs = Math.max(20, 3 * lingerMs)
-    void this.#listen()
+    this.#wholeWatch = new LinkedSignal([signal])
+    void this.#listen(parts.store, this.#wholeWatch.signal)
+  }
+
+  /** Call it once the type is spread. */
+  spread(): void {
+    this.#wholeWatch.abort()
+  }
+
+  /** Call it for each key that a commit has put. */
+  stored({ index }: Partition, key: string): void {
+    const box = this.#boxes.get(index)
+    if (box !== undefined && key.startsWith(this.#root)) this.#ring(box, this.#untilDueMs({ key }))
+  }
+
+  release({ index }: Partition): void {
+    const box = this.#boxes.get(index)
+    box?.watch?.stop()
+    box?.alarm?.timer.cancel()
+    this.#boxes.delete(index)
   }
 
   /** Also call it when actors of an open partition become available again. */
   open(partition: Partition): void {
-    const old = this.#boxes.get(partition.index)
-    const box = old?.partition === partition ? old : new Box(partition)
-    if (box !== old) old?.alarm?.timer.cancel()
+    const box = this.#boxes.get(partition.index) ?? new Box(partition)
     this.#boxes.set(partition.index, box)
     this.#ring(box)
+    const store = partition.seat?.isCurrent === true ? partition.seat.home.store : undefined
+    if (this.#route.tray !== 'mail' || store === undefined || store === box.watch?.store) return
+    const watch = new LinkedSignal([this.#signal])
+    box.watch?.stop()
+    box.watch = { store, stop: () => watch.abort() }
+    void this.#listen(store, watch.signal, box)
   }
 
   /** Call it every second. */
   tick(): void {
+    const isPolled = ++this.#ticks % pollTicks === 0 && this.#route.tray === 'outbox'
     for (const box of this.#boxes.values()) {
       box.recent.clear()
+      if (isPolled && box.partition.seat !== undefined) box.isDirty = true
       this.#resume(box)
     }
   }
@@ -95,15 +134,16 @@ export class Postman {
     for (const { alarm } of this.#boxes.values()) alarm?.timer.cancel()
   }
 
-  async #listen(): Promise<void> {
-    const { store, world, kind } = this.#parts
-    const signal = this.#signal
-    const root = `${kind.keys.root}${this.#route.tray}/`
+  async #listen(store: Store, signal: AbortSignal, only?: Box): Promise<void> {
+    const { world, kind } = this.#parts
+    const root = this.#root
+    const range = prefixRange(only === undefined ? root : `${root}${only.partition.index}/`)
     while (!signal.aborted) {
       try {
-        for await (const batch of store.watch({ ...prefixRange(root), signal })) {
-          this.#reads.saw(batch.revision)
-          if (batch.kind !== 'events') for (const box of this.#boxes.values()) this.#ring(box)
+        for await (const batch of store.watch({ ...range, signal })) {
+          if (only === undefined) this.#reads.saw(batch.revision)
+          if (batch.kind !== 'events')
+            for (const box of only === undefined ? this.#boxes.values() : [only]) this.#ring(box)
           else
             for (const event of batch.events) {
               if (event.type !== 'put') continue
@@ -120,7 +160,7 @@ export class Postman {
     }
   }
 
-  #untilDueMs({ key }: KeyValue): number {
+  #untilDueMs({ key }: Pick<KeyValue, 'key'>): number {
     if (this.#route.tray !== 'due') return 0
     return Math.min(horizonMs, Number.parseInt(orderOf(key), 36) - this.#parts.world.clock.wallMs())
   }
@@ -143,7 +183,7 @@ export class Postman {
   }
 
   #resume(box: Box): void {
-    if (!this.#wantsRead(box)) return
+    if (!this.#wantsRead(box) || box.isReading) return
     this.#due.add(box)
     if (!this.#isReading) detached(() => void this.#readDue())
   }
@@ -154,30 +194,49 @@ export class Postman {
   }
 
   async #readDue(): Promise<void> {
-    const { store, world, kind } = this.#parts
+    const { store, world } = this.#parts
     this.#isReading = true
     while (this.#due.size > 0 && !this.#signal.aborted) {
       const boxes = [...this.#due].slice(0, limitsOf(store.capabilities).txnOperationsMax)
       for (const box of boxes) this.#due.delete(box)
-      try {
-        await this.#read(boxes.filter((box) => this.#wantsRead(box)))
-        await pause(world, untilBeatMs(world.clock, this.#readGapMs), this.#signal)
-      } catch (error) {
-        await loopFailed(world, this.#signal, 'could not read messages to actors', error, {
-          actors: kind.name,
-        })
-        await pause(world, retryMs, this.#signal)
-      }
+      const wanted = boxes.filter((box) => this.#wantsRead(box))
+      for (const box of wanted) if (box.partition.seat !== undefined) void this.#readAlone(box)
+      await this.#tryToRead(wanted.filter(({ isReading }) => !isReading))
+      await pause(world, untilBeatMs(world.clock, this.#readGapMs), this.#signal)
       for (const box of boxes) this.#resume(box)
     }
     this.#isReading = false
   }
 
+  /** No box waits for the home of another. Reads from one home still share a round trip. */
+  async #readAlone(box: Box): Promise<void> {
+    box.isReading = true
+    await this.#tryToRead([box])
+    box.isReading = false
+    this.#resume(box)
+  }
+
+  async #tryToRead(boxes: readonly Box[]): Promise<void> {
+    const { world, kind } = this.#parts
+    try {
+      await this.#read(boxes)
+    } catch (error) {
+      await loopFailed(world, this.#signal, 'could not read messages to actors', error, { actors: kind.name })
+      await pause(world, retryMs, this.#signal)
+    }
+  }
+
   async #read(boxes: readonly Box[]): Promise<void> {
-    if (boxes.length === 0) return
-    const { replies, revision } = await this.#reads.read(boxes.map((box) => this.#nextPage(box)))
-    this.#reads.saw(revision)
+    const partition = boxes[0]?.partition
+    if (partition === undefined) return
+    const { replies, revision } = await this.#reads.read(
+      partition,
+      boxes.map((box) => this.#nextPage(box)),
+    )
+    if (partition.seat === undefined) this.#reads.saw(revision)
     for (const [index, box] of boxes.entries()) {
+      // The pass may have begun in another home, whose revisions mean nothing here.
+      if (box.pass?.epoch !== box.partition.seat?.epoch) [box.pass, box.isDirty] = [undefined, true]
       const [reply, pass] = [replies[index], box.pass]
       if (reply?.op !== 'range' || pass === undefined || !box.partition.isOpen || this.#isStopped) continue
       const hasMore = this.#takePage(box, pass, reply.kvs) && reply.more
@@ -198,6 +257,7 @@ export class Postman {
       box.pass = {
         next: key,
         revision: undefined,
+        epoch: box.partition.seat?.epoch,
         limit: Math.min(pageSize.max, box.taken.size + pageSize.min),
         skipped,
       }
@@ -276,22 +336,16 @@ export class Postman {
   }
 
   async #bury(box: Box, letter: Letter, attempts: number, error: unknown): Promise<void> {
-    const { store, world, kind } = this.#parts
-    const { index, token } = box.partition
+    const { world, kind } = this.#parts
+    const { index } = box.partition
     const { kv, actor, type, target, input } = letter
     const failure = { actor, type, target, input, attempts, error, tray: this.#route.tray }
     try {
       const entries = deadLetterEntries(this.#parts, index, orderOf(kv.key), kv.value, failure)
-      const { revision } = await insist(world, this.#signal, () =>
-        store.txn({
-          compare: [
-            writtenAt(kv.key, kv.modRevision),
-            { target: 'createRevision', key: kind.keys.owner(index), op: '=', value: token },
-          ],
-          then: [deleteKey(kv.key), ...entries.map(([key, value]) => ({ op: 'put', key, value }) as const)],
-        }),
-      )
-      this.#reads.saw(revision)
+      await this.#reads.write(box.partition, {
+        compare: [isWaiting(box.partition, kv)],
+        then: [deleteKey(kv.key), ...entries.map(([key, value]) => ({ op: 'put', key, value }) as const)],
+      })
       box.attempts.delete(kv.key)
       this.#postpone(box, letter, 0)
     } catch (cause) {
@@ -301,6 +355,7 @@ export class Postman {
   }
 }
 
-export function orderOf(key: string): string {
-  return key.slice(key.lastIndexOf('/') + 1)
+/** The letter is still in its tray. A move to another home changes its revision. */
+export function isWaiting({ seat }: Partition, { key, modRevision }: KeyValue): Compare {
+  return seat === undefined ? writtenAt(key, modRevision) : isPresent(key)
 }

@@ -1,9 +1,10 @@
 // A receipt says that a call had its effect, and with which result. The store gets one record of them with each write: a line for each, `PARTITION NAME RESULT`, with tabs.
-import { type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
+import { asBuffer, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import { textHash } from '../../../core/base/text-hash.ts'
 import { TextTable } from '../../../core/base/text-table.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
+import type { Operation, TxnReply } from '../../../core/contracts/store.ts'
 
 /** Receipts are forgotten in steps of this length. */
 export const receiptStepMs = 15_000
@@ -74,6 +75,24 @@ export async function recallReceipts(
     { ...all, key: skipped.end },
   ]
   await Promise.all(spans.map((span) => readRecords(parts, span, wanted, signal)))
+}
+
+/** Reads one partition's receipts from its home. */
+export async function recallOwnReceipts(
+  { kind }: ActorParts,
+  { index, receipts }: { index: number; receipts: Receipts },
+  read: (then: Operation[]) => Promise<TxnReply>,
+): Promise<void> {
+  const recall = async (family: 'recent' | 'receipts/late'): Promise<void> => {
+    for (let range = prefixRange(kind.keys.of(family, index)); ; ) {
+      const [reply] = (await read([{ op: 'range', ...range, limit: pageRecords }])).replies
+      if (reply?.op !== 'range') return
+      for (const { value } of reply.kvs) readRecord(asBuffer(value), new Map([[index, receipts]]))
+      if (!reply.more) return
+      range = { ...range, key: `${reply.kvs.at(-1)?.key}\0` }
+    }
+  }
+  await Promise.all([recall('recent'), recall('receipts/late')])
 }
 
 async function readRecords(

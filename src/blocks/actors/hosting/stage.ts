@@ -9,7 +9,7 @@ import type { LiveHost } from '../directory.ts'
 import { builtInMethods } from './built-in-methods.ts'
 import { Cell, type Partition } from './cell.ts'
 import type { TurnRules } from './draft.ts'
-import { isLongCall, keptKeyOf, keptResult } from './kept-keys.ts'
+import { isLongCall, keptKeyOf, KeptResults } from './kept-keys.ts'
 import { Loader } from './loader.ts'
 import { Mailboxes } from './mailboxes.ts'
 import {
@@ -39,6 +39,7 @@ export interface StageOptions {
   readonly awakeMax: number
   readonly lingerMs: number
   lost(why: string): void
+  stored(write: Write): void
   /** Starts moving the partition to a host that passes the test. False if there is none. */
   upgrade(partition: Partition, isAble: (host: LiveHost) => boolean): boolean
 }
@@ -74,6 +75,7 @@ export class Stage {
   readonly #options: StageOptions
   readonly #writer: Writer
   readonly #loader: Loader
+  readonly #kept: KeptResults
   readonly #scheduler: Scheduler
   readonly #pacer: Pacer
   readonly #packer: Packer
@@ -85,7 +87,7 @@ export class Stage {
   #tick = 0
 
   constructor(parts: ActorParts, options: StageOptions) {
-    const { host, lease, signal, reads, lost, lingerMs } = options
+    const { host, lease, signal, reads, lost, stored, lingerMs } = options
     this.#parts = parts
     this.#options = options
     this.#writer = new Writer(parts, {
@@ -94,11 +96,13 @@ export class Stage {
       signal,
       reads,
       lost,
+      stored,
       lingerMs,
       // Only a migration writes while its actor wakes.
       refused: (cell, error) => this.#drop(cell, cell.phase === 'waking' ? error : undefined),
       progressed: () => this.#scheduler.resume(),
     })
+    this.#kept = new KeptResults(parts, reads)
     this.#packer = new Packer(parts)
     this.#pacer = new Pacer(parts.world, () => this.#scheduler.resume())
     this.#scheduler = new Scheduler(parts, {
@@ -107,7 +111,6 @@ export class Stage {
     })
     this.#mailboxes = new Mailboxes(parts.world.clock, this.#scheduler.queue.place)
     this.#loader = new Loader(parts, {
-      signal,
       reads,
       lingerMs: lingerMs / 2,
       loaded: (cell, state, other) => this.#wake(cell, state, other),
@@ -127,6 +130,7 @@ export class Stage {
   deliver(request: Request, partition: Partition): void {
     const cell = this.#cells.get(request.id)
     if (this.#interrupts(cell, request)) return
+    if (partition.seat?.isStalled === true) return request.again(false)
     const overload = this.#overload(cell)
     if (overload !== undefined) return request.refuse(this.#refusal(overload))
     if (cell === undefined) return this.#admit(request, partition)
@@ -160,6 +164,7 @@ export class Stage {
   /** Puts idle actors to sleep, and stops methods that exceed their timeout. */
   tick(idleTicks: number): void {
     this.#tick++
+    this.#writer.tick()
     this.#sleepOldest(sleepsMax, this.#tick - idleTicks - 1)
     this.#packer.tick(this.#tick)
     const nowMs = this.#parts.world.clock.monotonicMs()
@@ -485,7 +490,7 @@ export class Stage {
       this.#runQueued(cell)
     }
     const { signal } = this.#options
-    detached(() => keptResult(this.#parts, keptKey, signal)).then(
+    detached(() => this.#kept.get(cell.partition, keptKey)).then(
       (json) =>
         end(() =>
           json === undefined ? this.#run(cell, request, true) : this.#answerAgain(cell, request, json),

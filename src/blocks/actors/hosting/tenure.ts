@@ -1,5 +1,4 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
-import { asBuffer } from '../../../core/base/bytes.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
@@ -24,9 +23,15 @@ import { Outbox } from './outbox.ts'
 import { OwnerReads } from './owner-reads.ts'
 import { planMoves } from './placement.ts'
 import { Postman } from './postman.ts'
-import { readRecord, recallReceipts, Receipts, receiptStepMs } from './receipts.ts'
+import { Receipts, receiptStepMs } from './receipts.ts'
 import { quickMs, type Running, Stage } from './stage.ts'
 import { Stragglers } from './stragglers.ts'
+import { HostHomes } from './host-homes.ts'
+import { claimPartitions, freePartitions } from './ownership.ts'
+import { Relay } from './relay.ts'
+import { Seat } from './seat.ts'
+import { recallPartitions, recallStraggler } from './takeover.ts'
+import type { Write } from './write.ts'
 
 export interface TenureSettings {
   readonly idleMs: number
@@ -56,6 +61,8 @@ export class Tenure implements Receiver {
   readonly #stragglers: Stragglers
   readonly #monitors: Monitors
   readonly #reads: OwnerReads
+  readonly #homes: HostHomes
+  readonly #relay: Relay
   readonly #partitions = new Map<number, Partition>()
   /** The last token of each partition that was taken. The view may show it for a while after its release. */
   readonly #tokens = new Map<number, number>()
@@ -79,7 +86,9 @@ export class Tenure implements Receiver {
     this.#parts = parts
     this.#lease = lease
     this.#instance = instance
-    const reads = new OwnerReads(parts, signal)
+    this.#homes = new HostHomes(parts, { host: this.id, lease: lease.id, signal })
+    const reads = new OwnerReads(parts, this.#homes)
+    this.#relay = new Relay(parts, reads)
     const rules: TurnRules = {
       ...parts,
       reads,
@@ -100,14 +109,15 @@ export class Tenure implements Receiver {
       awakeMax,
       lingerMs,
       lost: (why) => this.end(why),
+      stored: (write) => this.#onStored(write),
       upgrade: (partition, isAble) => this.#upgrade(partition, isAble),
     })
     this.#stragglers = new Stragglers(parts, { host: this.id, lease: lease.id, signal, stage: this.#stage })
-    const post = { signal, lingerMs, reads }
+    const post = { host: this.id, signal, lingerMs, reads }
     this.#postmen = [
       new Postman(parts, post, tellRoute(parts, this.#stage)),
       new Postman(parts, post, timerRoute(parts, this.#stage)),
-      new Postman(parts, post, new Outbox(parts, post)),
+      new Postman(parts, post, new Outbox(parts, post, this.#relay)),
     ]
     void this.#every(1_000, () => {
       for (const postman of this.#postmen) postman.tick()
@@ -151,11 +161,14 @@ export class Tenure implements Receiver {
 
   receive(request: Request, index: number, token: number): void {
     const partition = this.#partitions.get(index)
-    if (partition?.token !== token || !partition.isOpen) return this.#stage.deliverLate(request)
+    // Callers of 0.1 and 0.2 take the create revision for the token, even of a permanent owner key.
+    const isMeant = partition?.token === token || this.#view?.ownerKeys?.[index]?.createRevision === token
+    if (partition === undefined || !isMeant || !partition.isOpen) return this.#stage.deliverLate(request)
     if (partition.elsewhere.size > 0 && partition.elsewhere.has(request.id)) return request.again(false)
     // Only a call that may have run before needs the receipts, so most calls are served while those are read.
     if (partition.early === undefined || (!request.isRepeat && request.key === undefined))
       return this.#stage.deliver(request, partition)
+    if (partition.seat?.isStalled === true) return request.again(false)
     if (this.#earlyCount >= actorLimits.callsMax)
       return request.refuse(
         refusal(
@@ -176,6 +189,11 @@ export class Tenure implements Receiver {
       [...this.#partitions.values()].some(({ index, token }) => view.owners[index]?.token !== token)
     if (isOusted) return this.end('its lease expired, or its keys were deleted from the store')
     this.#monitors.viewChanged(view)
+    this.#homes.viewChanged(view)
+    if (view.homes !== undefined) {
+      for (const postman of this.#postmen) postman.spread()
+      for (const partition of this.#partitions.values()) this.#seat(partition)
+    }
     if (hasLegacyHost(view) && [...this.#stage.running].some(({ cell }) => cell.extras?.fence !== undefined))
       return this.end('a host of an older Althing release joined during a handover')
     for (const partition of this.#partitions.values())
@@ -190,6 +208,7 @@ export class Tenure implements Receiver {
         receipts: new Receipts(textHash(this.id)),
         isOpen: !this.#isClosed,
         early: [],
+        seat: undefined,
         unstoredCount: 0,
         elsewhere: new Map(),
       })
@@ -273,17 +292,38 @@ export class Tenure implements Receiver {
     for (const partition of partitions) {
       this.#partitions.set(partition.index, partition)
       this.#tokens.set(partition.index, partition.token)
-      for (const postman of this.#postmen) postman.open(partition)
+      if (view.homes === undefined) this.#deliver(partition)
+      else this.#seat(partition)
     }
-    const wanted = new Map(partitions.map(({ index, receipts }) => [index, receipts]))
-    try {
-      await this.#traced('takeOver', () => recallReceipts(this.#parts, wanted, stranger, this.ended))
-    } catch (error) {
-      return this.end(errorText(error))
-    }
-    for (const partition of partitions)
+    const serve = (partition: Partition): void => {
       for (const request of this.#takeEarly(partition))
         this.receive(request, partition.index, partition.token)
+    }
+    await this.#traced('takeOver', () =>
+      recallPartitions(this.#parts, this.#reads, partitions, stranger, serve),
+    ).catch((error: unknown) => this.end(errorText(error)))
+  }
+
+  #seat(partition: Partition): void {
+    partition.seat ??= new Seat(this.#parts, this.#homes, partition, () => this.#deliver(partition))
+    if (!partition.seat.isCurrent) void partition.seat.find()
+  }
+
+  /** Looks for the partition's tells, timers and effects. */
+  #deliver(partition: Partition): void {
+    if (!partition.isOpen) return
+    for (const postman of this.#postmen) postman.open(partition)
+    if (partition.seat !== undefined || this.#view?.hasRelays === true) void this.#relay.open(partition)
+  }
+
+  #onStored({ cell: { partition }, values }: Write): void {
+    const { keys } = this.#parts.kind
+    for (const [key, value] of values) {
+      if (value === undefined || !key.startsWith(keys.root)) continue
+      const stored = key.startsWith(keys.mail) ? keys.inHome(partition.index, key) : key
+      if (stored !== key) this.#relay.ring(partition, stored)
+      else for (const postman of this.#postmen) postman.stored(partition, key)
+    }
   }
 
   /** Takes over an actor that stayed behind at a former owner. */
@@ -293,16 +333,13 @@ export class Tenure implements Receiver {
     this.#arriving.add(name)
     this.#reads.saw(revision)
     try {
-      const key = this.#parts.kind.keys.of('receipts/late', partition.index, `${token}/${id}`)
-      const [reply] = (await this.#reads.read([{ op: 'range', key }])).replies
-      for (const { value } of reply?.op === 'range' ? reply.kvs : [])
-        readRecord(asBuffer(value), new Map([[partition.index, partition.receipts]]))
+      await recallStraggler(this.#parts, this.#reads, partition, id, token)
     } catch (error) {
-      return this.end(errorText(error))
+      if (partition.seat?.isReleased !== true) return this.end(errorText(error))
     }
     this.#arriving.delete(name)
     partition.elsewhere.delete(id)
-    if (partition.isOpen) for (const postman of this.#postmen) postman.open(partition)
+    this.#deliver(partition)
   }
 
   /** Pins the partition to a host with newer code. The pin ends with this host, so a rolling deploy leaves none. */
@@ -351,7 +388,14 @@ export class Tenure implements Receiver {
       if (claim.length + release.length === 0) break
       const { awake } = this
       try {
-        if (claim.length > 0) await this.#claim(claim)
+        if (claim.length > 0)
+          await claimPartitions(
+            this.#parts,
+            view,
+            claim,
+            { host: this.id, instance: this.#instance },
+            this.#lease.id,
+          )
         else await this.#traced('handOver', () => this.#release(release))
       } catch (error) {
         await loopFailed(world, this.ended, 'could not rebalance actors', error, { actors: kind.name })
@@ -369,55 +413,39 @@ export class Tenure implements Receiver {
     this.#isMoving = false
   }
 
-  async #claim(indexes: readonly number[]): Promise<void> {
-    const { store, kind } = this.#parts
-    const { txnOperationsMax } = limitsOf(store.capabilities)
-    const keys = indexes.slice(0, txnOperationsMax).map((index) => kind.keys.owner(index))
-    const value = jsonBytes({ host: this.id, instance: this.#instance } satisfies OwnerRecord)
-    await store.txn({
-      compare: keys.map((key) => ({ target: 'version', key, op: '=', value: 0 })),
-      then: keys.map((key) => ({ op: 'put', key, value, lease: this.#lease.id })),
-    })
-  }
-
   async #release(indexes: readonly number[], announce?: () => Promise<unknown>): Promise<void> {
     const { store, world } = this.#parts
     const fail = (error: unknown): void => this.end(errorText(error))
+    // Stragglers that are left behind before the type is spread have no fence in a home.
+    const unfenced = Number(this.#view?.homes === undefined)
+    let passing: Promise<void> | undefined
+    this.#homes.unfencedCount += unfenced
     this.#isReleasing = true
     try {
       if (announce !== undefined) await insist(world, this.ended, announce)
       const wanted = indexes
         .flatMap((index) => this.#partitions.get(index) ?? [])
-        .filter(({ early }) => early === undefined)
+        .filter(({ early, seat }) => early === undefined && seat?.isStalled !== true)
       const { partitions, stragglers } = await this.#drain(
         wanted.slice(0, limitsOf(store.capabilities).txnOperationsMax),
       )
       if (this.ended.aborted || partitions.length === 0) return
-      for (const { index, receipts } of partitions) {
+      for (const partition of partitions) {
+        const { index, receipts, seat } = partition
+        if (seat !== undefined) seat.isReleased = true
+        for (const postman of this.#postmen) postman.release(partition)
         this.#partitions.delete(index)
         if (!receipts.isEmpty) this.#withReceipts.add(index)
       }
       this.#stage.dropAll(partitions)
-      // If one of the keys has gone already, the others must still be freed.
-      if (!(await this.#free(partitions))) for (const partition of partitions) await this.#free([partition])
-      this.#stragglers.passOn(stragglers).catch(fail)
+      await freePartitions(this.#parts, this.ended, partitions)
+      passing = this.#stragglers.passOn(stragglers).catch(fail)
     } catch (error) {
       fail(error)
     } finally {
       this.#isReleasing = false
+      void Promise.resolve(passing).then(() => (this.#homes.unfencedCount -= unfenced))
     }
-  }
-
-  async #free(partitions: readonly Partition[]): Promise<boolean> {
-    const { store, world, kind } = this.#parts
-    const owned = partitions.map(({ index, token }) => ({ key: kind.keys.owner(index), value: token }))
-    const { succeeded } = await insist(world, this.ended, () =>
-      store.txn({
-        compare: owned.map((each) => ({ target: 'createRevision', op: '=', ...each })),
-        then: owned.map(({ key }) => ({ op: 'delete', key })),
-      }),
-    )
-    return succeeded
   }
 
   /** Closes partitions, and returns those that can move: only their stragglers will store anything more. */
@@ -442,9 +470,12 @@ export class Tenure implements Receiver {
     for (const partition of closed) {
       if (partitions.includes(partition) || this.#isClosed) continue
       partition.isOpen = true
-      for (const postman of this.#postmen) postman.open(partition)
+      this.#deliver(partition)
     }
-    await this.#until(() => partitions.every(({ unstoredCount }) => unstoredCount === 0), Infinity)
+    // Writes to a stalled home need no waiting for: the next owner fences them before it reads.
+    const isDone = ({ unstoredCount, seat }: Partition): boolean =>
+      unstoredCount === 0 || (seat?.isStalled === true && this.#homes.unfencedCount === 0)
+    await this.#until(() => partitions.every(isDone), Infinity)
     return { partitions, stragglers: isKept ? cells : [] }
   }
 

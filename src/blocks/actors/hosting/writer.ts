@@ -11,11 +11,15 @@ import { Committer, type CommitterOptions } from './committer.ts'
 import { keepMsOf, keptKeyOf } from './kept-keys.ts'
 import { receiptLine, receiptName } from './receipts.ts'
 import { type Answer, fitsBeside, give, roomOf, type Size, type Write } from './write.ts'
+import type { HomeLink } from './home-link.ts'
+import type { Seat } from './seat.ts'
 
 export interface WriterOptions extends CommitterOptions {
   readonly lingerMs: number
   /** The state of this actor in memory is ahead of the store for good. */
-  refused(cell: Cell, error: AlthingError): void
+  refused(cell: Cell, error: AlthingError | undefined): void
+  /** A write of a spread type has been stored. */
+  stored(write: Write): void
   /** A batch has been stored or refused. */
   progressed(): void
   /** This host cannot know any more what the store holds. */
@@ -37,29 +41,37 @@ export class Writer {
   readonly #kind: ActorParts['kind']
   readonly #room: Size
   readonly #options: WriterOptions
-  readonly #batcher: Batcher<Write>
+  readonly #parts: ActorParts
+  readonly #main: HomeLink
+  readonly #batchers = new Map<HomeLink, Batcher<Write>>()
   /** The oldest write of each actor that has any. */
   readonly #heads = new SlotTable<Write>()
-  readonly #committer: Committer
+  /** Those that waited for a stalled home at the last tick. */
+  #stalledCount = 0
+  /** Counts across homes, because it names receipts, which move between them. */
+  #batchCount = 0
 
   constructor(parts: ActorParts, options: WriterOptions) {
-    this.#committer = new Committer(parts, options)
+    this.#parts = parts
+    this.#main = options.reads.homes.linkTo(parts.store)
     this.#kind = parts.kind
     this.#options = options
     this.#room = roomOf(limitsOf(parts.store.capabilities))
-    this.#batcher = new Batcher({
-      world: parts.world,
-      fullCount: Math.ceil(this.#room.operations / 2),
-      lingerMs: options.lingerMs,
-      fit: (writes) => this.#fit(writes),
-      run: (writes, lane) => this.#store(writes, lane).then(options.progressed),
-    })
+  }
+
+  tick(): void {
+    if (this.#options.reads.homes.locator.homes === undefined) return
+    this.#stalledCount = [...this.#heads.unordered()].filter(
+      ({ cell }) => cell.partition.seat?.isStalled,
+    ).length
+    this.#options.progressed()
   }
 
   /** Every lane has full batches waiting, so running more methods would store nothing sooner. */
   get isBehind(): boolean {
     return (
-      this.#heads.size >= 4 * laneCount * this.#room.operations ||
+      this.#heads.size - this.#stalledCount >=
+        4 * laneCount * this.#room.operations * (this.#batchers.size || 1) ||
       this.unstoredBytes >= actorLimits.unstoredBytesMax
     )
   }
@@ -104,7 +116,7 @@ export class Writer {
 
   /** Sends all waiting calls to the next owner. */
   close(): void {
-    this.#batcher.clear()
+    for (const batcher of this.#batchers.values()) batcher.clear()
     for (const head of this.#heads.takeAll())
       for (let write: Write | undefined = head; write !== undefined; write = write.next) {
         write.end()
@@ -137,15 +149,58 @@ export class Writer {
 
   #enqueue(write: Write): void {
     write.slot = this.#heads.add(write)
-    this.#batcher.add(write)
+    this.#route(write)
+  }
+
+  #route(write: Write): void {
+    const { seat } = write.cell.partition
+    if (seat?.isCurrent === false) void this.#reroute(write, seat)
+    else this.#batcherOf(seat?.home ?? this.#main).add(write)
+  }
+
+  /** For a write that has not been stored. It follows its partition, unless another host has taken over. */
+  async #reroute(write: Write, seat: Seat): Promise<void> {
+    const { fence } = write
+    await seat.find()
+    const check = await seat
+      .txn({ compare: fence?.compare }, fence === undefined ? seat.isOwned : seat.isServed)
+      .catch(() => undefined)
+    if (this.#options.signal.aborted) return
+    if (check?.succeeded === true) return this.#route(write)
+    this.#onRefused(write, undefined)
+    this.#options.progressed()
+  }
+
+  #batcherOf(home: HomeLink): Batcher<Write> {
+    const known = this.#batchers.get(home)
+    if (known !== undefined) return known
+    const options = this.#options
+    const committer = new Committer(this.#parts, options, home)
+    const batcher = new Batcher<Write>({
+      world: this.#parts.world,
+      fullCount: Math.ceil(this.#room.operations / 2),
+      lingerMs: options.lingerMs,
+      fit: (writes) => this.#fit(writes),
+      run: (writes, lane) => {
+        const storing = this.#store(committer, writes, lane).then(options.progressed)
+        return writes.some(({ cell }) => cell.partition.seat === undefined)
+          ? options.reads.homes.unfenced(storing)
+          : storing
+      },
+    })
+    this.#batchers.set(home, batcher)
+    return batcher
   }
 
   #fit(writes: readonly Write[]): number {
     const sum: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
+    const seats = new Set<Seat>()
     let count = 0
     for (const write of writes) {
-      // Its receipt has a key of its own.
-      if (write.fence !== undefined) sum.operations++
+      // The receipts of each straggler and of each seat have a key of their own.
+      const { seat } = write.cell.partition
+      if (write.fence !== undefined || (seat !== undefined && seats.size < seats.add(seat).size))
+        sum.operations++
       if (count > 0 && !fitsBeside(sum, write, this.#room)) break
       count++
       sum.operations += write.operations
@@ -155,32 +210,39 @@ export class Writer {
     return count
   }
 
-  async #store(writes: readonly Write[], lane: number): Promise<void> {
+  async #store(committer: Committer, writes: readonly Write[], lane: number): Promise<void> {
     for (const write of writes) write.isSealed = true
     const requests = () => writes.flatMap(({ answers }) => answers)
-    const end = await inTraceOf(requests, () => this.#committer.commit(writes, lane))
+    const end = await inTraceOf(requests, () => committer.commit(writes, lane, ++this.#batchCount))
     if (this.#options.signal.aborted) return
     if (end === 'stored') for (const write of writes) this.#onStored(write)
+    else if (end === 'displaced') for (const write of writes) this.#onDisplaced(write)
     else if (typeof end === 'string') this.#options.lost(end)
     else if (writes.length === 1 || (end.code === 'no-space' && !writes.some(deletes)))
       for (const write of writes) this.#onRefused(write, end)
     else {
       // Halving finds the writes that the store objects to, and lets the others through.
       const half = Math.ceil(writes.length / 2)
-      await this.#store(writes.slice(0, half), lane)
-      await this.#store(writes.slice(half), lane)
+      await this.#store(committer, writes.slice(0, half), lane)
+      await this.#store(committer, writes.slice(half), lane)
     }
   }
 
+  #onDisplaced(write: Write): void {
+    void write.cell.partition.seat?.find()
+    this.#route(write)
+  }
+
   #onStored(write: Write): void {
+    if (write.cell.partition.seat !== undefined) this.#options.stored(write)
     this.#takeOff(write)
     if (write.next !== undefined) this.#enqueue(write.next)
     else this.#settle(write.cell)
     for (const answer of write.answers) give(answer)
   }
 
-  /** The calls that made this write fail. Those that only saw it, or came after it, run again on the stored state. */
-  #onRefused(first: Write, error: AlthingError): void {
+  /** The calls that made this write fail, if there is an error. Those that only saw it, or came after it, run again on the stored state. */
+  #onRefused(first: Write, error: AlthingError | undefined): void {
     const { cell } = first
     this.#settle(cell)
     this.#options.refused(cell, error)
@@ -189,7 +251,8 @@ export class Writer {
       for (const { request, receipt, operation } of write.answers) {
         operation?.end('failed', error)
         if (receipt !== undefined) cell.partition.receipts.delete(receipt)
-        if (write === first && (receipt ?? request.mailKey) !== undefined) request.refuse(error)
+        if (error !== undefined && write === first && (receipt ?? request.mailKey) !== undefined)
+          request.refuse(error)
         else request.again(false)
       }
     }

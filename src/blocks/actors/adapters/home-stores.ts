@@ -1,0 +1,133 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
+import type { ClientSecurity } from '../../../engines/open/client-security.ts'
+import { engineKindOf, type EngineOptions } from '../../../engines/open/open-engine.ts'
+import { readPlainFile } from '../../../world/input-file.ts'
+import { checkedHomeName, mainHome } from '../homes/home-map.ts'
+
+/** A store that holds partitions of actors, and its credentials. */
+export interface HomePlace extends ClientSecurity {
+  /** The store's URL, as for `open`. */
+  readonly url: string
+}
+
+/** The URL of each home by name, or a function that looks one up when it is first needed. */
+export type HomePlaces =
+  | Readonly<Record<string, string | HomePlace | undefined>>
+  | ((name: string) => string | HomePlace | undefined | Promise<string | HomePlace | undefined>)
+
+interface Settings extends EngineOptions {
+  readonly homes?: HomePlaces | undefined
+  /** Of the main store. */
+  readonly url?: string | undefined
+}
+
+/** Opens homes by name, once each. URLs come only from this process's settings, so stored data cannot redirect its credentials. */
+export class HomeStores {
+  readonly #settings: Settings
+  readonly #adapters: () => EngineAdapters
+  readonly #stores = new Map<string, Promise<Store>>()
+  #isClosed = false
+
+  constructor(settings: Settings, adapters: () => EngineAdapters) {
+    this.#settings = settings
+    this.#adapters = adapters
+  }
+
+  open(name: string): Promise<Store> {
+    if (this.#isClosed) return Promise.reject(refusal('closed', 'the store has been closed'))
+    const known = this.#stores.get(name)
+    if (known !== undefined) return known
+    const opening = detached(() => this.#connect(name))
+    this.#stores.set(name, opening)
+    opening.catch(() => this.#stores.delete(name))
+    return opening
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await Promise.allSettled([...this.#stores.values()].map(async (store) => (await store).close()))
+  }
+
+  async #connect(name: string): Promise<Store> {
+    const {
+      homes = {},
+      url: mainUrl,
+      world,
+      timeout,
+      compatibility,
+      token,
+      user,
+      password,
+      secret,
+      tls,
+    } = this.#settings
+    checkedHomeName(name)
+    const given =
+      (typeof homes === 'function' ? await homes(name) : new Map(Object.entries(homes)).get(name)) ??
+      urlInEnvironment(name)
+    if (given === undefined)
+      throw refusal(
+        'not-found',
+        `this process has no URL for the home '${name}'; add ${name}=URL to ALTHING_HOMES or to the file in ALTHING_HOMES_FILE, or pass 'homes' to open()`,
+        { home: name },
+      )
+    const { url, ...own } = checkedPlace(name, given)
+    if (url === 'memory:' && mainUrl !== url)
+      throw invalidArgument(
+        `homes.${name}`,
+        url,
+        "a store that outlives this process, unless the main store is 'memory:' too",
+      )
+    const isSameCluster =
+      typeof given === 'string' && url.startsWith('althing:') && mainUrl?.startsWith('althing:') === true
+    const login = isSameCluster ? { token, user, password, secret, tls } : own
+    const options = {
+      ...login,
+      world: url.startsWith('file:') && world?.isSimulated !== true ? undefined : world,
+      timeout,
+      compatibility,
+    }
+    return (await engineKindOf(url).open(url, options, this.#adapters())).store
+  }
+}
+
+/** Throws `invalid-argument`. */
+export function checkHomes(homes: HomePlaces | undefined): void {
+  if (homes === undefined || typeof homes === 'function') return
+  if (typeof homes !== 'object' || homes === null || Array.isArray(homes))
+    throw invalidArgument(
+      'homes',
+      Array.isArray(homes) ? 'a list' : typeof homes,
+      'an object of URLs by name, or a function',
+    )
+  for (const [name, given] of Object.entries(homes)) {
+    if (checkedHomeName(name) === mainHome)
+      throw invalidArgument('home', name, "another name: 'main' is the store that you pass to open()")
+    if (given !== undefined) checkedPlace(name, given)
+  }
+}
+
+function checkedPlace(name: string, given: string | HomePlace): HomePlace {
+  const place = typeof given === 'object' && given !== null ? given : { url: given }
+  if (typeof place.url !== 'string')
+    throw invalidArgument(`homes.${name}`, typeof place.url, "a URL, or an object with a 'url'")
+  assertKnownOptions(place, ['url', 'token', 'user', 'password', 'secret', 'tls'])
+  engineKindOf(place.url)
+  return place
+}
+
+/** The file is read each time, so a running process finds a home that has been added to it. */
+function urlInEnvironment(name: string): string | undefined {
+  const urlIn = (text = ''): string | undefined =>
+    text
+      .replaceAll(/^[ \t]*#.*/gm, '')
+      .split(/\s+/)
+      .find((entry) => entry.startsWith(`${name}=`))
+      ?.slice(name.length + 1)
+  const file = process.env['ALTHING_HOMES_FILE'] || undefined
+  return urlIn(process.env['ALTHING_HOMES']) ?? (file === undefined ? undefined : urlIn(readPlainFile(file)))
+}

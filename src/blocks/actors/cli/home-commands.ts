@@ -1,0 +1,65 @@
+import type { Command } from 'commander'
+import { answerOf, withDesk } from '../../../cli/command-desk.ts'
+import { print } from '../../../cli/output.ts'
+import { withLongProgress } from '../../../cli/progress.ts'
+import { type TargetOptions, withTargetOptions } from '../../../cli/target.ts'
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
+import { readLayout } from '../actor-listing.ts'
+import { operations } from '../actor-operations.ts'
+import type { ActorMoveProgress } from '../actor-types.ts'
+import { checkedHomeName, mainHome } from '../homes/home-map.ts'
+import { connectHome } from '../homes/locator.ts'
+import { type HomesRequest, setHomes } from '../homes/set-homes.ts'
+
+export function registerHomeCommands(actors: Command): void {
+  const register = (name: string, description: string): Command =>
+    withTargetOptions(
+      actors
+        .command(name)
+        .description(description)
+        .argument('<name>', 'the name of the actor type')
+        .argument('<homes...>', "names from ALTHING_HOMES or ALTHING_HOMES_FILE, or 'main'"),
+    )
+  register('add-home', 'add stores to an actor type, and move their share of its partitions there').action(
+    (name: string, homes: string[], options: TargetOptions) =>
+      move(name, homes, (current) => [...current, ...homes], options),
+  )
+  register('drain-home', "move an actor type's partitions from these stores to its other homes").action(
+    (name: string, homes: string[], options: TargetOptions) =>
+      move(name, homes, (current) => current.filter((each) => !homes.includes(each)), options),
+  )
+}
+
+function move(
+  name: string,
+  homes: readonly string[],
+  choose: HomesRequest['choose'],
+  options: TargetOptions,
+): Promise<void> {
+  homes.forEach(checkedHomeName)
+  return withDesk(options, async (desk) => {
+    const { store, world } = desk
+    const listed = (await readLayout(store, name)).homes?.names ?? [mainHome]
+    // Otherwise a misspelt home would count as drained.
+    for (const home of homes) if (!listed.includes(home)) await connectHome(desk, home)
+    const keeper = new LeaseKeeper(store, world)
+    let line = 'checking the homes'
+    const onProgress = ({ moved, total, keys, status }: ActorMoveProgress): void => {
+      line = total === 0 ? status : `${moved} of ${total} partitions moved, ${keys} keys copied; ${status}`
+    }
+    const request = { choose, onProgress, signal: sharedAbortController().signal }
+    try {
+      await withLongProgress(
+        world.timers,
+        options.json !== true,
+        () => line,
+        () => setHomes({ ...desk, keeper }, name, request),
+      )
+    } finally {
+      await keeper.close()
+    }
+    const answer = await answerOf(desk, operations.homes, { name })
+    await print(options.json, answer, operations.homes.show?.(answer, { name }, 0) ?? '')
+  })
+}

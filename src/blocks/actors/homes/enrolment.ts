@@ -1,0 +1,155 @@
+// What must hold before the first partition moves to a home.
+import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { isAbsent, putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { readWholeRange } from '../../../core/block/range-pages.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { type KeyValue, limitsOf, type Store } from '../../../core/contracts/store.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { OwnerRecord } from '../actor-keys.ts'
+import type { Layout } from '../actor-listing.ts'
+import { type LiveHost, tokenOf, viewOf } from '../directory.ts'
+import { type HomesRecord, type IdentityRecord, mainHome, type ReachRecord } from './home-map.ts'
+import { assertIdentity, connectHome, kvsOf } from './locator.ts'
+import { briefly } from './mover-link.ts'
+import type { Mover } from './mover.ts'
+
+/** Hosts retry a home every second or so. An error that lasts this long ends the wait. */
+const reachTimeoutMs = 10_000
+const batchSize = 64
+
+/** Lists the homes in the directory, and waits until every host can use them. */
+export async function enrol(
+  mover: Mover,
+  wanted: readonly string[],
+  onWait: (status: string) => void,
+): Promise<HomesRecord> {
+  const { keys } = mover
+  const layout = await mover.layout()
+  const stores = new Map<string, Store>()
+  for (const name of wanted)
+    if (name !== mainHome) stores.set(name, await briefly(mover, () => checkedHome(mover, layout, name)))
+  const before = layout.homes ?? (await begin(mover, layout))
+  for (const [name, store] of stores) {
+    const then = [
+      putJson(keys.identity, { id: before.id, name } satisfies IdentityRecord),
+      putJson(keys.stamp, 0),
+    ]
+    const reply = await briefly(mover, () =>
+      store.txn({ compare: [isAbsent(keys.identity)], then, else: [{ op: 'range', key: keys.identity }] }),
+    )
+    if (!reply.succeeded) assertIdentity(kvsOf(reply)[0], name, before.id)
+  }
+  const names = [...new Set([...before.of, ...wanted])]
+  const homes = await mover.save(before, { ...before, epoch: before.epoch + 1, names })
+  await untilHostsReach(mover, homes, [mainHome, ...wanted], onWait)
+  return homes.isReady ? homes : await mover.save(homes, { ...homes, isReady: true })
+}
+
+async function checkedHome({ parts, keys, name: type }: Mover, layout: Layout, name: string): Promise<Store> {
+  const store = await connectHome(parts, name)
+  const [identity, kind] = await readKeys(store, [keys.identity, keys.kind])
+  if (identity !== undefined || layout.homes?.of.includes(name) === true) {
+    assertIdentity(identity, name, layout.homes?.id)
+    return store
+  }
+  const unfit = (why: string) =>
+    refusal('conflict', `the store '${name}' cannot become a home: ${why}`, { home: name })
+  if (kind !== undefined) throw unfit(`it is the main store of an actor type named '${type}'`)
+  for (const prefix of layout.parts.map((part) => `${layout.prefix}${part}/`))
+    if ((await store.range({ ...prefixRange(byteStringFromText(prefix)), countOnly: true })).count > 0)
+      throw unfit(`it already has keys under '${prefix}'`)
+  const [has, needs] = [
+    limitsOf(store.capabilities).valueBytesMax,
+    limitsOf(parts.store.capabilities).valueBytesMax,
+  ]
+  if (has < needs) throw unfit(`its values are limited to ${has} bytes, and the main store's to ${needs}`)
+  return store
+}
+
+/** Makes the main store the first home. */
+async function begin(mover: Mover, { partitions }: Layout): Promise<HomesRecord> {
+  const { keys, parts, world } = mover
+  assertUpgraded(viewOf(keys, 0, await readUnder(mover, keys.hosts)).hosts)
+  const of = Array.from({ length: partitions }, () => mainHome)
+  const puts = [keys.stamp, ...of.map((_, partition) => keys.fence(partition))].map((key) => putJson(key, 0))
+  while (puts.length > 0) {
+    const then = puts.splice(0, batchSize)
+    await briefly(mover, () => parts.store.txn({ compare: [isAbsent(keys.homes)], then }))
+  }
+  return await mover.save(undefined, { id: randomId(world), epoch: 0, names: [mainHome], of, isReady: false })
+}
+
+async function untilHostsReach(
+  mover: Mover,
+  homes: HomesRecord,
+  names: readonly string[],
+  onWait: (status: string) => void,
+): Promise<void> {
+  const { keys, world, signal } = mover
+  const endMs = world.clock.monotonicMs() + reachTimeoutMs
+  for (let delayMs = 20; ; delayMs = Math.min(500, 2 * delayMs)) {
+    const live = await readUnder(mover, keys.live)
+    const { hosts } = viewOf(keys, homes.of.length, live)
+    assertUpgraded(hosts)
+    const figures = await readUnder(mover, keys.figures)
+    const reports = new Map(figures.map(({ key, value }) => [key, objectFromBytes<ReachRecord>(value)]))
+    const missing = hosts
+      .flatMap((host) =>
+        names.map((home) => ({ host, home, state: reports.get(keys.reach(host.id))?.[home] })),
+      )
+      .filter(({ state }) => state !== true)
+    const first = missing.find(({ state }) => typeof state === 'string') ?? missing[0]
+    if (first === undefined) {
+      if (await lockOutOldHosts(mover, homes, live)) return
+      continue
+    }
+    const { host, home, state } = first
+    if (typeof state === 'string' && world.clock.monotonicMs() > endMs)
+      throw refusal('conflict', `the host '${host.program}' cannot use the home '${home}': ${state}`, {
+        home,
+      })
+    onWait(`waiting for the host '${host.program}'`)
+    await pause(world, delayMs, signal, true)
+  }
+}
+
+/** Hosts of 0.1 and 0.2 claim only owner keys that do not exist, so these become permanent. True if they all were already. */
+async function lockOutOldHosts(
+  mover: Mover,
+  { of }: HomesRecord,
+  live: readonly KeyValue[],
+): Promise<boolean> {
+  const found = new Map(live.map((kv) => [kv.key, kv]))
+  const open = of
+    .map((_, partition) => mover.keys.owner(partition))
+    .filter((key) => found.get(key)?.lease !== 0)
+  const recordOf = (kv: KeyValue | undefined) => ({
+    ...(kv && objectFromBytes<OwnerRecord>(kv.value)),
+    token: kv && tokenOf(kv),
+  })
+  for (let at = 0; at < open.length; at += batchSize) {
+    const some = open.slice(at, at + batchSize)
+    await briefly(mover, () =>
+      mover.parts.store.txn({
+        compare: some.map((key) => writtenAt(key, found.get(key)?.modRevision ?? 0)),
+        then: some.map((key) => putJson(key, recordOf(found.get(key)))),
+      }),
+    )
+  }
+  return open.length === 0
+}
+
+function assertUpgraded(hosts: readonly LiveHost[]): void {
+  const old = hosts.find(({ methods }) => methods === undefined)
+  if (old !== undefined)
+    throw refusal(
+      'conflict',
+      `the host '${old.program}' runs Althing 0.2 or earlier; upgrade all hosts before adding a home`,
+    )
+}
+
+async function readUnder(mover: Mover, prefix: string): Promise<readonly KeyValue[]> {
+  return (await briefly(mover, () => readWholeRange(mover.parts.store, prefixRange(prefix)))).kvs
+}

@@ -1,0 +1,77 @@
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+
+/** The store that holds the directory. */
+export const mainHome = 'main'
+
+export interface Move {
+  readonly from: string
+  readonly to: string
+  readonly partitions: readonly number[]
+}
+
+/** Where an actor type's partitions are stored. Once it exists it is never deleted, and the type counts as spread. */
+export interface HomesRecord {
+  /** Each home stores it too, so that a wrong URL is noticed. */
+  readonly id: string
+  /** Increases with each attempt to move or repair, and fences the earlier ones. */
+  readonly epoch: number
+  /** Includes homes that are being added or drained. */
+  readonly names: readonly string[]
+  /** The home of each partition. */
+  readonly of: readonly string[]
+  /** Every host fences its writes in the homes, and hosts of 0.1 and 0.2 are locked out. */
+  readonly isReady: boolean
+  /** It has taken effect once `of` shows its target. */
+  readonly move?: Move | undefined
+}
+
+export interface IdentityRecord {
+  readonly id: string
+  readonly name: string
+}
+
+/** What a host says of each home: `true` if it is connected, or else the error. */
+export type ReachRecord = Readonly<Record<string, true | string>>
+
+/** Each move scans all state keys of its source, so it takes several partitions. */
+const movesPerType = 8
+const maxPartitionsPerMove = 64
+
+export function homesIn(kv: KeyValue | undefined): HomesRecord | undefined {
+  if (kv === undefined) return undefined
+  const record = objectFromBytes<HomesRecord>(kv.value)
+  if (Array.isArray(record?.of) && Array.isArray(record.names)) return record as HomesRecord
+  throw refusal('corrupt', `the list of homes at ${kv.key} is malformed; restore that key from a backup`)
+}
+
+export function homeOf(homes: HomesRecord | undefined, partition: number): string {
+  return homes?.of[partition] ?? mainHome
+}
+
+export function checkedHomeName(name: unknown): string {
+  if (typeof name === 'string' && /^[a-z\d][\w.-]{0,63}$/i.test(name)) return name
+  // A URL that was given by mistake may contain a password.
+  const shown = typeof name === 'string' && /[:@=]/.test(name) ? 'a URL' : name
+  throw invalidArgument('home', shown, "a name of 1 to 64 letters, digits, '_', '.' or '-'")
+}
+
+/** The fewest moves that spread the partitions evenly over `wanted`. Neighbours stay together, as they do on hosts. */
+export function planHomes(of: readonly string[], wanted: readonly string[]): Move[] {
+  const held = (name: string): number[] => [...of.keys()].filter((partition) => of[partition] === name)
+  const homes = wanted.map((name) => ({ name, own: held(name) })).sort((a, b) => b.own.length - a.own.length)
+  const shareOf = (rank: number): number => Math.ceil((of.length - rank) / homes.length)
+  const staying = new Set(homes.flatMap(({ own }, rank) => own.slice(0, shareOf(rank))))
+  const leaving = [...of.keys()].filter((partition) => !staying.has(partition))
+  const size = Math.min(maxPartitionsPerMove, Math.ceil(of.length / movesPerType))
+  const moves: { from: string; to: string; partitions: number[] }[] = []
+  for (const [rank, { name: to, own }] of homes.entries())
+    for (const partition of leaving.splice(0, Math.max(0, shareOf(rank) - own.length))) {
+      const from = of[partition] as string
+      const open = moves.find((each) => each.from === from && each.to === to && each.partitions.length < size)
+      if (open === undefined) moves.push({ from, to, partitions: [partition] })
+      else open.partitions.push(partition)
+    }
+  return moves
+}

@@ -1,0 +1,145 @@
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { isAbsent, isPresent } from '../../../core/block/key-operations.ts'
+import type { Desk } from '../../../core/block/operation.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type {
+  CallOptions,
+  Compare,
+  KeyValue,
+  Store,
+  TxnReply,
+  TxnRequest,
+} from '../../../core/contracts/store.ts'
+import { pause, untilAborted, WaitLimit } from '../../../core/contracts/waiting.ts'
+import type { ActorKeys } from '../actor-keys.ts'
+import { homeOf, homesIn, type HomesRecord, type IdentityRecord, mainHome } from './home-map.ts'
+
+/** The directory, and the way to the other homes. */
+export type HomeAccess = Pick<Desk, 'store' | 'world' | 'openHome'>
+
+export interface Location {
+  readonly store: Store
+  /** Holds while the partition is served there. */
+  readonly guard: Compare
+}
+
+/** However many calls miss their partition, the directory is read at most this often. */
+const refreshGapMs = 100
+/** An older map may name a drained home that has been switched off. */
+const maxAgeMs = 5_000
+const defaultTimeoutMs = 15_000
+
+/** Finds the homes of one actor type. Its map may be out of date, so transactions carry a guard. */
+export class Locator {
+  readonly keys: ActorKeys
+  homes: HomesRecord | undefined
+  readonly #access: HomeAccess
+  readonly #stores = new Map<string, Promise<Store>>()
+  #readMs: number
+  #reading: Promise<void> | undefined
+
+  constructor(access: HomeAccess, keys: ActorKeys, homes?: HomesRecord) {
+    this.#access = access
+    this.keys = keys
+    this.homes = homes
+    this.#readMs = homes === undefined ? -Infinity : access.world.clock.monotonicMs()
+  }
+
+  /** For a process that watches the directory. The locator then never reads it. */
+  follow(homes: HomesRecord | undefined): void {
+    this.homes = homes
+    this.#readMs = Infinity
+  }
+
+  async refresh(ageMs = refreshGapMs): Promise<void> {
+    const { store, world } = this.#access
+    if (world.clock.monotonicMs() - this.#readMs < ageMs) return
+    this.#reading ??= store
+      .range({ key: this.keys.homes })
+      .then(({ kvs }) => void (this.homes = homesIn(kvs[0])))
+      .finally(() => {
+        this.#reading = undefined
+        this.#readMs = world.clock.monotonicMs()
+      })
+    await this.#reading
+  }
+
+  /** Rejects with `not-found` if this process has no URL for the home, and with `conflict` if the URL leads elsewhere. */
+  open(name: string): Promise<Store> {
+    const known = this.#stores.get(name)
+    if (known !== undefined) return known
+    const opening = this.#verified(name)
+    this.#stores.set(name, opening)
+    opening.catch(() => this.#stores.delete(name))
+    return opening
+  }
+
+  async locate(partition: number): Promise<Location> {
+    if (this.homes === undefined) return { store: this.#access.store, guard: isAbsent(this.keys.homes) }
+    await this.refresh(maxAgeMs)
+    return {
+      store: await this.open(homeOf(this.homes, partition)),
+      guard: isPresent(this.keys.fence(partition)),
+    }
+  }
+
+  /** Runs a transaction without an `else` in the partition's home, and waits while the partition moves. */
+  async txn(
+    partition: number,
+    request: TxnRequest | ((store: Store) => Promise<TxnRequest>),
+    call: CallOptions = {},
+  ): Promise<TxnReply> {
+    const { world } = this.#access
+    const timeoutMs = call.timeoutMs ?? defaultTimeoutMs
+    const late = () =>
+      refusal('timeout', `the home of the actor's partition was unreachable or moving for ${timeoutMs} ms`)
+    const limit = new WaitLimit().endWith(call.signal).endAfter(world, timeoutMs, late)
+    const waitFor = <T>(work: Promise<T>) => untilAborted(work, limit.signal, ({ reason }) => reason)
+    try {
+      for (let delayMs = 0; ; delayMs = refreshGapMs) {
+        const { store, guard } = await waitFor(this.locate(partition))
+        const { compare = [], then } = typeof request === 'function' ? await request(store) : request
+        const probe = compare.length === 0 ? undefined : ([{ op: 'range', key: guard.key }] as const)
+        const reply = await store.txn({ compare: [guard, ...compare], then, else: probe }, call)
+        if (reply.succeeded || (probe !== undefined && passes(guard, kvsOf(reply)[0]))) return reply
+        await waitFor(pause(world, delayMs).then(() => this.refresh()))
+      }
+    } finally {
+      limit.dispose()
+    }
+  }
+
+  async #verified(name: string): Promise<Store> {
+    const store = await connectHome(this.#access, name)
+    if (name === mainHome) return store
+    const [kv] = (await store.range({ key: this.keys.identity })).kvs
+    assertIdentity(kv, name, this.homes?.id)
+    return store
+  }
+}
+
+/** Does not check what the store holds. */
+export async function connectHome({ store, openHome }: HomeAccess, name: string): Promise<Store> {
+  if (name === mainHome) return store
+  if (openHome !== undefined) return await openHome(name)
+  throw refusal('not-found', `this process has no connection to the home '${name}'`, { home: name })
+}
+
+export function assertIdentity(kv: KeyValue | undefined, name: string, id: string | undefined): void {
+  const found = kv && objectFromBytes<IdentityRecord>(kv.value)
+  if (found?.name === name && found.id === id) return
+  const other = found?.id === id ? `the home '${found?.name}'` : 'a home of another main store'
+  const what = found === undefined ? "a store without this home's data" : other
+  throw refusal('conflict', `the URL of the home '${name}' leads to ${what}; check the URL`, { home: name })
+}
+
+/** Whether the guard of a {@link Location} holds, given its key. */
+export function passes(guard: Compare, kv: KeyValue | undefined): boolean {
+  return (guard.op === '>') === (kv !== undefined)
+}
+
+/** The keys that one of a transaction's reads has found. */
+export function kvsOf({ replies }: TxnReply, index = 0): readonly KeyValue[] {
+  const reply = replies.at(index)
+  return reply?.op === 'range' ? reply.kvs : []
+}

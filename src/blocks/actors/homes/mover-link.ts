@@ -1,0 +1,107 @@
+import { bytesFromText, equalBytes } from '../../../core/base/bytes.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { isPresent } from '../../../core/block/key-operations.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import {
+  type KeyValue,
+  limitsOf,
+  type Operation,
+  type RangeRequest,
+  type Store,
+} from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { type ActorKeys, sortable } from '../actor-keys.ts'
+import { kvsOf } from './locator.ts'
+
+export interface MoverContext {
+  readonly world: World
+  readonly keys: ActorKeys
+  readonly signal: AbortSignal
+}
+
+/** Partitions may be waiting, so a move gives up on a store that fails for this long. */
+const outageMs = 5_000
+
+/** Retries a call that is safe to repeat, through a short outage. */
+export async function briefly<T>({ world, signal }: MoverContext, call: () => Promise<T>): Promise<T> {
+  signal.throwIfAborted()
+  const over = new AbortController()
+  const timer = world.timers.after(outageMs, () => over.abort())
+  return await insist(world, over.signal, call).finally(() => timer.cancel())
+}
+
+export function superseded(): Error {
+  return refusal('unavailable', 'another process has taken over the move of these actors; try again')
+}
+
+/**
+ * A mover's connection to one home. Each write raises the home's stamp, which is the epoch and a count. So neither a
+ * former mover nor a delayed request can change anything after a later write.
+ */
+export class MoverLink {
+  readonly store: Store
+  readonly #context: MoverContext
+  readonly #epoch: number
+  #count = 0
+
+  constructor(context: MoverContext, store: Store, epoch: number) {
+    this.#context = context
+    this.store = store
+    this.#epoch = epoch
+  }
+
+  async *pages(request: RangeRequest): AsyncGenerator<readonly KeyValue[]> {
+    for (let { key } = request; ; ) {
+      const { kvs, more } = await briefly(this.#context, () =>
+        this.store.range({ ...request, key, limit: 5_000 }),
+      )
+      yield kvs
+      if (!more || kvs.length === 0) return
+      key = `${kvs.at(-1)?.key}\0`
+    }
+  }
+
+  /** Takes as many transactions as it needs. */
+  async write(operations: readonly Operation[]): Promise<void> {
+    const { txnOperationsMax, txnBytesMax } = limitsOf(this.store.capabilities)
+    let [some, bytes] = [[] as Operation[], 0]
+    for (const operation of operations) {
+      if (
+        some.length === txnOperationsMax - 1 ||
+        (some.length > 0 && bytes + sizeOf(operation) > txnBytesMax / 2)
+      ) {
+        await this.txn(some)
+        ;[some, bytes] = [[], 0]
+      }
+      some.push(operation)
+      bytes += sizeOf(operation)
+    }
+    if (some.length > 0) await this.txn(some)
+  }
+
+  /** Returns the revision of the write. With `usesReserve`, a full store accepts it. */
+  async txn(operations: readonly Operation[], usesReserve = false): Promise<number> {
+    const key = this.#context.keys.stamp
+    const value = bytesFromText(`${sortable(this.#epoch)}.${sortable(++this.#count)}`)
+    const reply = await briefly(this.#context, () =>
+      this.store.txn({
+        compare: [{ target: 'value', key, op: '<', value }, ...(usesReserve ? [isPresent(key)] : [])],
+        then: [{ op: 'put', key, value }, ...operations],
+        else: [{ op: 'range', key }],
+      }),
+    )
+    if (reply.succeeded) return reply.revision
+    const [stamp] = kvsOf(reply)
+    if (stamp !== undefined && equalBytes(stamp.value, value)) return stamp.modRevision
+    throw superseded()
+  }
+}
+
+/** An upper bound of the operation's share of a transaction, in bytes. */
+export function sizeOf(operation: Operation): number {
+  return (
+    64 +
+    operation.key.length +
+    (operation.op === 'put' ? operation.value.length : (operation.end?.length ?? 0))
+  )
+}

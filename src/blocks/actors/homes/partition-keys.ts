@@ -1,0 +1,38 @@
+import { byteStringFromText, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
+import { textOfKey } from '../../../core/store/keys.ts'
+import { families, partitionOf } from '../actor-keys.ts'
+import type { Layout } from '../actor-listing.ts'
+
+/** All that a home stores for some partitions, except their fences. */
+export class PartitionKeys {
+  /** State keys do not name their partition, so these ranges also hold those of others. */
+  readonly spans: readonly KeySpan[]
+  /** A key beside the state that belongs to no field. */
+  readonly marker: string
+  readonly #layout: Layout
+  readonly #partitions: ReadonlySet<number>
+  readonly #fields: readonly string[]
+
+  constructor(layout: Layout, partitions: readonly number[]) {
+    const { keys, prefix, parts } = layout
+    this.#layout = layout
+    this.#partitions = new Set(partitions)
+    this.#fields = parts.map((part) => byteStringFromText(`${prefix}${part}/`))
+    const own = families.flatMap((family) => partitions.map((partition) => keys.of(family, partition)))
+    this.spans = [...this.#fields, ...own].map((each) => prefixRange(each))
+    this.marker = `${byteStringFromText(prefix)}${keys.root}moving`
+  }
+
+  has(key: string): boolean {
+    const { keys, partitions } = this.#layout
+    if (key.startsWith(keys.root)) {
+      const rest = key.slice(keys.root.length)
+      const family = families.find((each) => rest.startsWith(`${each}/`))
+      return family !== undefined && this.#partitions.has(Number.parseInt(rest.slice(family.length + 1), 10))
+    }
+    const field = this.#fields.find((each) => key.startsWith(each))
+    return (
+      field !== undefined && this.#partitions.has(partitionOf(textOfKey(key.slice(field.length)), partitions))
+    )
+  }
+}

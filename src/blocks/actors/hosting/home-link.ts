@@ -1,0 +1,117 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { Batcher } from '../../../core/base/batcher.ts'
+import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
+import { asAlthingError } from '../../../core/contracts/errors.ts'
+import { limitsOf, type Store, type TxnReply, type TxnRequest } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { sizeOf } from '../homes/mover-link.ts'
+
+interface Entry extends Required<TxnRequest> {
+  readonly reply: Deferred<TxnReply>
+}
+
+/** A host accepts no new work for a home that has not answered for this long, so that its backlog leaves room for the others. */
+export const stallMs = 1_000
+
+/** A host's connection to one home. Concurrent transactions of different partitions share a round trip. */
+export class HomeLink {
+  readonly store: Store
+  readonly #world: World
+  readonly #reads: Batcher<Entry>
+  readonly #writes: Batcher<Entry>
+  #inFlight = 0
+  #silentSinceMs: number | undefined
+
+  constructor(world: World, store: Store) {
+    this.store = store
+    this.#world = world
+    this.#reads = this.#batcher(4)
+    this.#writes = this.#batcher(2)
+  }
+
+  get isStalled(): boolean {
+    return (
+      this.#silentSinceMs !== undefined && this.#world.clock.monotonicMs() - this.#silentSinceMs > stallMs
+    )
+  }
+
+  /** It must be safe to apply twice, and independent of the others in flight. */
+  txn({ compare = [], then = [], else: otherwise = [] }: TxnRequest): Promise<TxnReply> {
+    const reply = createDeferred<TxnReply>()
+    const batcher = then.every(({ op }) => op === 'range') ? this.#reads : this.#writes
+    batcher.add({ compare, then, else: otherwise, reply })
+    return reply.promise
+  }
+
+  /** Notes whether the home answers this call. */
+  async timed<T>(call: Promise<T>): Promise<T> {
+    const { clock } = this.#world
+    let isAnswered = true
+    this.#inFlight++
+    this.#silentSinceMs ??= clock.monotonicMs()
+    try {
+      return await call
+    } catch (error) {
+      isAnswered = isRefusal(error)
+      throw error
+    } finally {
+      this.#inFlight--
+      if (isAnswered) this.#silentSinceMs = this.#inFlight > 0 ? clock.monotonicMs() : undefined
+    }
+  }
+
+  #batcher(lanes: number): Batcher<Entry> {
+    const { txnOperationsMax, txnBytesMax } = limitsOf(this.store.capabilities)
+    return new Batcher({
+      lanes,
+      bytesMax: txnBytesMax / 2,
+      bytesOf: ({ then }) => then.reduce((sum, each) => sum + sizeOf(each), 0),
+      countMax(entries) {
+        let left = txnOperationsMax
+        const over = entries.findIndex(
+          ({ compare, then }) => (left -= Math.max(compare.length, then.length)) < 0,
+        )
+        return over < 0 ? entries.length : Math.max(1, over)
+      },
+      defer: (start) => detached(() => this.#world.timers.immediate(start)),
+      run: async (entries) => {
+        const alone = entries.length === 1 ? entries : await this.#together(entries)
+        await Promise.all(
+          alone.map(({ reply, ...request }) =>
+            this.timed(this.store.txn(request)).then(reply.resolve, reply.reject),
+          ),
+        )
+      },
+    })
+  }
+
+  /** Returns those that must be sent alone. */
+  async #together(entries: readonly Entry[]): Promise<readonly Entry[]> {
+    const compare = [...new Set(entries.flatMap((entry) => entry.compare))]
+    let whole: TxnReply
+    try {
+      whole = await this.timed(this.store.txn({ compare, then: entries.flatMap(({ then }) => then) }))
+    } catch (error) {
+      if (isRefusal(error)) return entries
+      for (const { reply } of entries) reply.reject(error)
+      return []
+    }
+    if (!whole.succeeded) return entries
+    const rest = [...whole.replies]
+    return entries.filter(({ then, reply }) => {
+      const replies = rest.splice(0, then.length)
+      const isCut = replies.some((each, index) => {
+        const asked = then[index]
+        return each.op === 'range' && asked?.op === 'range' && each.more && each.kvs.length !== asked.limit
+      })
+      if (!isCut) reply.resolve({ ...whole, replies })
+      return isCut
+    })
+  }
+}
+
+/** The store has answered, and would answer the same again. */
+export function isRefusal(error: unknown): boolean {
+  const { code, retryable, outcome } = asAlthingError(error)
+  return !retryable && outcome !== 'unknown' && code !== 'session-expired'
+}
