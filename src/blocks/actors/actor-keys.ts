@@ -31,7 +31,7 @@
 //     live/owners/PARTITION    permanent; the mod revision is the token
 //     live/relays              present once a type that is not spread has sent to one that is
 //     figures/HOST/homes       the homes that the host can use            on the host's lease
-//     published/ORDER          a message is in its topic, and its effect is not deleted yet
+//     published/PARTITION/ORDER  a message is in its topic, and its effect is not deleted yet
 //
 // Each home holds the gates, its partitions' keys from above, and these:
 //

@@ -7,6 +7,7 @@ import type { ClientSecurity } from '../../../engines/open/client-security.ts'
 import { engineKindOf, type EngineOptions } from '../../../engines/open/open-engine.ts'
 import { readPlainFile } from '../../../world/input-file.ts'
 import { checkedHomeName, mainHome } from '../homes/home-map.ts'
+import { parseClusterUrl } from '../../../engines/open/cluster-url.ts'
 
 /** A store that holds partitions of actors, and its credentials. */
 export interface HomePlace extends ClientSecurity {
@@ -37,14 +38,17 @@ export class HomeStores {
     this.#adapters = adapters
   }
 
-  open(name: string): Promise<Store> {
-    if (this.#isClosed) return Promise.reject(refusal('closed', 'the store has been closed'))
-    const known = this.#stores.get(name)
-    if (known !== undefined) return known
-    const opening = detached(() => this.#connect(name))
-    this.#stores.set(name, opening)
-    opening.catch(() => this.#stores.delete(name))
-    return opening
+  /** Looks the name up each time, so that a wrong URL can be corrected without a restart. */
+  async open(name: string): Promise<Store> {
+    const place = await this.#placeOf(checkedHomeName(name))
+    if (this.#isClosed) throw refusal('closed', 'the store has been closed')
+    const key = `${name} ${place.url}`
+    if (!this.#stores.has(key)) {
+      const opening = detached(() => this.#connect(place))
+      this.#stores.set(key, opening)
+      opening.catch(() => this.#stores.delete(key))
+    }
+    return await (this.#stores.get(key) as Promise<Store>)
   }
 
   async close(): Promise<void> {
@@ -52,20 +56,8 @@ export class HomeStores {
     await Promise.allSettled([...this.#stores.values()].map(async (store) => (await store).close()))
   }
 
-  async #connect(name: string): Promise<Store> {
-    const {
-      homes = {},
-      url: mainUrl,
-      world,
-      timeout,
-      compatibility,
-      token,
-      user,
-      password,
-      secret,
-      tls,
-    } = this.#settings
-    checkedHomeName(name)
+  async #placeOf(name: string): Promise<HomePlace> {
+    const { homes = {}, url: mainUrl = '', token, user, password, secret, tls } = this.#settings
     const given =
       (typeof homes === 'function' ? await homes(name) : new Map(Object.entries(homes)).get(name)) ??
       urlInEnvironment(name)
@@ -75,24 +67,29 @@ export class HomeStores {
         `this process has no URL for the home '${name}'; add ${name}=URL to ALTHING_HOMES or to the file in ALTHING_HOMES_FILE, or pass 'homes' to open()`,
         { home: name },
       )
-    const { url, ...own } = checkedPlace(name, given)
+    const place = checkedPlace(name, given)
+    const { url } = place
     if (url === 'memory:' && mainUrl !== url)
       throw invalidArgument(
         `homes.${name}`,
         url,
         "a store that outlives this process, unless the main store is 'memory:' too",
       )
-    const isSameCluster =
-      typeof given === 'string' && url.startsWith('althing:') && mainUrl?.startsWith('althing:') === true
-    const login = isSameCluster ? { token, user, password, secret, tls } : own
-    const options = {
-      ...login,
-      world: url.startsWith('file:') && world?.isSimulated !== true ? undefined : world,
-      timeout,
-      compatibility,
-    }
+    const isSameCluster = nodesOf(url).some((node) => nodesOf(mainUrl).includes(node))
+    return isSameCluster && typeof given === 'string' ? { url, token, user, password, secret, tls } : place
+  }
+
+  async #connect({ url, ...login }: HomePlace): Promise<Store> {
+    const { world, timeout, compatibility } = this.#settings
+    const hasOwnWorld =
+      world?.isSimulated !== true && (url.startsWith('file:') || (login.secret ?? login.tls) !== undefined)
+    const options = { ...login, world: hasOwnWorld ? undefined : world, timeout, compatibility }
     return (await engineKindOf(url).open(url, options, this.#adapters())).store
   }
+}
+
+function nodesOf(url: string): readonly string[] {
+  return url.startsWith('althing:') ? parseClusterUrl(url).endpoints : []
 }
 
 /** Throws `invalid-argument`. */
@@ -121,7 +118,7 @@ function checkedPlace(name: string, given: string | HomePlace): HomePlace {
 }
 
 /** The file is read each time, so a running process finds a home that has been added to it. */
-function urlInEnvironment(name: string): string | undefined {
+export function urlInEnvironment(name: string): string | undefined {
   const urlIn = (text = ''): string | undefined =>
     text
       .replaceAll(/^[ \t]*#.*/gm, '')

@@ -1,4 +1,4 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { answerOf, withDesk } from '../../../cli/command-desk.ts'
 import { print } from '../../../cli/output.ts'
 import { withLongProgress } from '../../../cli/progress.ts'
@@ -11,6 +11,12 @@ import type { ActorMoveProgress } from '../actor-types.ts'
 import { checkedHomeName, mainHome } from '../homes/home-map.ts'
 import { connectHome } from '../homes/locator.ts'
 import { type HomesRequest, setHomes } from '../homes/set-homes.ts'
+import { assertGuarantees, type Guarantee, guarantees } from '../../../core/block/guarantees.ts'
+import { actorRequirements } from '../actor-service.ts'
+
+interface MoveOptions extends TargetOptions {
+  readonly accept?: readonly Guarantee[]
+}
 
 export function registerHomeCommands(actors: Command): void {
   const register = (name: string, description: string): Command =>
@@ -21,12 +27,15 @@ export function registerHomeCommands(actors: Command): void {
         .argument('<name>', 'the name of the actor type')
         .argument('<homes...>', "names from ALTHING_HOMES or ALTHING_HOMES_FILE, or 'main'"),
     )
-  register('add-home', 'add stores to an actor type, and move their share of its partitions there').action(
-    (name: string, homes: string[], options: TargetOptions) =>
+  register('add-home', 'add stores to an actor type, and move their share of its partitions there')
+    .addOption(
+      new Option('--accept <guarantees...>', 'use stores that lack these guarantees').choices(guarantees),
+    )
+    .action((name: string, homes: string[], options: MoveOptions) =>
       move(name, homes, (current) => [...current, ...homes], options),
-  )
+    )
   register('drain-home', "move an actor type's partitions from these stores to its other homes").action(
-    (name: string, homes: string[], options: TargetOptions) =>
+    (name: string, homes: string[], options: MoveOptions) =>
       move(name, homes, (current) => current.filter((each) => !homes.includes(each)), options),
   )
 }
@@ -35,7 +44,7 @@ function move(
   name: string,
   homes: readonly string[],
   choose: HomesRequest['choose'],
-  options: TargetOptions,
+  options: MoveOptions,
 ): Promise<void> {
   homes.forEach(checkedHomeName)
   return withDesk(options, async (desk) => {
@@ -43,6 +52,7 @@ function move(
     const listed = (await readLayout(store, name)).homes?.names ?? [mainHome]
     // Otherwise a misspelt home would count as drained.
     for (const home of homes) if (!listed.includes(home)) await connectHome(desk, home)
+    for (const home of choose([])) assertGuarantees(await connectHome(desk, home), actorRequirements, options)
     const keeper = new LeaseKeeper(store, world)
     let line = 'checking the homes'
     const onProgress = ({ moved, total, keys, status }: ActorMoveProgress): void => {

@@ -42,7 +42,8 @@ export async function enrol(
     if (!reply.succeeded) assertIdentity(kvsOf(reply)[0], name, before.id)
   }
   const names = [...new Set([...before.of, ...wanted])]
-  const homes = await mover.save(before, { ...before, epoch: before.epoch + 1, names })
+  const used = [...new Set([...(before.used ?? []), ...stores.keys()])]
+  const homes = await mover.save(before, { ...before, epoch: before.epoch + 1, names, used })
   await untilHostsReach(mover, homes, [mainHome, ...wanted], onWait)
   return homes.isReady ? homes : await mover.save(homes, { ...homes, isReady: true })
 }
@@ -56,6 +57,9 @@ async function checkedHome({ parts, keys, name: type }: Mover, layout: Layout, n
   }
   const unfit = (why: string) =>
     refusal('conflict', `the store '${name}' cannot become a home: ${why}`, { home: name })
+  if (layout.homes?.used?.includes(name) === true)
+    throw unfit('another store has had this name, so choose a new one')
+  if (store.capabilities.sharded === true) throw unfit('it is sharded; use replication groups as homes')
   if (kind !== undefined) throw unfit(`it is the main store of an actor type named '${type}'`)
   for (const prefix of layout.parts.map((part) => `${layout.prefix}${part}/`))
     if ((await store.range({ ...prefixRange(byteStringFromText(prefix)), countOnly: true })).count > 0)
@@ -71,6 +75,12 @@ async function checkedHome({ parts, keys, name: type }: Mover, layout: Layout, n
 /** Makes the main store the first home. */
 async function begin(mover: Mover, { partitions }: Layout): Promise<HomesRecord> {
   const { keys, parts, world } = mover
+  // A move follows its source by revision, and those of different shards are not ordered.
+  if (parts.store.capabilities.sharded === true)
+    throw refusal(
+      'conflict',
+      'actors in a sharded store cannot have homes; migrate them to a store without shards first',
+    )
   assertUpgraded(viewOf(keys, 0, await readUnder(mover, keys.hosts)).hosts)
   const of = Array.from({ length: partitions }, () => mainHome)
   const puts = [keys.stamp, ...of.map((_, partition) => keys.fence(partition))].map((key) => putJson(key, 0))

@@ -19,6 +19,8 @@ export interface HomesRecord {
   readonly epoch: number
   /** Includes homes that are being added or drained. */
   readonly names: readonly string[]
+  /** Every name that has had a store. Running processes stay connected to it, so a name is never given to another. */
+  readonly used?: readonly string[]
   /** The home of each partition. */
   readonly of: readonly string[]
   /** Every host fences its writes in the homes, and hosts of 0.1 and 0.2 are locked out. */

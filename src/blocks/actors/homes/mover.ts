@@ -1,7 +1,7 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { equalBytes } from '../../../core/base/bytes.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
-import { deleteKey, isAbsent, putJson } from '../../../core/block/key-operations.ts'
+import { deleteKey, isAbsent, putJson, readKeys } from '../../../core/block/key-operations.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Compare } from '../../../core/contracts/store.ts'
@@ -129,18 +129,19 @@ export class Mover implements MoverContext {
     const hasMoved = homes.of[partitions[0] as number] === to
     const keys = new PartitionKeys(layout, partitions)
     const serving = await this.#link(homes, hasMoved ? to : from)
-    await serving.txn([
-      deleteKey(keys.marker),
-      ...partitions.map((each) => putJson(this.keys.fence(each), 0)),
-    ])
+    // This write stops former movers, so no fence comes or goes after it.
+    await serving.txn([deleteKey(keys.marker)])
+    const fences = partitions.map((each) => this.keys.fence(each))
+    const found = await briefly(this, () => readKeys(serving.store, fences))
+    await serving.write(fences.filter((_, index) => found[index] === undefined).map((key) => putJson(key, 0)))
     try {
       await purge(await this.#link(homes, hasMoved ? from : to), keys)
     } catch (error) {
-      // A target that is gone for good must not block other moves. Each copy begins by deleting such leftovers.
-      if (hasMoved) throw error
-      reportFailure(this.world, 'could not delete an incomplete copy of actors', error, {
+      // A store that is gone for good must not block other moves. Each copy begins by deleting such leftovers.
+      if (hasMoved && homes.of.includes(from)) throw error
+      reportFailure(this.world, 'could not delete an unused copy of actors', error, {
         actors: this.name,
-        home: to,
+        home: hasMoved ? from : to,
       })
     }
     await this.save(homes, { ...homes, move: undefined })

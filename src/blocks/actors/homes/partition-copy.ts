@@ -15,7 +15,7 @@ export interface CopyOptions {
   copied(keys: number): void
 }
 
-/** Writes stop once a round of catching up has had this few changes, or after the last round. */
+/** Writes stop once a round of catching up has had this few changes, gains nothing, or is the last. */
 const catchUp = { keys: 256, rounds: 8 }
 const maxPendingBytes = 256 * 1024 * 1024
 const watchTimeoutMs = 10_000
@@ -53,8 +53,11 @@ export class PartitionCopy {
           if (this.#changes.size > catchUp.keys || this.#pendingBytes > maxPendingBytes / 8)
             await this.#flush()
         }
-      for (let round = 0; round < catchUp.rounds; round++)
-        if ((await this.#catchUp([])) <= catchUp.keys) break
+      for (let [round, before] = [0, Infinity]; round < catchUp.rounds; round++) {
+        const count = await this.#catchUp([])
+        if (count <= catchUp.keys || count >= before) break
+        before = count
+      }
       await this.#catchUp(partitions.map((partition) => deleteKey(layout.keys.fence(partition))))
     } finally {
       for (const watch of this.#watches.keys()) watch.close()

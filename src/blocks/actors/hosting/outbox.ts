@@ -13,6 +13,9 @@ import { type Delivery, isWaiting, type PostmanOptions, type Route } from './pos
 import { keySegment } from '../../../core/block/names.ts'
 import type { Partition } from './cell.ts'
 import type { Relay } from './relay.ts'
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
+import { kvsOf } from '../homes/locator.ts'
 
 interface OutboxOptions extends PostmanOptions {
   readonly host: string
@@ -51,6 +54,30 @@ export class Outbox implements Route {
       this.#tails.set(flow, tail)
     }
     return { kv, actor: id, flow, type, target, input, deliver }
+  }
+
+  /** Deletes the marks that a former owner of a spread partition has left behind. Never rejects. */
+  async sweep(partition: Partition): Promise<void> {
+    const { store, world, kind } = this.#parts
+    const { reads } = this.#options
+    const main = reads.homes.linkTo(store)
+    try {
+      for (const { key } of kvsOf(
+        await main.txn({ then: [{ op: 'range', ...prefixRange(this.#marksOf(partition)) }] }),
+      )) {
+        const effect = { op: 'range', key: kind.keys.of('outbox', partition.index, orderOf(key)) } as const
+        if (kvsOf(await reads.read(partition, [effect])).length === 0)
+          await main.txn({ then: [deleteKey(key)] })
+      }
+    } catch (error) {
+      reportFailure(world, "could not delete the marks of actors' published messages", error, {
+        actors: kind.name,
+      })
+    }
+  }
+
+  #marksOf({ index }: Partition): string {
+    return `${this.#parts.kind.keys.root}published/${index}/`
   }
 
   async #attempt(kv: KeyValue, record: EffectRecord, delivery: Delivery): Promise<void> {
@@ -126,7 +153,7 @@ export class Outbox implements Route {
     const { keys } = this.#parts.kind
     const options = { key, headers: { ...headers, 'effect-id': orderOf(kv.key) } }
     const topics = this.#plainTopics.has(topic) ? undefined : this.#parts.topics?.()
-    const mark = from.seat && `${keys.root}published/${orderOf(kv.key)}`
+    const mark = from.seat && this.#marksOf(from) + orderOf(kv.key)
     if (topics !== undefined) {
       try {
         await topics.transaction(async (tx) => {

@@ -63,6 +63,7 @@ export class Tenure implements Receiver {
   readonly #reads: OwnerReads
   readonly #homes: HostHomes
   readonly #relay: Relay
+  readonly #outbox: Outbox
   readonly #partitions = new Map<number, Partition>()
   /** The last token of each partition that was taken. The view may show it for a while after its release. */
   readonly #tokens = new Map<number, number>()
@@ -114,10 +115,11 @@ export class Tenure implements Receiver {
     })
     this.#stragglers = new Stragglers(parts, { host: this.id, lease: lease.id, signal, stage: this.#stage })
     const post = { host: this.id, signal, lingerMs, reads }
+    this.#outbox = new Outbox(parts, post, this.#relay)
     this.#postmen = [
       new Postman(parts, post, tellRoute(parts, this.#stage)),
       new Postman(parts, post, timerRoute(parts, this.#stage)),
-      new Postman(parts, post, new Outbox(parts, post, this.#relay)),
+      new Postman(parts, post, this.#outbox),
     ]
     void this.#every(1_000, () => {
       for (const postman of this.#postmen) postman.tick()
@@ -294,6 +296,7 @@ export class Tenure implements Receiver {
       this.#tokens.set(partition.index, partition.token)
       if (view.homes === undefined) this.#deliver(partition)
       else this.#seat(partition)
+      if (partition.seat !== undefined) void this.#outbox.sweep(partition)
     }
     const serve = (partition: Partition): void => {
       for (const request of this.#takeEarly(partition))
