@@ -140,7 +140,7 @@ describe('values', () => {
     for (const field of isStored ? [] : lossy)
       expect(await carry({ good: 1, field })).toEqual(JSON.parse(JSON.stringify({ good: 1, field })))
     if (name === 'queue')
-      expect(warn).toHaveBeenCalledWith(expect.stringContaining('a Promise (data.field)'), expect.anything())
+      expect(warn).toHaveBeenCalledWith(expect.stringContaining('data.field is a Promise'), expect.anything())
     for (const field of [...(isStored ? lossy : []), 5n, 2n ** 1024n])
       await expect(carry({ field })).rejects.toMatchObject({
         code: 'invalid-argument',
