@@ -114,7 +114,12 @@ export class Caller implements CallOwner {
         this.view = undefined
         const { world, kind } = this.#parts
         if (this.#parked.length === 0 && this.local === undefined)
-          reportFailure(world, 'could not watch the list of actor hosts', error, { actors: kind.name })
+          reportFailure(
+            world,
+            'could not watch the list of actor hosts, so this process may not notice when actors move to another host',
+            error,
+            { actors: kind.name },
+          )
         for (const call of this.#parked.splice(0)) call.refuse(error)
         this.local?.viewFailed(error)
       },

@@ -338,7 +338,7 @@ export class Stage {
       }
     }
     const failed = (error: unknown): void => {
-      this.#warn("an actor's wake function failed", cell, error)
+      this.#warn("an actor's wake function failed while the actor was being loaded into memory", cell, error)
       this.#failWake(cell, error)
     }
     let memory: unknown
@@ -371,7 +371,11 @@ export class Stage {
       Turn.adopt(turn)
     } catch (error) {
       this.#forget(running)
-      this.#warn("an actor's migrate function failed", cell, error)
+      this.#warn(
+        "an actor's migrate function failed to upgrade its stored state to the current version",
+        cell,
+        error,
+      )
       return this.#failWake(cell, error)
     }
     await cell.lastWrite?.ended
@@ -553,7 +557,12 @@ export class Stage {
   }
 
   #saySleep(cell: Cell): void {
-    const warn = (error: unknown): void => this.#warn("an actor's sleep function failed", cell, error)
+    const warn = (error: unknown): void =>
+      this.#warn(
+        "an actor's sleep function failed while the actor was being unloaded from memory",
+        cell,
+        error,
+      )
     try {
       const result: unknown = this.#parts.context(() =>
         this.#parts.kind.sleep?.({
