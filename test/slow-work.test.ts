@@ -12,6 +12,13 @@ const blocks: Record<string, (althing: Althing, work: () => Promise<void>) => Pr
     await queues.open('a').addMany([{ data: 1 }, { data: 2 }])
     queues.open('a').process(work)
   },
+  async workflows({ workflows }, work) {
+    const twice = workflows.saga('a', async (saga) => {
+      await saga.step('first', work)
+      await saga.step('second', work)
+    })
+    await twice.start(undefined)
+  },
   async cron({ cron }, run) {
     await cron.schedule({ name: 'a', schedule: '* * * * *', run })
     await cron.runNow('a')
@@ -57,6 +64,20 @@ describe.each(Object.entries(blocks))('draining %s', (block, start) => {
       const counts = await started(althing, 6 * minuteMs)
       expect(await althing.drain({ grace: '7m' })).toEqual({ unfinished: [] })
       expect(counts).toEqual({ started: 1, finished: 1 })
+    }))
+
+  test('lets running work call actors that only this process hosts', () =>
+    simulated(async (althing) => {
+      const counts = { started: 0, finished: 0 }
+      const actors = althing.actors.open('b', { state: {}, methods: { finish: () => counts.finished++ } })
+      await actors.host()
+      await start(althing, async () => {
+        counts.started++
+        await sleep(althing.world, 3_000)
+        await actors.call('c', 'finish')
+      })
+      await eventually(althing.world, () => expect(counts.started).toBe(1))
+      expect([await althing.drain({ grace: '10s' }), counts.finished]).toEqual([{ unfinished: [] }, 1])
     }))
 
   test('reports the work that outlasts it', () =>

@@ -152,4 +152,12 @@ export const actorMutations: readonly Mutation[] = [
     recipe: 'actors',
     expected: ['effects-once'],
   },
+  {
+    name: 'actor-destroy-discards-later-tells',
+    file: 'blocks/actors/hosting/pending-tells.ts',
+    find: '(request?.modRevision ?? Infinity)',
+    replace: 'Infinity',
+    source: 'a tell that was sent after the request belongs to the next actor with this id',
+    test: 'blocks/actors/slow-actors.test.ts',
+  },
 ]

@@ -85,7 +85,8 @@ export class ActorKind {
     this.wake = wake
     this.sleep = sleep
     this.readOnly = new Set(namesAmong('readOnly', options.readOnly, this.methods, 'methods'))
-    this.retry = new RetryPolicy(options.retry)
+    // Definitions written for 0.2 have neither option, and may rely on a throw to discard a tell.
+    this.retry = new RetryPolicy(options.retry, this.hasTimeout || options.retry !== undefined)
     this.version = wholeNumber('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER)
     if (migrate !== undefined || this.version > 1) assertFunction('migrate', migrate)
     this.migrate = migrate

@@ -16,6 +16,8 @@ export interface ActorParts {
   readonly program: string
   readonly kind: ActorKind
   readonly topics?: (() => TopicService) | undefined
+  /** The host has returned during a shutdown. It serves calls, but starts no tells or timers. */
+  readonly isStandIn?: boolean
   /** For the user's functions, unless a local caller brings its own. */
   readonly context: AsyncContext
 }

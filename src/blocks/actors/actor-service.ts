@@ -138,6 +138,7 @@ class OpenActors {
   #caller: Caller | undefined
   #loading: Promise<Caller> | undefined
   #host: Promise<Host> | undefined
+  #hostOptions: ActorHostOptions = {}
   #closed: Promise<void> | undefined
 
   constructor(parts: ActorParts, onClosed: () => void) {
@@ -213,6 +214,10 @@ class OpenActors {
   }
 
   async host(options: ActorHostOptions = {}): Promise<ActorHost> {
+    return await this.#startHost(options, false)
+  }
+
+  async #startHost(options: ActorHostOptions, isStandIn: boolean): Promise<Host> {
     if (this.#host !== undefined)
       throw refusal(
         'conflict',
@@ -221,19 +226,21 @@ class OpenActors {
     const forget = (): void => {
       if (this.#host === starting) this.#host = undefined
     }
-    const parts = { ...this.#parts, context: handlerContext(this.#parts.world) }
+    const parts = { ...this.#parts, isStandIn, context: handlerContext(this.#parts.world) }
     const starting = this.#load().then(async (caller) => {
       const { Host } = await lateModule(() => import('./hosting/host.ts'))
       return await detached(() => Host.start(parts, caller, options, forget))
     })
     this.#host = starting
+    this.#hostOptions = options
     starting.catch(forget)
     return await starting
   }
 
   /** For `althing.drain()`: hands the actors over. Calls go on. */
   async [drainWithin](budget: ShutdownBudget): Promise<void> {
-    await (await this.#host?.catch(() => undefined))?.drain(budget)
+    const host = await this.#host?.catch(() => undefined)
+    await host?.drain(budget, () => this.#startHost({ ...this.#hostOptions, signal: undefined }, true))
   }
 
   close(): Promise<void> {

@@ -323,8 +323,8 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
    */
   cancel(id: string, options?: CallOptions): Promise<boolean>
   /**
-   * Cancels the actor's running method, and deletes its state, collections, timers and dead letters. A later
-   * call or tell starts from the initial state.
+   * Cancels the actor's running method, and deletes its state, collections, timers, pending tells and dead
+   * letters. A later call or tell starts from the initial state.
    */
   destroy(id: string, options?: CallOptions): Promise<void>
   /** Returns a sorted page of the ids of actors that have stored data. It wakes no actor. */

@@ -84,6 +84,8 @@ export interface ActorTimer {
   readonly everyMs?: number | undefined
   /** The number of failed attempts, if it is waiting for a retry. */
   readonly attempts?: number | undefined
+  /** How far retries have moved `atMs` past its scheduled time, in milliseconds. Later repeats keep the schedule. */
+  readonly postponedMs?: number | undefined
 }
 
 /** An actor's durable timers. Changes commit with the state, and a timer wakes its actor when it fires. */

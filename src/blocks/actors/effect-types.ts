@@ -52,8 +52,9 @@ export interface ActorRetryPolicy {
   /** The delay before the first retry. It doubles each time, up to five minutes. Default `'1s'`. */
   readonly backoff?: Duration | undefined
   /**
-   * Also retries a tell whose method throws. Default false: the error is logged and the tell is discarded.
-   * Timers are always retried.
+   * Also retries a tell whose method throws. If false, the error is logged and the tell is discarded, unless
+   * it comes from `retryAfter` or `reject`. Timers are always retried. Default: true if the actor type sets
+   * `retry` or `timeout`.
    */
   readonly onThrow?: boolean | undefined
 }

@@ -2,6 +2,7 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { wishOf } from '../queues/job-errors.ts'
 import type { ActorRetryPolicy } from './effect-types.ts'
 
 const maxDelayMs = 300_000
@@ -9,25 +10,35 @@ const maxDelayMs = 300_000
 const maxTimeouts = 3
 
 export class RetryPolicy {
-  readonly onThrow: boolean
+  readonly #onThrow: boolean
   readonly #attempts: number
   readonly #backoffMs: number
 
-  constructor(given: ActorRetryPolicy = {}) {
+  constructor(given: ActorRetryPolicy = {}, defaultOnThrow = false) {
     if (typeof given !== 'object' || given === null)
       throw invalidArgument('retry', given, 'an object, such as { attempts: 3 }')
     assertKnownOptions(given, ['attempts', 'backoff', 'onThrow'])
-    const { attempts = 10, backoff = '1s', onThrow = false } = given
+    const { attempts = 10, backoff = '1s', onThrow = defaultOnThrow } = given
     if (typeof onThrow !== 'boolean') throw invalidArgument('retry.onThrow', onThrow, 'true or false')
-    this.onThrow = onThrow
+    this.#onThrow = onThrow
     this.#attempts = wholeNumber('retry.attempts', attempts, 1, 1_000_000)
     this.#backoffMs = durationArgument('retry.backoff', backoff, 1)
   }
 
-  /** The delay after so many failed attempts, or `undefined` if that was the last. */
-  delayMs(attempts: number, error: unknown): number | undefined {
+  /** Whether a tell whose method threw this is kept, for a retry or as a dead letter. */
+  keeps(error: unknown): boolean {
+    return this.#onThrow || Object.keys(wishOf(error)).length > 0
+  }
+
+  /** Decides on a failure that follows `earlier` counted ones. Without `delayMs`, it was the last attempt. */
+  after(earlier: number, error: unknown): { attempts: number; isCounted: boolean; delayMs?: number } {
+    const backoffMs = Math.max(this.#backoffMs, Math.min(maxDelayMs, this.#backoffMs * 2 ** earlier))
+    const { reason, isUncounted, delayMs = backoffMs } = wishOf(error)
+    if (isUncounted === true) return { attempts: earlier, isCounted: false, delayMs }
+    const attempts = earlier + 1
     const isTimeout = isAlthingError(error, 'timeout') && error.details?.['methodTimeoutMs'] !== undefined
-    if (attempts >= this.#attempts || (isTimeout && attempts >= maxTimeouts)) return undefined
-    return Math.max(this.#backoffMs, Math.min(maxDelayMs, this.#backoffMs * 2 ** (attempts - 1)))
+    const isLast =
+      reason === 'rejected' || attempts >= this.#attempts || (isTimeout && attempts >= maxTimeouts)
+    return { attempts, isCounted: true, ...(!isLast && { delayMs }) }
   }
 }

@@ -12,6 +12,8 @@ import {
   sleep,
 } from '../../core/block/test-bed.test-support.ts'
 import { pause } from '../../core/contracts/waiting.ts'
+import type { Desk } from '../../core/block/operation.ts'
+import { reject, retryAfter } from '../queues/job-errors.ts'
 import { ActorService } from './actor-service.ts'
 import {
   type Counter,
@@ -22,6 +24,7 @@ import {
   storedCount,
   untilShared,
 } from './actors.test-support.ts'
+import { requestDestroy } from './stored-actor.ts'
 
 /** A method that takes `ms`, and counts its starts. */
 function slowTurns({ world }: App, ms: number) {
@@ -181,7 +184,183 @@ describe('a slow method', () => {
   })
 })
 
+test.each([1, 2])('running methods can still delegate when all %i hosts shut down', async (count) => {
+  await simulate(async (app) => {
+    const nodes = idsOf(count).map(() => {
+      const service = new ActorService(app)
+      const experts = service.open('experts', {
+        state: { asked: 0 },
+        partitions: 4,
+        methods: { ask: (self) => self.set('asked', self.state.asked + 1) },
+      })
+      const work = async ({ id }: { id: string }): Promise<void> => {
+        await sleep(app.world, 3_000)
+        await experts.tell('later', 'ask')
+        await experts.call(id, 'ask')
+        await sleep(app.world, 3_000)
+        await experts.call(id, 'ask')
+      }
+      return {
+        service,
+        experts,
+        tickets: service.open('tickets', { state: {}, partitions: 4, methods: { work } }),
+      }
+    })
+    for (const { experts, tickets } of nodes) await Promise.all([experts.host(), tickets.host()])
+    await sleep(app.world, 3_000)
+    const calls = Promise.all(idsOf(8).map(async (id) => await nodes[0]?.tickets.call(id, 'work')))
+    await sleep(app.world, 500)
+    await Promise.all([calls, ...nodes.map(({ service }) => Service.drain(service))])
+    expect(await nodes[0]?.experts.list()).toEqual(idsOf(8))
+    expect(await nodes[0]?.service.overview()).toMatchObject([{ hosts: [], tells: 8 }, { hosts: [] }])
+  })
+})
+
+test('a drain ends although the process keeps calling two types', async () => {
+  await simulate(async (app) => {
+    const service = new ActorService(app)
+    for (const ms of [1_000, 1_700]) {
+      const actors = service.open(`a${ms}`, {
+        state: {},
+        partitions: 1,
+        methods: { work: () => sleep(app.world, ms) },
+      })
+      await actors.host()
+      for (const _ of idsOf(50)) actors.call('a', 'work', undefined, { timeoutMs: 60_000 }).catch(() => {})
+    }
+    await sleep(app.world, 100)
+    expect(
+      await Promise.race([Service.drain(service), sleep(app.world, 15_000).then(() => 'endless')]),
+    ).toBeUndefined()
+    await service.close()
+  })
+})
+
+test('the last host serves the calls of methods that start while it closes, and no endless traffic', async () => {
+  await simulate(async (app) => {
+    const { counters, inside, host } = await hostScripted(app)
+    let starts = 0
+    const delegate = async (): Promise<void> => {
+      starts++
+      await sleep(app.world, 1_000)
+      await counters.call('b', 'add', 1)
+    }
+    const calls = Promise.allSettled(idsOf(5).map(() => inside('a', delegate)))
+    await sleep(app.world, 100)
+    await Promise.all([host.close(), calls])
+    expect([starts, await storedCount(app.store, 'b')]).toEqual([2, 2])
+  })
+})
+
+test.each(['tell', 'timer'])('a %s is not lost when an actor that it calls is cancelled', async (type) => {
+  await simulate(async (app) => {
+    const { counters, inside, script } = await hostScripted(app, { retry: { attempts: 1 } })
+    const input = script(() => inside('b', (self) => aborted(self.signal)))
+    await inside('a', (self) =>
+      type === 'tell' ? self.tell('a', 'run', input) : self.timers.set('run', { after: 0, input }),
+    )
+    await sleep(app.world, 500)
+    await counters.cancel('b')
+    await sleep(app.world, 500)
+    expect(await counters.deadLetters()).toMatchObject([{ actor: 'a', type }])
+  })
+})
+
+describe('destroying an actor', () => {
+  test('ends a loop of tells at any moment', async () => {
+    await simulate(async (app) => {
+      const run = (self: Counter) => [self.set('count', 1), self.tell(self.id, 'run')]
+      const counters = openCounters(app, { run })
+      await counters.host()
+      for (const [index, id] of idsOf(30).entries()) {
+        await counters.tell(id, 'run')
+        await sleep(app.world, 3 * index)
+        if (index % 2 === 0) await counters.destroy(id)
+        else await requestDestroy(app as unknown as Desk, 'counters', id, {})
+      }
+      await sleep(app.world, 3_000)
+      expect(await counters.list()).toEqual([])
+    })
+  })
+
+  test('discards its backlog and its retries, but no other tell', async () => {
+    await simulate(async (app) => {
+      const { starts, hooks } = slowTurns(app, 5_000)
+      const { counters, inside, script } = await hostScripted(app, { partitions: 1 })
+      await counters.tell(
+        'a',
+        'run',
+        script(() => Promise.reject(retryAfter('1h', 'busy'))),
+      )
+      await sleep(app.world, 100)
+      for (const sender of idsOf(3))
+        await inside(sender, (self) => idsOf(100).map(() => self.tell('a', 'run', script(hooks.run))))
+      await sleep(app.world, 500)
+      await inside('s', (self) => [self.tell('b', 'run', script(hooks.run)), self.tell('b', 'add', 1)])
+      await counters.destroy('a')
+      await counters.tell('a', 'add', 7)
+      await sleep(app.world, 10_000)
+      expect([starts, await storedCount(app.store, 'a'), await storedCount(app.store, 'b')]).toEqual([
+        ['a', 'b'],
+        7,
+        2,
+      ])
+    })
+  })
+
+  test('while no host runs keeps the tells that were sent afterwards', async () => {
+    await simulate(async (app) => {
+      const counters = openCounters(app)
+      await counters.tell('a', 'note', 'before')
+      await requestDestroy(app as unknown as Desk, 'counters', 'a', {})
+      await counters.tell('a', 'note', 'after')
+      await counters.host()
+      await sleep(app.world, 5_000)
+      expect(await counters.call('a', 'notes')).toEqual(['after'])
+    })
+  })
+})
+
+test.each(['tell', 'timer'])('a %s obeys retryAfter and reject', async (type) => {
+  await simulate(async (app) => {
+    const { counters, inside, script } = await hostScripted(app, { retry: { attempts: 2, onThrow: false } })
+    let runs = 0
+    const input = script(() => {
+      throw ++runs < 4 ? retryAfter('10s', 'over budget', { counts: false }) : reject('bad prompt')
+    })
+    await inside('a', (self) =>
+      type === 'tell' ? self.tell('a', 'run', input) : self.timers.set('run', { after: 0, input }),
+    )
+    await sleep(app.world, 29_000)
+    expect(runs).toBe(3)
+    await sleep(app.world, 6_000)
+    expect([runs, await counters.deadLetters()]).toMatchObject([
+      4,
+      [{ type, attempts: 1, error: 'bad prompt' }],
+    ])
+  })
+})
+
 describe('a tell', () => {
+  test.each([
+    [{}, 1],
+    [{ timeout: '5m' }, 2],
+    [{ retry: { attempts: 3 } }, 2],
+    [{ timeout: '5m', retry: { onThrow: false } }, 1],
+  ])('that throws once, with the options %j, has %i runs', async (options, expected) => {
+    await simulate(async (app) => {
+      let runs = 0
+      const counters = openCounters(app, {
+        ...options,
+        run: () => ++runs > 1 || Promise.reject(new Error('503')),
+      })
+      await counters.host()
+      await counters.tell('a', 'run')
+      await sleep(app.world, 5_000)
+      expect(runs).toBe(expected)
+    })
+  })
+
   test('that keeps failing delays only its own sender, and then becomes a dead letter', async () => {
     await simulate(async (app) => {
       const { counters, inside, script } = await hostScripted(app, {
@@ -254,6 +433,18 @@ describe('a tell', () => {
 })
 
 describe('a timer', () => {
+  test('that repeats keeps its schedule after retries', async () => {
+    await simulate(async (app) => {
+      const { inside, script } = await hostScripted(app)
+      let runs = 0
+      const input = script(() => ++runs > 2 || Promise.reject(new Error('503')))
+      const at = Math.ceil(app.world.clock.wallMs())
+      await inside('a', ({ timers }) => timers.set('run', { at, every: '1d', input }))
+      await sleep(app.world, 5_000)
+      expect(await inside('a', ({ timers }) => timers.list())).toMatchObject([{ atMs: at + 86_400_000 }])
+    })
+  })
+
   test('never fires early, repeats, and is not held up by one that fails', async () => {
     await simulate(async (app) => {
       const { counters, inside, script } = await hostScripted(app, { retry: { attempts: 2, backoff: '30s' } })

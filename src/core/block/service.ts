@@ -62,7 +62,7 @@ export abstract class Service {
       [...service.atWork].map(async (each: Drainable) => {
         if (each[drainWithin] !== undefined) await each[drainWithin](budget)
         else if (each instanceof Service) await Service.drain(each, budget)
-        else await each.drain?.()
+        else await budget.wait(Promise.resolve(each.drain?.()), () => [])
       }),
     )
     for (const end of ends) if (end.status === 'rejected') throw end.reason

@@ -29,6 +29,7 @@ export class ShutdownBudget {
   readonly #endMs: number
   readonly #expiry = sharedAbortController()
   readonly #running = new Set<() => readonly UnfinishedWork[]>()
+  #userCount = 0
 
   /** The owner calls {@link expire} when `graceMs` have passed. */
   constructor({ clock }: Pick<World, 'clock'>, graceMs = Infinity) {
@@ -46,15 +47,26 @@ export class ShutdownBudget {
     return this.expired.aborted ? 0 : Math.max(0, this.#endMs - this.#clock.monotonicMs())
   }
 
+  /** True while some block is finishing its work. Stand-ins do not count, or they would keep each other going. */
+  get isInUse(): boolean {
+    return this.#userCount > 0 && !this.expired.aborted
+  }
+
   /**
    * Waits for the promise `drained`. If the grace period ends first, it calls `running`, and reports the work
    * that this returns as unfinished.
    */
-  async wait(drained: Promise<unknown>, running: () => readonly UnfinishedWork[]): Promise<void> {
+  async wait(
+    drained: Promise<unknown>,
+    running: () => readonly UnfinishedWork[],
+    isStandIn = false,
+  ): Promise<void> {
+    if (!isStandIn) this.#userCount++
     this.#running.add(running)
     try {
       await drained
     } finally {
+      if (!isStandIn) this.#userCount--
       this.#running.delete(running)
     }
   }

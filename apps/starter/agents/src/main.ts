@@ -30,6 +30,9 @@ app.delete(agentPath, async ({ req, body }) => {
   const agent = req.param('agent')
   const turns = await agents.call(agent, 'history')
   await agents.destroy(agent)
+  // The last answer may have been waiting for `finish`.
+  const last = turns.filter(({ answer }) => answer !== undefined).at(-1)
+  if (last !== undefined) await outputOf(althing, agent, last.id).end({ error: last.error })
   for (const { id, answer } of turns)
     if (answer === undefined) await outputOf(althing, agent, id).end({ error: 'deleted' })
   return body(null, 204)

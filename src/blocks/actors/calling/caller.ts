@@ -71,6 +71,14 @@ export class Caller implements CallOwner {
     return this.#ending.signal
   }
 
+  /** Calls are waiting, and no host is left to take them. */
+  get isStranded(): boolean {
+    return (
+      this.#parked.some(({ isOver }) => !isOver) &&
+      this.view?.hosts.every(({ isLeaving }) => isLeaving) === true
+    )
+  }
+
   call(
     id: string,
     method: string,

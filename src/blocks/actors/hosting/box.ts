@@ -101,6 +101,17 @@ export class Box {
     if (key <= (holds.get(letter.flow)?.key ?? key)) holds.set(letter.flow, { key, untilMs })
   }
 
+  /** For deleted letters. A read in flight may still find them, and their flows need not wait for their retries. */
+  forget(actor: string, keys: readonly string[]): void {
+    for (const key of keys) {
+      this.taken.add(key)
+      this.done.push(key)
+      this.attempts.delete(key)
+    }
+    const holds = this.#accounts.get(actor)?.holds
+    for (const [flow, { key }] of holds ?? []) if (keys.includes(key)) holds?.set(flow, { key, untilMs: 0 })
+  }
+
   /** Call it only between passes. Returns when to call it again. */
   releaseHolds(nowMs: number): number {
     let nextMs = Infinity

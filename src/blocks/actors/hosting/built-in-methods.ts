@@ -19,7 +19,6 @@ export interface Firing {
 }
 
 export const builtInMethods = new Map<string, (turn: Turn, input: never) => unknown>([
-  [builtIn.destroy, (turn) => turn.destroy()],
   [builtIn.fireTimer, fireTimer],
   [builtIn.timerFailed, timerFailed],
   [builtIn.skipTime, skipTime],
@@ -52,17 +51,20 @@ async function timerFailed(turn: Turn, { timer, error }: Required<Firing>): Prom
   const nowMs = rules.world.clock.wallMs()
   timers.replace(name, nextRepeat(timer, nowMs))
   if (isCancellation(error)) return
-  const attempts = (timer.attempts ?? 0) + 1
-  const delayMs = rules.kind.retry.delayMs(attempts, error)
+  const { attempts, delayMs, isCounted } = rules.kind.retry.after(timer.attempts ?? 0, error)
   const message = `an actor's timer failed; ${delayMs === undefined ? 'moving it to the dead letters' : 'retrying'}`
-  logUserError(rules.world, 'warn', message, error, {
-    actors: rules.kind.name,
-    id: cell.id,
-    timer: name,
-    attempts,
-  })
-  if (delayMs !== undefined)
-    return timers.replace(name, { ...timer, attempts, atMs: Math.ceil(nowMs + delayMs) })
+  if (isCounted)
+    logUserError(rules.world, 'warn', message, error, {
+      actors: rules.kind.name,
+      id: cell.id,
+      timer: name,
+      attempts,
+    })
+  if (delayMs !== undefined) {
+    const atMs = Math.ceil(nowMs + delayMs)
+    const postponedMs = (timer.postponedMs ?? 0) + atMs - timer.atMs
+    return timers.replace(name, { ...timer, attempts, atMs, postponedMs })
+  }
   // A repeating timer goes on, so it keeps only its latest dead letter.
   const order =
     timer.everyMs === undefined
@@ -95,11 +97,13 @@ async function skipTime(turn: Turn, ms: number): Promise<number | undefined> {
 }
 
 function nextRepeat(timer: ActorTimer, nowMs: number): ActorTimer | undefined {
-  const { atMs, everyMs } = timer
+  const { everyMs, postponedMs = 0 } = timer
+  const atMs = timer.atMs - postponedMs
   if (everyMs === undefined) return undefined
   return {
     ...timer,
     attempts: undefined,
+    postponedMs: undefined,
     atMs: atMs + everyMs * (1 + Math.max(0, Math.floor((nowMs - atMs) / everyMs))),
   }
 }

@@ -21,6 +21,7 @@ import type { View } from '../directory.ts'
 import { addressOptions, hostKey } from '../handshake.ts'
 import { HostPort } from './host-port.ts'
 import { joinWithSchema } from './migration.ts'
+import { standIn } from './stand-in.ts'
 import { Tenure, type TenureSettings } from './tenure.ts'
 import { Locator } from '../homes/locator.ts'
 import { isRefusal } from './home-link.ts'
@@ -127,12 +128,16 @@ export class Host implements ActorHost, LocalHost {
     return this.#closeWithin(this.#settings.ttlMs)
   }
 
-  drain(budget: ShutdownBudget): Promise<void> {
+  /** `restart` starts a stand-in, if other work of this process still needs one afterwards. */
+  async drain(budget: ShutdownBudget, restart?: () => Promise<Host>): Promise<void> {
     const { name } = this.#parts.kind
     void untilFired(budget.expired).then(() => this.#cutoff.abort())
-    return budget.wait(this.#closeWithin(Infinity), () => [
-      { block: 'actors', name, ids: this.receiver?.running ?? [] },
-    ])
+    await budget.wait(
+      this.#closeWithin(Infinity),
+      () => [{ block: 'actors', name, ids: this.receiver?.running ?? [] }],
+      this.#parts.isStandIn,
+    )
+    if (restart !== undefined) await standIn(this.#parts, this.#caller, budget, restart)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

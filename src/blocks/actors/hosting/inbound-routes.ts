@@ -20,7 +20,7 @@ export function tellRoute(parts: ActorParts, stage: Stage): Route {
       const { id, method, input, from = '', isTimer = false } = record
       if (typeof id !== 'string' || typeof method !== 'string') return undefined
       const isRetried = (error: unknown): boolean =>
-        (isTimer || parts.kind.retry.onThrow) && !isCancellation(error)
+        (isTimer || parts.kind.retry.keeps(error)) && !isCancellation(error)
       const deliver = (delivery: Delivery): void =>
         stage.deliver(requestOf(parts, kv.key, record as MailRecord, delivery, isRetried), delivery.partition)
       return { kv, actor: id, flow: from, type: isTimer ? 'timer' : 'tell', target: method, input, deliver }

@@ -1,7 +1,7 @@
 import { Backlog } from '../../../core/admission/backlog.ts'
 import type { Place } from '../../../core/admission/places.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
-import type { Request } from '../actor-parts.ts'
+import { builtIn, type Request } from '../actor-parts.ts'
 import type { Cell } from './cell.ts'
 
 /** Only a mailbox that has been this long is watched for overload. */
@@ -47,6 +47,17 @@ export class Mailboxes {
     this.#place.expired++
     request.again(false)
     return undefined
+  }
+
+  /** Takes the tells and timers, except requests to destroy the actor. */
+  takeTells(cell: Cell): Request[] {
+    const isTell = ({ mailKey, method }: Request): boolean =>
+      mailKey !== undefined && method !== builtIn.destroy
+    const all = this.takeAll(cell)
+    const rest = all.filter((each) => !isTell(each))
+    if (rest.length > 0) cell.mailbox = rest
+    this.#count(rest.length)
+    return all.filter(isTell)
   }
 
   takeAll(cell: Cell): Request[] {

@@ -17,6 +17,11 @@ export function isCancellation(error: unknown): boolean {
   return isAlthingError(error, 'aborted') && error.details?.['isCancelled'] === true
 }
 
+/** For what a method throws without having been cancelled. The cancellation of an actor that it called is not its own. */
+export function ordinaryFailure(error: unknown): unknown {
+  return isCancellation(error) ? refusal('aborted', (error as Error).message) : error
+}
+
 export function methodTimeout(id: string, method: string, methodTimeoutMs: number): AlthingError {
   const message = `'${shownMethod(method)}' of the actor '${id}' did not end within ${methodTimeoutMs} ms; to allow more, set the actor type's 'timeout'`
   return refusal('timeout', message, { methodTimeoutMs })

@@ -25,6 +25,14 @@ export class OwnerReads {
     this.#revision = Math.max(this.#revision, revision)
   }
 
+  /** Makes later reads see what other processes have written so far. Reads through a seat always do. */
+  async catchUp({ seat, index }: Partition): Promise<void> {
+    if (seat !== undefined) return
+    const { store, kind } = this.#parts
+    const then = [{ op: 'range', key: kind.keys.owner(index) } as const]
+    this.saw((await this.#inMain(() => store.txn({ then }))).revision)
+  }
+
   /** Without a seat, the keys may belong to several partitions. */
   read({ seat }: Partition, then: readonly Operation[]): Promise<TxnReply> {
     if (seat !== undefined) return seat.txn({ then }, seat.isServed)

@@ -17,7 +17,7 @@ import { orderOf, sortable, type Tray } from '../actor-keys.ts'
 import { type ActorParts, shownMethod } from '../actor-parts.ts'
 import { deadLetterEntries } from '../dead-letters.ts'
 import { Box, type Letter, type Pass } from './box.ts'
-import type { Partition } from './cell.ts'
+import type { Cell, Partition } from './cell.ts'
 import type { OwnerReads } from './owner-reads.ts'
 
 export interface PostmanOptions {
@@ -84,6 +84,7 @@ export class Postman {
     this.#reads = reads
     this.#readGapMs = Math.max(20, 3 * lingerMs)
     this.#wholeWatch = new LinkedSignal([signal])
+    this.#isStopped = parts.isStandIn === true && route.tray !== 'outbox'
     void this.#listen(parts.store, this.#wholeWatch.signal)
   }
 
@@ -116,6 +117,14 @@ export class Postman {
     box.watch?.stop()
     box.watch = { store, stop: () => watch.abort() }
     void this.#listen(store, watch.signal, box)
+  }
+
+  /** Call it when letters to an actor have been deleted without a delivery. */
+  forget({ id, partition }: Cell, keys: readonly string[]): void {
+    const box = this.#boxes.get(partition.index)
+    if (box === undefined) return
+    box.forget(id, keys)
+    this.#ring(box)
   }
 
   /** Call it every second. */
@@ -323,13 +332,18 @@ export class Postman {
   #onFailure(box: Box, letter: Letter, error: unknown): void {
     const { world, kind } = this.#parts
     if (box.isHeld(letter) || !box.partition.isOpen) return this.#postpone(box, letter, retryMs)
-    const attempts = (box.attempts.get(letter.kv.key) ?? 0) + 1
-    const delayMs = kind.retry.delayMs(attempts, error)
+    const { attempts, delayMs, isCounted } = kind.retry.after(box.attempts.get(letter.kv.key) ?? 0, error)
     box.attempts.set(letter.kv.key, attempts)
     const what = this.#route.tray === 'outbox' ? "an actor's effect" : 'a message to an actor'
     const message = `could not deliver ${what}; ${delayMs === undefined ? 'moving it to the dead letters' : 'retrying'}`
     const target = { [this.#route.tray === 'outbox' ? 'target' : 'method']: shownMethod(letter.target) }
-    logUserError(world, 'warn', message, error, { actors: kind.name, id: letter.actor, ...target, attempts })
+    if (isCounted)
+      logUserError(world, 'warn', message, error, {
+        actors: kind.name,
+        id: letter.actor,
+        ...target,
+        attempts,
+      })
     if (delayMs !== undefined) return this.#postpone(box, letter, delayMs)
     box.hold(letter, Infinity)
     detached(() => void this.#bury(box, letter, attempts, error))

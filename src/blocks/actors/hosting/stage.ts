@@ -10,6 +10,7 @@ import { builtInMethods } from './built-in-methods.ts'
 import { Cell, type Partition } from './cell.ts'
 import type { TurnRules } from './draft.ts'
 import { isLongCall, keptKeyOf, KeptResults } from './kept-keys.ts'
+import type { LastCalls } from './last-calls.ts'
 import { Loader } from './loader.ts'
 import { Mailboxes } from './mailboxes.ts'
 import {
@@ -19,11 +20,13 @@ import {
   methodTimeout,
   missingMethod,
   newerState,
+  ordinaryFailure,
 } from './method-errors.ts'
 import { migrated, type OtherVersion } from './migration.ts'
 import type { OwnerReads } from './owner-reads.ts'
 import { Pacer } from './pacer.ts'
 import { Packer } from './packer.ts'
+import { discardPendingTells } from './pending-tells.ts'
 import { receiptName } from './receipts.ts'
 import { Scheduler } from './scheduler.ts'
 import { Turn } from './turn.ts'
@@ -39,6 +42,8 @@ export interface StageOptions {
   readonly awakeMax: number
   readonly lingerMs: number
   lost(why: string): void
+  /** These tells to the actor have been deleted without running. */
+  discarded(cell: Cell, keys: readonly string[]): void
   stored(write: Write): void
   /** Starts moving the partition to a host that passes the test. False if there is none. */
   upgrade(partition: Partition, isAble: (host: LiveHost) => boolean): boolean
@@ -71,6 +76,8 @@ export class Stage {
   readonly running = new Set<Running>()
   /** For each asynchronous method that has ended, whether it was always quick. */
   readonly isQuick = new Map<string, boolean>()
+  /** Set when the host starts to close. */
+  lastCalls: LastCalls | undefined
   readonly #parts: ActorParts
   readonly #options: StageOptions
   readonly #writer: Writer
@@ -211,6 +218,7 @@ export class Stage {
   }
 
   close(): void {
+    this.lastCalls?.close()
     this.#loader.close()
     this.#writer.close()
     for (const cell of this.#cells.values()) this.#drop(cell)
@@ -232,6 +240,7 @@ export class Stage {
   #interrupts(cell: Cell | undefined, request: Request): boolean {
     const isCancel = request.method === builtIn.cancel
     if (!isCancel && (request.method !== builtIn.destroy || request.isRepeat)) return false
+    if (!isCancel && cell !== undefined) for (const tell of this.#mailboxes.takeTells(cell)) tell.again(false)
     const running = [...this.running].find((each) => each.cell === cell && !each.isReader)
     const method = running?.request?.method ?? ''
     if (running?.turn === undefined || method === builtIn.destroy || method === builtIn.timerFailed) {
@@ -420,6 +429,7 @@ export class Stage {
   #run(cell: Cell, request: Request, isLookedUp = false): void {
     // While the lease holds, no other host can have changed the actor. So a read needs no store.
     if (!cell.partition.isOpen || !this.#options.lease.isValid) return request.again(false)
+    if (this.lastCalls?.admits(request) === false) return request.again(false)
     if (this.#isReader(cell, request)) return this.#invoke(cell, request, true)
     if (request.isRepeat || request.key !== undefined) {
       const json = cell.partition.receipts.get(receiptName(request))
@@ -432,7 +442,7 @@ export class Stage {
   }
 
   #invoke(cell: Cell, request: Request, isReader: boolean): void {
-    const method = this.#parts.kind.methods.get(request.method) ?? builtInMethods.get(request.method)
+    const method = this.#parts.kind.methods.get(request.method) ?? this.#builtIn(cell, request)
     if (method === undefined)
       return this.movesFor(cell.partition, request.method)
         ? request.again(false)
@@ -444,7 +454,9 @@ export class Stage {
     let isThrown = false
     this.#depth++
     try {
-      result = request.around(() => method(turn, request.input as never), this.#parts.context)
+      const { lastCalls } = this
+      const run = (): unknown => method(turn, request.input as never)
+      result = request.around(lastCalls === undefined ? run : () => lastCalls.run(run), this.#parts.context)
     } catch (error) {
       isThrown = true
       result = error
@@ -454,6 +466,16 @@ export class Stage {
     if (rest !== undefined) this.#await(this.#note(cell, request, turn, isReader), request, turn, rest)
     else if (isReader) this.#finishRead(cell, request, isThrown, result)
     else this.#finish(cell, request, turn, isThrown, result)
+  }
+
+  #builtIn(cell: Cell, { method, mailKey }: Request): ReturnType<typeof builtInMethods.get> {
+    if (method !== builtIn.destroy) return builtInMethods.get(method)
+    return async (turn) => {
+      await discardPendingTells(Turn.draft(turn), mailKey, this.#writer, (keys) =>
+        this.#options.discarded(cell, keys),
+      )
+      turn.destroy()
+    }
   }
 
   #await(running: Running, request: Request, turn: Turn, result: PromiseLike<unknown>): void {
@@ -470,7 +492,7 @@ export class Stage {
       this.#finish(cell, request, turn, isThrown, value, isQuick)
       this.#runQueued(cell)
     }
-    const fail = (error: unknown): void => end(true, error)
+    const fail = (error: unknown): void => end(true, ordinaryFailure(error))
     Promise.resolve(result).then((value) => {
       const loading = Turn.load(turn)
       return loading === undefined ? end(false, value) : loading.then(() => end(false, value), fail)

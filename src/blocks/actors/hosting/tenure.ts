@@ -18,6 +18,7 @@ import { hasLegacyHost, type LiveHost, type View } from '../directory.ts'
 import type { Partition } from './cell.ts'
 import type { TurnRules } from './draft.ts'
 import { tellRoute, timerRoute } from './inbound-routes.ts'
+import { LastCalls } from './last-calls.ts'
 import { Monitors } from './monitors.ts'
 import { Outbox } from './outbox.ts'
 import { OwnerReads } from './owner-reads.ts'
@@ -110,6 +111,7 @@ export class Tenure implements Receiver {
       awakeMax,
       lingerMs,
       lost: (why) => this.end(why),
+      discarded: (cell, keys) => this.#postmen[0].forget(cell, keys),
       stored: (write) => this.#onStored(write),
       upgrade: (partition, isAble) => this.#upgrade(partition, isAble),
     })
@@ -226,7 +228,9 @@ export class Tenure implements Receiver {
   async leave(cutoff: AbortSignal, announce: () => Promise<unknown>): Promise<void> {
     const { world, kind } = this.#parts
     const { running, isQuick } = this.#stage
-    const [startMs, underWay] = [world.clock.monotonicMs(), [...running]]
+    const startMs = world.clock.monotonicMs()
+    const lastCalls = (this.#stage.lastCalls = new LastCalls())
+    let underWay = [...running]
     let closedMs = Infinity
     this.#isLeaving = true
     for (const postman of this.#postmen.slice(0, 2)) postman.stop()
@@ -238,7 +242,10 @@ export class Tenure implements Receiver {
       // Without an heir, the partitions stay open for the calls that running methods make.
       if (!this.#isClosed && (hasHeir || !underWay.some((each) => running.has(each)))) {
         closedMs = nowMs
-        this.#closeAll()
+        // Methods that have started meanwhile get the same chance, but nothing else starts.
+        underWay = [...running]
+        if (hasHeir || lastCalls.isRestricted || underWay.length === 0) this.#closeAll()
+        lastCalls.isRestricted = true
       }
       if (
         hasHeir &&

@@ -122,7 +122,7 @@ class ActorWorkload extends Workload {
     return service.open('journals', {
       targets: [queue],
       readOnly: ['peek'],
-      retry: { backoff: 50 },
+      retry: { backoff: 50, onThrow: false },
       state,
       prefix: journalPrefix,
       partitions: this.#partitions,

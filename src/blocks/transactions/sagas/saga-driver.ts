@@ -11,6 +11,7 @@ import { recordIn } from '../../../core/block/key-operations.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import { SharedReads } from '../../../core/block/shared-reads.ts'
 import { SharedWrites } from '../../../core/block/shared-writes.ts'
+import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -22,7 +23,7 @@ import { mailKey, mailOfJob } from './mailbox.ts'
 import { startNextRun } from './next-run.ts'
 import type { SagaJob, SagaJobs } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
-import { keys, mayBeCancelled, queueOf, type SagaRecord } from './saga-record.ts'
+import { keys, mayBeCancelled, queueOf, type SagaRecord, placeOf } from './saga-record.ts'
 import { type SagaDefinition, SagaRun } from './saga-run.ts'
 import { recordWrite, startWrite } from './saga-start.ts'
 
@@ -152,6 +153,14 @@ export class SagaDriver {
 
   drain(): Promise<void> {
     return this.parts.jobs.drain()
+  }
+
+  [drainWithin](budget: ShutdownBudget): Promise<void> {
+    return budget.wait(this.drain(), () =>
+      [...new Set(this.parts.jobs.running?.())]
+        .map(placeOf)
+        .map(({ name, id }) => ({ block: 'workflows', name, ids: [id] })),
+    )
   }
 
   async close(): Promise<void> {

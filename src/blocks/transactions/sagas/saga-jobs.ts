@@ -68,6 +68,8 @@ export interface SagaJobs {
   work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void
   /** Whether this process's worker for the queue has stopped taking jobs. */
   isDraining?(queue: string): boolean
+  /** The paths of the sagas that this process is running. */
+  running?(): string[]
   /**
    * A hook around a caller's wait for a saga's result, or for the update reply under `replyKey`. The test kit
    * uses it to advance its fake clock.
@@ -103,6 +105,7 @@ export class QueuedSagaJobs implements SagaJobs {
   readonly #batchers = new WeakMap<QueueLink, Batcher<Due>>()
   readonly #workers = new Map<string, JobWorker<string>>()
   readonly #draining = new Set<string>()
+  readonly #running = new Set<SagaJob>()
 
   constructor(options: QueueServiceOptions) {
     this.#options = options
@@ -158,13 +161,21 @@ export class QueuedSagaJobs implements SagaJobs {
 
   work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void {
     const { world } = this.#options
-    const handler = (job: SagaJob): Promise<void> =>
-      handle(job).catch((error: unknown) => {
-        // The job must come again however long this lasts.
-        reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
-        throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
-      })
+    const handler = (job: SagaJob): Promise<void> => {
+      this.#running.add(job)
+      return handle(job)
+        .finally(() => this.#running.delete(job))
+        .catch((error: unknown) => {
+          // The job must come again however long this lasts.
+          reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
+          throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
+        })
+    }
     this.#workers.set(queue, this.queue(queue).process(handler, { concurrency }))
+  }
+
+  running(): string[] {
+    return [...this.#running].map(({ data }) => data)
   }
 
   isDraining(queue: string): boolean {

@@ -1,0 +1,43 @@
+import type { ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
+import { pollUntil } from '../../../core/contracts/waiting.ts'
+import type { ActorParts } from '../actor-parts.ts'
+import type { Caller, LocalHost } from '../calling/caller.ts'
+
+interface Host extends LocalHost {
+  drain(budget: ShutdownBudget): Promise<void>
+}
+
+/**
+ * Runs after a host has drained. Jobs and other actors that this process is finishing may still call its actors. If no
+ * other host is left, the host returns for them. Otherwise they would wait out the grace period and be cut.
+ */
+export async function standIn(
+  { world, kind }: ActorParts,
+  caller: Caller,
+  budget: ShutdownBudget,
+  start: () => Promise<Host>,
+): Promise<void> {
+  const isNeeded = (): boolean => budget.isInUse && !caller.ending.aborted
+  const until = (isSo: () => boolean) =>
+    pollUntil(world, () => !isNeeded() || isSo(), { everyMs: 20, timeoutMs: Infinity })
+  const hasRelief = ({ receiver }: Host): boolean =>
+    caller.view?.hosts.some(({ id, isLeaving }) => id !== receiver?.id && isLeaving !== true) === true
+  for (;;) {
+    await until(() => caller.isStranded)
+    if (!isNeeded()) return
+    try {
+      const host = await start()
+      // Two processes may return at once, and must not make way for each other at once.
+      const earliestMs = world.clock.monotonicMs() + 1_000 * (1 + world.random.float())
+      await until(() => world.clock.monotonicMs() >= earliestMs && hasRelief(host))
+      await host.drain(budget)
+    } catch (error) {
+      if (isNeeded())
+        reportFailure(world, 'could not host actors for the calls made during a shutdown', error, {
+          actors: kind.name,
+        })
+      return
+    }
+  }
+}
