@@ -169,10 +169,16 @@ describe('an option that is `undefined` counts as not given, by', () => {
   test('actors', async () => {
     await simulated(async (world, store) => {
       await using service = new ActorService({ ...none('ActorServiceOptions'), store, world })
-      const actors = service.open('a', { ...none('ActorsOptions'), state: {}, methods: { get: () => 1 } })
+      const actors = service.open('a', {
+        ...none('ActorsOptions'),
+        state: { n: 0 },
+        methods: { get: () => 1 },
+      })
       await actors.host(none('ActorHostOptions'))
       expect(await actors.call('b', 'get', undefined, none('ActorCallOptions'))).toBe(1)
       await actors.tell('b', 'get', undefined, none('ActorTellOptions'))
+      expect(await actors.peek([], none('ActorPeekOptions'))).toEqual([])
+      expect(await actors.peekIds('n', none('ActorPeekIdsOptions'))).toEqual([])
       expect(await actors.list(none('ActorPageOptions'))).toEqual([])
       await actors.setHomes(['main'], none('ActorHomesOptions'))
     })

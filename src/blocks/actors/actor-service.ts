@@ -28,6 +28,7 @@ import type {
   ActorsOptions,
 } from './actor-types.ts'
 import type { Caller } from './calling/caller.ts'
+import type { Peeker } from './calling/peeker.ts'
 import type { ActorDeadLetter } from './effect-types.ts'
 import type { Host } from './hosting/host.ts'
 
@@ -136,6 +137,7 @@ class OpenActors {
   readonly #parts: ActorParts
   readonly #onClosed: () => void
   #caller: Caller | undefined
+  #peeker: Peeker | undefined
   #loading: Promise<Caller> | undefined
   #host: Promise<Host> | undefined
   #hostOptions: ActorHostOptions = {}
@@ -182,6 +184,14 @@ class OpenActors {
     this.#assertOpen()
     const { listActors } = await lateModule(() => import('./actor-listing.ts'))
     return await listActors(this.#parts, this.name, options)
+  }
+
+  async peek(...given: Parameters<Peeker['values']>): Promise<unknown[]> {
+    return await (await this.#loadPeeker()).values(...given)
+  }
+
+  async peekIds(...given: Parameters<Peeker['ids']>): Promise<string[]> {
+    return await (await this.#loadPeeker()).ids(...given)
   }
 
   async deadLetters(options: ActorPageOptions = {}): Promise<ActorDeadLetter[]> {
@@ -259,6 +269,13 @@ class OpenActors {
 
   async #callBuiltIn(id: string, method: string, input: unknown, options?: CallOptions): Promise<unknown> {
     return await (this.#caller ?? (await this.#load())).call(id, method, input, options, true)
+  }
+
+  async #loadPeeker(): Promise<Peeker> {
+    this.#assertOpen()
+    if (this.#peeker !== undefined) return this.#peeker
+    const { Peeker } = await lateModule(() => import('./calling/peeker.ts'))
+    return (this.#peeker ??= new Peeker(this.#parts))
   }
 
   #deadLetters() {

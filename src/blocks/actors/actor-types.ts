@@ -11,6 +11,12 @@ import type {
   ActorTopic,
   ActorWorkflow,
 } from './effect-types.ts'
+import type {
+  ActorEntryAddress,
+  ActorFieldAddress,
+  ActorPeekIdsOptions,
+  ActorPeekOptions,
+} from './peek-types.ts'
 
 /** An actor's identity, state and tells. Methods receive an {@link ActorContext}, which extends it. */
 export interface Actor<State extends object, Memory = undefined> {
@@ -202,6 +208,11 @@ export interface ActorHostOptions {
    * save CPU time. Default `'8ms'`, at most `'1s'`.
    */
   readonly linger?: Duration
+  /**
+   * How long tells, timers and effects may wait to be delivered together under load. Higher values save CPU
+   * time. Default: three times `linger`, and at least 20 ms. At most `'3s'`.
+   */
+  readonly deliveryLinger?: Duration
   /** Closes the host when aborted. */
   readonly signal?: AbortSignal
 }
@@ -329,6 +340,26 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
   destroy(id: string, options?: CallOptions): Promise<void>
   /** Returns a sorted page of the ids of actors that have stored data. It wakes no actor. */
   list(options?: ActorPageOptions): Promise<string[]>
+  /**
+   * Reads committed state fields and map entries of many actors from their homes, without waking them. Returns
+   * `undefined` where nothing is stored. The values are not migrated, and are not one snapshot.
+   * @throws `invalid-argument` for an unknown field, and `timeout` if a home is away for `timeoutMs` (15 s).
+   *
+   * @example
+   * ```ts
+   * const players = althing.actors.open('players', { state: { score: 0 }, methods: {} })
+   * const scores = await players.peek<number>(['ada', 'bob'].map((id) => ({ id, field: 'score' })))
+   * ```
+   */
+  peek<Value = unknown>(
+    addresses: readonly (ActorFieldAddress | ActorEntryAddress)[],
+    options?: ActorPeekOptions,
+  ): Promise<(Value | undefined)[]>
+  /**
+   * Returns the first sorted ids of the actors that have stored this state field. It reads one range in each
+   * home, so it costs much less than `list`. It throws like `peek`.
+   */
+  peekIds(field: string, options?: ActorPeekIdsOptions): Promise<string[]>
   /** Returns a page of the tells, timers and effects that have used up their attempts, sorted by actor. */
   deadLetters(options?: ActorPageOptions): Promise<ActorDeadLetter[]>
   /** Queues a dead letter again, with a fresh set of attempts. Rejects with `not-found` if it is gone. */

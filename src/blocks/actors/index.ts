@@ -3,3 +3,5 @@ export { actorRequirements, ActorService, type ActorServiceOptions } from './act
 export type * from './actor-types.ts'
 export type * from './collection-types.ts'
 export type * from './effect-types.ts'
+export { partitionForActor } from './partition-for-actor.ts'
+export type * from './peek-types.ts'

@@ -307,11 +307,18 @@ function settingsOf(options: ActorHostOptions): Settings {
     'idle',
     'awakeMax',
     'linger',
+    'deliveryLinger',
     'signal',
   ])
   const { listen, advertise, instance, ttl = '5s', idle = '1m', awakeMax = 100_000 } = options
   const lingerMs = durationArgument('linger', options.linger ?? '8ms')
   if (lingerMs > 1_000) throw invalidArgument('linger', options.linger, 'at most 1s')
+  const deliveryLingerMs = durationArgument(
+    'deliveryLinger',
+    options.deliveryLinger ?? Math.max(20, 3 * lingerMs),
+    1,
+  )
+  if (deliveryLingerMs > 3_000) throw invalidArgument('deliveryLinger', options.deliveryLinger, 'at most 3s')
   const bound = parseAddress(listen === undefined ? loopbackAddress : listen, 'listen')
   const { host } = advertise === undefined ? bound : parseAddress(advertise, 'advertise')
   if (host === '0.0.0.0' || host === '::')
@@ -327,6 +334,7 @@ function settingsOf(options: ActorHostOptions): Settings {
     ttlMs: leaseTtlMs('ttl', ttl),
     idleMs: durationArgument('idle', idle, 10),
     lingerMs,
+    deliveryLingerMs,
     awakeMax: wholeNumber('awakeMax', awakeMax, 1, 10_000_000),
   }
 }

@@ -45,7 +45,7 @@ export class OwnerReads {
     const { store, kind } = this.#parts
     const owned = { target: 'createRevision', key: kind.keys.owner(index), op: '=', value: token } as const
     const compare = [...(request.compare ?? []), ...(isFenced ? [owned] : [])]
-    const reply = await this.#inMain(() => store.txn({ ...request, compare }))
+    const reply = await this.#inMain(() => this.homes.linkTo(store).txn({ ...request, compare }))
     this.saw(reply.revision)
     return reply
   }

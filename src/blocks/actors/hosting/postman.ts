@@ -82,7 +82,7 @@ export class Postman {
     this.#root = `${parts.kind.keys.root}${route.tray}/`
     this.#signal = signal
     this.#reads = reads
-    this.#readGapMs = Math.max(20, 3 * lingerMs)
+    this.#readGapMs = lingerMs
     this.#wholeWatch = new LinkedSignal([signal])
     this.#isStopped = parts.isStandIn === true && route.tray !== 'outbox'
     void this.#listen(parts.store, this.#wholeWatch.signal)
@@ -145,7 +145,9 @@ export class Postman {
 
   async #listen(store: Store, signal: AbortSignal, only?: Box): Promise<void> {
     const { world, kind } = this.#parts
-    const root = this.#root
+    // A host learns of effects from its commits. Others add one only by replaying, and so deleting, a dead letter.
+    const [root, change] =
+      this.#route.tray === 'outbox' ? [`${kind.keys.root}dead/`, 'delete'] : [this.#root, 'put']
     const range = prefixRange(only === undefined ? root : `${root}${only.partition.index}/`)
     while (!signal.aborted) {
       try {
@@ -155,9 +157,10 @@ export class Postman {
             for (const box of only === undefined ? this.#boxes.values() : [only]) this.#ring(box)
           else
             for (const event of batch.events) {
-              if (event.type !== 'put') continue
-              const box = this.#boxes.get(Number.parseInt(event.kv.key.slice(root.length), 10))
-              if (box !== undefined) this.#ring(box, this.#untilDueMs(event.kv))
+              if (event.type !== change) continue
+              const { key } = event.type === 'put' ? event.kv : event
+              const box = this.#boxes.get(Number.parseInt(key.slice(root.length), 10))
+              if (box !== undefined) this.#ring(box, this.#untilDueMs({ key }))
             }
         }
       } catch (error) {

@@ -38,6 +38,7 @@ export interface TenureSettings {
   readonly idleMs: number
   readonly awakeMax: number
   readonly lingerMs: number
+  readonly deliveryLingerMs: number
   readonly instance?: string | undefined
 }
 
@@ -81,7 +82,8 @@ export class Tenure implements Receiver {
   #isLeaving = false
   #isClosed = false
 
-  constructor(parts: ActorParts, lease: KeptLease, { idleMs, awakeMax, lingerMs, instance }: TenureSettings) {
+  constructor(parts: ActorParts, lease: KeptLease, settings: TenureSettings) {
+    const { idleMs, awakeMax, lingerMs, instance } = settings
     const { world, store, kind } = parts
     const { signal } = this.#ended
     this.id = randomId(world)
@@ -116,7 +118,7 @@ export class Tenure implements Receiver {
       upgrade: (partition, isAble) => this.#upgrade(partition, isAble),
     })
     this.#stragglers = new Stragglers(parts, { host: this.id, lease: lease.id, signal, stage: this.#stage })
-    const post = { host: this.id, signal, lingerMs, reads }
+    const post = { host: this.id, signal, lingerMs: settings.deliveryLingerMs, reads }
     this.#outbox = new Outbox(parts, post, this.#relay)
     this.#postmen = [
       new Postman(parts, post, tellRoute(parts, this.#stage)),
@@ -330,8 +332,10 @@ export class Tenure implements Receiver {
     const { keys } = this.#parts.kind
     for (const [key, value] of values) {
       if (value === undefined || !key.startsWith(keys.root)) continue
-      const stored = key.startsWith(keys.mail) ? keys.inHome(partition.index, key) : key
-      if (stored !== key) this.#relay.ring(partition, stored)
+      const isSpread = partition.seat !== undefined
+      const stored = isSpread && key.startsWith(keys.mail) ? keys.inHome(partition.index, key) : key
+      if (!isSpread) this.#postmen[2].stored(partition, key)
+      else if (stored !== key) this.#relay.ring(partition, stored)
       else for (const postman of this.#postmen) postman.stored(partition, key)
     }
   }

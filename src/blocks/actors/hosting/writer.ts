@@ -18,7 +18,7 @@ export interface WriterOptions extends CommitterOptions {
   readonly lingerMs: number
   /** The state of this actor in memory is ahead of the store for good. */
   refused(cell: Cell, error: AlthingError | undefined): void
-  /** A write of a spread type has been stored. */
+  /** A write has been stored. */
   stored(write: Write): void
   /** A batch has been stored or refused. */
   progressed(): void
@@ -234,7 +234,7 @@ export class Writer {
   }
 
   #onStored(write: Write): void {
-    if (write.cell.partition.seat !== undefined) this.#options.stored(write)
+    this.#options.stored(write)
     this.#takeOff(write)
     if (write.next !== undefined) this.#enqueue(write.next)
     else this.#settle(write.cell)

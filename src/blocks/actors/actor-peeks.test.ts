@@ -1,0 +1,80 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { open } from '../althing.ts'
+import { partitionForKey } from '../topics/partition-for-key.ts'
+import { idsOf } from './actors.test-support.ts'
+import { partitionForActor } from './partition-for-actor.ts'
+
+async function openNotes() {
+  const althing = await open('memory:', { homes: { a: 'memory:', b: 'memory:' } })
+  onTestFinished(() => althing.close())
+  const notes = althing.actors.open('notes', {
+    state: { last: '', other: 0 },
+    partitions: 8,
+    methods: {
+      write(self, text: string) {
+        self.set('last', text)
+        self.map('é').set('李', [text.length])
+      },
+    },
+  })
+  return { althing, notes, host: await notes.host() }
+}
+
+test('peeks find every stored value and id without a host, and at any moment of a move', async () => {
+  const { notes, host } = await openNotes()
+  const ids = idsOf(150)
+  await Promise.all(ids.map((id) => notes.call(id, 'write', id)))
+  await host.close()
+  const addresses = ids.flatMap((id) => [
+    { id, field: 'last' },
+    { id, field: 'other' },
+    { id, map: 'é', key: '李' },
+  ])
+  const check = async (): Promise<void> => {
+    expect(await notes.peek(addresses)).toEqual(ids.flatMap((id) => [id, undefined, [id.length]]))
+    const page = await notes.peekIds('last', { prefix: 'actor-1', limit: 30, maxStale: '1s' })
+    expect(page).toEqual(ids.toSorted().slice(1, 31))
+  }
+  for (const homes of [
+    ['a', 'b'],
+    ['main', 'b'],
+  ]) {
+    const moving = notes.setHomes(homes).then(() => true)
+    do await check()
+    while (!(await Promise.race([moving, new Promise((resolve) => setImmediate(resolve))])))
+    await check()
+  }
+  expect(await notes.peekIds('other')).toEqual([])
+})
+
+test('a peek returns values that do not fit in one reply', async () => {
+  const { notes } = await openNotes()
+  for (const id of idsOf(20)) await notes.call(id, 'write', 'x'.repeat(900_000))
+  const values = await notes.peek<string>(idsOf(20).map((id) => ({ id, field: 'last' })))
+  expect(values.map((value) => value?.length)).toEqual(Array(20).fill(900_000))
+})
+
+test('bad addresses and options are refused', async () => {
+  const { notes } = await openNotes()
+  for (const [field, call] of Object.entries({
+    addresses: () => notes.peek('ada' as never),
+    id: () => notes.peek([null as never]),
+    field: () => notes.peek([{ id: 'ada', field: 'lost' }]),
+    key: () => notes.peek([{ id: 'ada', map: 'm', key: '' }]),
+    maxStale: () => notes.peek([], { maxStale: -1 }),
+    limit: () => notes.peekIds('last', { limit: 1_001 }),
+  }))
+    await expect(call()).rejects.toMatchObject({ code: 'invalid-argument', details: { field } })
+})
+
+test('the partition functions say where actors and messages are stored', async () => {
+  const { althing, notes } = await openNotes()
+  const topic = althing.topics.topic('keys', { partitions: 5 })
+  for (const id of ['李', ...idsOf(10)]) {
+    await notes.call(id, 'write', '')
+    expect(
+      await althing.store.get(`/althing/actors/notes/ids/${partitionForActor(id, 8)}/${id}`),
+    ).toBeDefined()
+    expect(await topic.publish(1, { key: id })).toMatchObject({ partition: partitionForKey(id, 5) })
+  }
+})

@@ -1,0 +1,207 @@
+import {
+  byteStringFromText,
+  prefixRange,
+  textFromByteString,
+  textFromBytes,
+} from '../../../core/base/bytes.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { checkedName } from '../../../core/block/names.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import {
+  type CallOptions,
+  type Compare,
+  type KeyValue,
+  limitsOf,
+  type Operation,
+  type Store,
+  type TxnReply,
+  type TxnRequest,
+} from '../../../core/contracts/store.ts'
+import { pause, untilAborted, WaitLimit } from '../../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { partitionOf } from '../actor-keys.ts'
+import type { ActorParts } from '../actor-parts.ts'
+import { settlePartitions } from '../directory.ts'
+import { homeOf } from '../homes/home-map.ts'
+import { kvsOf, Locator } from '../homes/locator.ts'
+import type {
+  ActorEntryAddress,
+  ActorFieldAddress,
+  ActorPeekIdsOptions,
+  ActorPeekOptions,
+} from '../peek-types.ts'
+
+/** Reads of several partitions may share an operation. */
+interface Read {
+  readonly partition: number
+  readonly operation: Operation & { readonly op: 'range' }
+  found?: readonly KeyValue[]
+}
+
+interface Settings extends CallOptions {
+  readonly maxStaleMs: number
+}
+
+const optionNames = ['maxStale', 'signal', 'timeoutMs']
+const defaultTimeoutMs = 15_000
+const retryMs = 100
+
+/** Reads committed data straight from the actors' homes. Each transaction checks that its home still serves the partitions. */
+export class Peeker {
+  readonly #parts: ActorParts
+  readonly #locator: Locator
+  /** For each home, the newest revision seen. It covers all writes acknowledged before `atMs`. */
+  readonly #seen = new Map<Store, { revision: number; atMs: number }>()
+  #partitions: number | undefined
+
+  constructor(parts: ActorParts) {
+    this.#parts = parts
+    this.#locator = new Locator(parts, parts.kind.keys)
+  }
+
+  async values(
+    addresses: readonly (ActorFieldAddress | ActorEntryAddress)[],
+    options: ActorPeekOptions = {},
+  ): Promise<unknown[]> {
+    const settings = settingsOf(options, optionNames)
+    if (!Array.isArray(addresses))
+      throw invalidArgument('addresses', addresses, 'a list of { id, field } or { id, map, key }')
+    const partitions = this.#partitions ?? (await this.#countPartitions(settings))
+    const reads = addresses.map((address: ActorFieldAddress | ActorEntryAddress): Read => {
+      const partition = partitionOf(checkedName('id', address?.id), partitions)
+      return { partition, operation: { op: 'range', key: this.#keyOf(address, partition) } }
+    })
+    if (reads.length > 0) await this.#run(reads, settings)
+    return reads.map(({ found }) => found?.[0] && valueOf(found[0]))
+  }
+
+  async ids(field: string, options: ActorPeekIdsOptions = {}): Promise<string[]> {
+    const settings = settingsOf(options, [...optionNames, 'prefix', 'limit'])
+    const { prefix = '', limit = 100 } = options
+    if (typeof prefix !== 'string' || prefix.length > 400)
+      throw invalidArgument('prefix', prefix, 'text of at most 400 characters')
+    wholeNumber('limit', limit, 1, 1_000)
+    const root = this.#rootOf(field)
+    const operation = {
+      op: 'range',
+      ...prefixRange(root + byteStringFromText(prefix)),
+      limit,
+      keysOnly: true,
+    } as const
+    const length = this.#partitions ?? (await this.#countPartitions(settings))
+    const reads = Array.from({ length }, (_, partition): Read => ({ partition, operation }))
+    await this.#run(reads, settings)
+    const keys = [...new Set(reads.map(({ found = [] }) => found))].flat().map(({ key }) => key)
+    return [...new Set(keys)]
+      .sort()
+      .slice(0, limit)
+      .map((key) => textFromByteString(key.slice(root.length)))
+  }
+
+  async #countPartitions({ signal, timeoutMs }: Settings): Promise<number> {
+    return (this.#partitions = await settlePartitions(this.#parts, { signal, timeoutMs }))
+  }
+
+  #rootOf(field: string): string {
+    const { parts } = this.#parts.kind
+    const root = parts.get(field)
+    if (root !== undefined) return root
+    throw invalidArgument('field', field, `one of the state's fields: ${[...parts.keys()].join(', ')}`)
+  }
+
+  #keyOf(address: ActorFieldAddress | ActorEntryAddress, partition: number): string {
+    if (!('map' in address)) return this.#rootOf(address.field) + byteStringFromText(address.id)
+    const entry = `map\t${checkedName('map', address.map)}\t${checkedName('key', address.key)}`
+    return this.#parts.kind.keys.data(partition, address.id, entry)
+  }
+
+  async #run(reads: readonly Read[], settings: Settings): Promise<void> {
+    const { world } = this.#parts
+    const { signal, timeoutMs = defaultTimeoutMs } = settings
+    // The store's own timeout is enough for a type with one home, and costs less.
+    if (this.#locator.homes === undefined && (await this.#readHome(reads, settings))) return
+    const late = () =>
+      refusal('timeout', `a home of these actors was unreachable or moving for ${timeoutMs} ms`)
+    const limit = new WaitLimit().endWith(signal).endAfter(world, timeoutMs, late)
+    const waitFor = <T>(work: Promise<T>) => untilAborted(work, limit.signal, ({ reason }) => reason)
+    try {
+      for (let delayMs = 0; ; delayMs = retryMs) {
+        const groups = this.#byHome(reads.filter(({ found }) => found === undefined))
+        const ends = await waitFor(Promise.all(groups.map((group) => this.#readHome(group, settings))))
+        if (!ends.includes(false)) return
+        await waitFor(pause(world, delayMs).then(() => this.#locator.refresh()))
+      }
+    } finally {
+      limit.dispose()
+    }
+  }
+
+  #byHome(reads: readonly Read[]): Read[][] {
+    const groups = new Map<string, Read[]>()
+    for (const read of reads) {
+      const home = homeOf(this.#locator.homes, read.partition)
+      if (groups.get(home)?.push(read) === undefined) groups.set(home, [read])
+    }
+    return [...groups.values()]
+  }
+
+  /** False if one of the partitions is not in the home of the first. */
+  async #readHome(reads: readonly Read[], settings: Settings): Promise<boolean> {
+    const { keys } = this.#parts.kind
+    const { store, guard } = await this.#locator.locate(reads[0]?.partition ?? 0)
+    const guardsOf = (some: readonly Read[]): Compare[] =>
+      guard.key === keys.homes
+        ? [guard]
+        : [...new Set(some.map(({ partition }) => partition))].map((each) => ({
+            ...guard,
+            key: keys.fence(each),
+          }))
+    for (let at = 0, size = limitsOf(store.capabilities).txnOperationsMax; at < reads.length; ) {
+      const some = reads.slice(at, at + size)
+      const then = [...new Set(some.map(({ operation }) => operation))]
+      const reply = await this.#txn(store, { compare: guardsOf(some), then }, settings)
+      if (!reply.succeeded) return false
+      // Large values do not fit in one reply.
+      if (then.length > 1 && reply.replies.some((each) => each.op === 'range' && each.more))
+        size = some.length >> 1
+      else {
+        for (const [index, read] of some.entries()) read.found = kvsOf(reply, then.length === 1 ? 0 : index)
+        at += some.length
+      }
+    }
+    return true
+  }
+
+  async #txn(
+    store: Store,
+    request: TxnRequest,
+    { maxStaleMs, signal, timeoutMs }: Settings,
+  ): Promise<TxnReply> {
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    const seen = this.#seen.get(store) ?? { revision: 0, atMs: -Infinity }
+    const minRevision = nowMs - seen.atMs < maxStaleMs ? seen.revision : undefined
+    const known = seen.revision
+    this.#seen.set(store, seen)
+    const reply = await store.txn(request, { signal, timeoutMs, minRevision })
+    // Only a restore takes the revision back.
+    seen.revision = reply.revision < known ? reply.revision : Math.max(seen.revision, reply.revision)
+    if (minRevision === undefined) seen.atMs = Math.max(seen.atMs, nowMs)
+    return reply
+  }
+}
+
+function settingsOf(options: ActorPeekOptions, names: readonly string[]): Settings {
+  assertKnownOptions(options, names)
+  const { maxStale = 0, signal, timeoutMs } = options
+  return { maxStaleMs: durationArgument('maxStale', maxStale), signal, timeoutMs }
+}
+
+function valueOf({ key, value }: KeyValue): unknown {
+  try {
+    return parseExactJson(textFromBytes(value))
+  } catch {
+    throw refusal('corrupt', `the value of ${key} is not JSON; repair that key or destroy the actor`)
+  }
+}
