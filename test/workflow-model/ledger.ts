@@ -32,7 +32,9 @@ export class Ledger {
   readonly runs = new Map<string, Run>()
   /** The latest run of each workflow id. */
   readonly current = new Map<string, Run>()
+  /** Of `signalWithStart`. Each is also the input of the run that it starts. */
   readonly acceptedSignals: string[] = []
+  readonly plainSignals: string[] = []
   readonly violations: Violation[] = []
   crashes = 0
   running = 0
@@ -87,17 +89,28 @@ export class Ledger {
         this.expect(usersReasons.test(error), `only the user's reasons roll back (${kindOf(error)})`, error)
     for (const run of this.runs.values())
       for (const [name, entry] of run.entries) this.#checkEntry(run, name, entry)
-    const taken = ends.flatMap(({ steps }) =>
-      steps.filter(({ result }) => this.acceptedSignals.includes(result as string)),
+    this.#checkSignals(ends)
+  }
+
+  #checkSignals(ends: readonly SagaHistory[]): void {
+    const readsOf = (signal: unknown, runs = ends): number =>
+      runs.flatMap(({ steps }) => steps).filter(({ result }) => result === signal).length
+    const reporting = ends.filter(({ unresolved }) =>
+      unresolved?.some(({ reason }) => reason === 'unread-signal'),
     )
-    const unread = ends.flatMap(({ unresolved = [] }) =>
-      unresolved.filter(({ reason }) => reason === 'unread-signal'),
-    )
-    const [accepted, found] = [this.acceptedSignals.length, taken.length + unread.length]
+    for (const signal of this.acceptedSignals) {
+      const ownRuns = reporting.filter((end) => end.input === signal && readsOf(signal, [end]) === 0)
+      this.expect(
+        readsOf(signal) + ownRuns.length === 1,
+        'a signalWithStart is read once, or gets its own run',
+        signal,
+      )
+    }
+    const unread = [...this.acceptedSignals, ...this.plainSignals].filter((signal) => readsOf(signal) === 0)
     this.expect(
-      found === accepted,
-      'a signalWithStart is read once, or gets its own run',
-      `${found} of ${accepted}`,
+      reporting.length <= unread.length && (unread.length === 0 || reporting.length > 0),
+      'unread signals are reported, and no others',
+      `${reporting.length} reports of ${unread.length}`,
     )
   }
 

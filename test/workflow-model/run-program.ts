@@ -74,7 +74,7 @@ class Scene {
         'flow',
         (saga, name: string) => {
           const deployment = { ledger, loop, flows, handle, release: this.#release, reject: build.reject }
-          return new Interpreter(saga, deployment).run(flows.get(name) as Flow)
+          return new Interpreter(saga, deployment).run(flows.get(name) ?? program)
         },
       )
       return handle
@@ -101,11 +101,12 @@ class Scene {
   }
 
   async #happen(type: Program['events'][number]['type'], value: string): Promise<unknown> {
-    if (type === 'signal') return await this.#handle.signal('root', 'event', value)
+    if (type === 'signal')
+      return (await this.#handle.signal('root', 'event', value)) && this.ledger.plainSignals.push(value)
     if (type === 'cancel') return await this.#handle.cancel('root')
     if (type === 'crash') return this.#jobs.crash()
     if (type === 'signalWithStart')
-      return await this.#handle.signalWithStart('root', 'event', value, { input: 'root' }).then(
+      return await this.#handle.signalWithStart('root', 'event', value, { input: value }).then(
         () => this.ledger.acceptedSignals.push(value),
         (error: { code: string }) => error.code === 'conflict' || Promise.reject(error),
       )

@@ -18,6 +18,8 @@ export function isBug(error: unknown, stage: Stage): boolean {
   if (stage === 'before-steps' || wishOf(error).reason === 'rejected') return false
   if (stage === 'replaying') return true
   if (isAlthingError(error, 'invalid-argument') && stage === 'resumed') return true
+  // The function has awaited the loser of a race.
+  if (isAlthingError(error, 'aborted') && error.details?.['step'] !== undefined) return true
   // Althing has refused a call. Failed steps have other codes.
   if (isAlthingError(error))
     return error.outcome === 'none' && ['invalid-argument', 'too-large'].includes(error.code)

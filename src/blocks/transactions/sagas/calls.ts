@@ -22,6 +22,8 @@ export interface CallPlan {
 }
 
 interface Pending {
+  /** The name without its `#2`. */
+  readonly given: string
   readonly name: string
   readonly plan: CallPlan
   readonly outcome: Deferred<unknown>
@@ -29,6 +31,10 @@ interface Pending {
   step?: StepRecord | undefined
   hasWon?: boolean
   isLost?: boolean
+  /** The wait that this one continues, after that has lost a race. */
+  readonly original: Pending | undefined
+  /** The latest call that continues this one. */
+  renewal?: Pending | undefined
 }
 
 /** Turns the calls of a saga's function into steps: found in the history, or added to it. */
@@ -50,15 +56,16 @@ export class Calls {
     for (const { order = -1 } of steps) this.#nextOrder = Math.max(this.#nextOrder, order + 1)
   }
 
-  make<Result>(given: string, plan: CallPlan): Promise<Result> {
+  make<Result>(given: string, plan: CallPlan, original?: Pending): Promise<Result> {
     const { journal, branches } = this.#pass
     const replay = this.#replay
     const name = replay.reach(given)
-    const pending: Pending = { name, plan, outcome: createDeferred() }
+    const pending: Pending = { given, name, plan, original, outcome: createDeferred() }
     const { promise } = pending.outcome
     // The function may await another step first.
     promise.catch(() => {})
     this.#pending.set(promise, pending)
+    if (original !== undefined) original.renewal = pending
     const known = journal.history.get(name)
     pending.step = known
     if (known !== undefined && !replay.fits(known, plan.kind)) return branches.halt()
@@ -80,24 +87,38 @@ export class Calls {
       typeof members === 'object' && !Array.isArray(members) ? Object.entries(members ?? {}) : []
     if (entries.length === 0)
       throw invalidArgument('members', members, "an object such as { paid: saga.waitFor('paid'), … }")
-    const all = entries.map(([name, promise]) => {
+    const checked = entries.map(([name, promise]) => {
       const pending = this.#pending.get(promise)
-      if (pending !== undefined && pending.plan.isCertain !== true) return pending
+      if (pending !== undefined && pending.plan.isCertain !== true) return [name, pending] as const
       throw invalidArgument(
         `members.${name}`,
         typeof promise,
         'the promise that saga.step, sleep, waitFor, waitForUpdate or child returned, without await, then or catch',
       )
     })
-    const first = Promise.race(entries.map(([name, promise]) => promise.then((value) => ({ name, value }))))
+    const all = new Map(checked.map(([name, pending]) => [name, this.#renewed(pending)]))
+    const first = Promise.race(
+      [...all].map(([name, { outcome }]) => outcome.promise.then((value) => ({ name, value }))),
+    )
     const won = ({ name }: { readonly name: string }): void => {
-      const winner = this.#pending.get(members[name] as Promise<unknown>) as Pending
+      const winner = all.get(name) as Pending
       winner.hasWon = true
     }
     first.then(won, () => {})
     const outcome = first.finally(() => all.forEach((pending) => this.#lose(pending)))
     outcome.catch(() => {})
     return outcome
+  }
+
+  /** A sleep or wait that has lost a race joins the next as a new step with the same start, and so the same deadline. */
+  #renewed(original: Pending): Pending {
+    const latest = original.renewal ?? original
+    const { given, plan, step } = latest
+    const hasOutcome = step !== undefined && step.state !== 'open' && step.isLost !== true
+    const isWait = plan.kind === 'sleep' || plan.kind === 'wait'
+    if (latest.isLost !== true || hasOutcome || !isWait || this.#replay.wasPassedOver(given)) return latest
+    void this.make(given, plan, original)
+    return original.renewal as Pending
   }
 
   #begin(pending: Pending, known: StepRecord | undefined): void {
@@ -113,7 +134,7 @@ export class Calls {
         name,
         kind: plan.kind,
         index: record.steps.length,
-        atMs: world.clock.wallMs(),
+        atMs: pending.original?.step?.atMs ?? world.clock.wallMs(),
         ...newEffort(),
         queue: record.kind === 'choreography' ? record.queue : undefined,
       })
@@ -154,7 +175,13 @@ export class Calls {
       const code = step.isLost === true ? 'aborted' : step.kind === 'wait' ? 'timeout' : 'failed'
       // The function may rethrow the cause. That is a failed step, and no bug, even if it is a TypeError.
       const cause = step.cause && reject(revivedError(step.cause))
-      outcome.reject(new AlthingError(code, `${name}: ${step.error}`, { cause, details: { step: name } }))
+      const advice =
+        step.isLost === true
+          ? ' and was cancelled; to await it later, use Promise.race instead of saga.race'
+          : ''
+      outcome.reject(
+        new AlthingError(code, `${name}: ${step.error}${advice}`, { cause, details: { step: name } }),
+      )
     })
   }
 }

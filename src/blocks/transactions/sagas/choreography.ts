@@ -29,7 +29,7 @@ export function checkOrder(order: readonly string[], own: Readonly<Record<string
   for (const [name, step] of Object.entries(own)) {
     if (!order.includes(name)) throw invalidArgument('steps', name, `one of ${order.join(', ')}`)
     if (typeof step?.run !== 'function') throw invalidArgument(`steps.${name}.run`, step?.run, 'a function')
-    assertKnownOptions(step, ['run', 'compensate', 'attempts', 'timeout'])
+    assertKnownOptions(step, ['run', 'compensate', 'attempts', 'backoff', 'timeout'])
   }
 }
 
@@ -44,6 +44,7 @@ export function choreographed<Input>(name: string, step: OwnStep<Input>, nextQue
       )
     await saga.step(name, (context) => step.run(input, { ...context, results: results() }), {
       attempts: step.attempts,
+      backoff: step.backoff,
       timeout: step.timeout,
       compensate:
         step.compensate && ((_, context) => step.compensate?.(input, { ...context, results: results() })),

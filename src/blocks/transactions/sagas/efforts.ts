@@ -1,5 +1,6 @@
-import { backoffMs } from '../../../core/base/backoff.ts'
+import { type BackoffRange, backoffMs } from '../../../core/base/backoff.ts'
 import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { warnOnce } from '../../../core/contracts/known-options.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
@@ -29,8 +30,8 @@ export interface Work extends AttemptLimits {
   /** Gets `data` if the work is atomic. */
   readonly run: (context: RunningStep, data: StoreChanges) => unknown
   /** Whether it has failed for good. */
-  readonly isSpent?: (step: StepRecord) => boolean
-  readonly pauseMsMax?: number
+  readonly isSpent?: (step: StepRecord, countedFailures: number) => boolean
+  readonly backoff?: BackoffRange | undefined
   /** Failures only mean that it has to wait. */
   readonly isQuiet?: boolean
   /** An ordinary step, which may run again whatever became of an earlier attempt. */
@@ -316,25 +317,42 @@ export class Efforts {
     return { beat, stop: () => resting?.cancel() }
   }
 
+  /** Returns the number of failures that have used up an attempt. */
+  #noteFailure({ step, effort }: Task, error: unknown): number {
+    const { isUncounted, hold } = wishOf(error)
+    if (hold !== undefined)
+      warnOnce(
+        'ALTHING_UNKNOWN_OPTION',
+        'step hold',
+        'retryAfter ignores hold in a workflow step; only that step waits',
+      )
+    // An operator's retry has reset the failures.
+    if (effort.failures === 0) effort.uncounted = undefined
+    // A participant may not postpone a commit for ever, since the others hold locks.
+    if (isUncounted === true && step.isBranch !== true) effort.uncounted = (effort.uncounted ?? 0) + 1
+    Object.assign(effort, this.#pass.failureOf(error), { failures: effort.failures + 1 })
+    return effort.failures - (effort.uncounted ?? 0)
+  }
+
   async #fail(task: Task, error: unknown): Promise<void> {
     const pass = this.#pass
     const { record, world } = pass
     const { step, effort, work } = task
-    const range = { ...pauses, maxMs: work.pauseMsMax ?? pauses.maxMs }
-    const { reason, delayMs = backoffMs(world.random, range, effort.failures) } = wishOf(error)
+    const { reason, delayMs = backoffMs(world.random, work.backoff ?? pauses, effort.failures) } =
+      wishOf(error)
     const isRejected = reason === 'rejected'
     // An earlier attempt may have got through; a first one that says no has not.
     const isClean = isRejected && !isLimitError(error) && step.attempts === 1 && step.isBranch !== true
-    Object.assign(effort, pass.failureOf(error), { failures: effort.failures + 1 })
+    const failures = this.#noteFailure(task, error)
     let mustSucceed =
       effort !== step || record.isFinal === true || (isLimitError(error) && pass.parksAtLimits)
     let isOver =
-      isRejected || (mustSucceed ? effort.failures >= this.#parkAfter : work.isSpent?.(step) === true)
+      isRejected || (mustSucceed ? failures >= this.#parkAfter : work.isSpent?.(step, failures) === true)
     if (isOver && !mustSucceed && !isClean && work.shutOut !== undefined) {
       const found = await this.#call(task, work.shutOut).catch(() => 'unknown')
       pass.branches.throwIfOver()
       if (typeof found === 'object') return this.#succeed(task, (found as { result: unknown }).result)
-      if (found === 'unknown') [mustSucceed, isOver] = [true, effort.failures >= this.#parkAfter]
+      if (found === 'unknown') [mustSucceed, isOver] = [true, failures >= this.#parkAfter]
       else step.isUncertain = false
     }
     const isStopped = effort === step && record.state !== 'running'

@@ -14,14 +14,14 @@ import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Compare, KeyValue, Operation } from '../../../core/contracts/store.ts'
 import { type Commit, lockReleases, prepareEnd } from './ending.ts'
 import { deleteHistory, type History } from './history.ts'
-import { Mailbox } from './mailbox.ts'
+import { Mailbox, updatePrefix } from './mailbox.ts'
 import { mailOfEndingRun, startNextRun } from './next-run.ts'
 import type { SagaJob, Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { keys, placeOf, type SagaRecord, type UnresolvedEffect } from './saga-record.ts'
 import { recordWrite } from './saga-start.ts'
 import { type IndexedState, indexedStatesOf, reindex } from './state-index.ts'
-import { alarmingOf } from './unresolved.ts'
+import { alarmingOf, noteUnreadSignal } from './unresolved.ts'
 
 /** What a job has read of its saga. */
 export interface Found {
@@ -199,10 +199,13 @@ export class Journal {
     const { mailbox, record } = this
     for (const [id, mail] of mailbox) {
       if (mail.hasStarted !== true) continue
-      record.unresolved = [...(record.unresolved ?? []), { name: mail.signal ?? '', reason: 'unread-signal' }]
+      noteUnreadSignal(record, mail.signal ?? '')
       mailbox.take(id, mail)
     }
     const dropped = mailOfEndingRun(mailbox)
+    // The sender of an update gets an error instead.
+    for (const [, { signal }] of dropped ?? mailbox)
+      if (signal !== undefined && !signal.startsWith(updatePrefix)) noteUnreadSignal(record, signal)
     for (const [id, mail] of dropped ?? []) {
       if (mailbox.isFull) await this.#store()
       mailbox.take(id, mail)

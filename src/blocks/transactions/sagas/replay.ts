@@ -65,7 +65,7 @@ export class Replay {
     return unique
   }
 
-  /** Whether version 0.2 refused this wait for its negative duration, and the function caught the error and went on. */
+  /** Whether version 0.2 refused this wait (it was in the past, or had lost a race), and the function caught the error and went on. */
   wasPassedOver(name: string): boolean {
     if (this.#wasParkedByPastTime) return false
     return !this.isOver && this.#history.get(this.#nextName(name)[0]) === undefined

@@ -6,6 +6,7 @@ import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { backoffFrom } from '../../queues/queue-settings.ts'
 import { inputText, jsonText } from '../json-text.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 import { checkedIsolation } from '../sql/transaction-options.ts'
@@ -91,6 +92,7 @@ export class SagaContext implements Saga {
     assertKnownOptions({ ...options, isBranch: undefined }, [
       'compensate',
       'attempts',
+      'backoff',
       'timeout',
       'heartbeatTimeout',
       'stopTimeout',
@@ -102,6 +104,7 @@ export class SagaContext implements Saga {
     )
     const undo: Undo = (step) => ({
       stopMs,
+      backoff: limits.backoff,
       timeoutMs: limits.timeoutMs === Infinity ? stepTimeoutMs : limits.timeoutMs,
       run: (context) =>
         options.compensate?.(valueIn(step.result) as Result, {
@@ -118,7 +121,7 @@ export class SagaContext implements Saga {
       typeof given[0] === 'function' ? [undefined, ...given] : given
     ) as [SqlDatabase<never> | undefined, Transact, AnyTransaction | undefined]
     if (typeof run !== 'function') throw invalidArgument(`transaction ${name}`, run, 'a function')
-    assertKnownOptions(options, ['compensate', 'attempts', 'timeout', 'isolation'])
+    assertKnownOptions(options, ['compensate', 'attempts', 'backoff', 'timeout', 'isolation'])
     checkedIsolation(options.isolation)
     const [work, undo] =
       typeof given[0] === 'function'
@@ -278,7 +281,7 @@ export class SagaContext implements Saga {
       run: () => journal.lock(key),
       timeoutMs: pauses.maxMs,
       isSpent: ({ atMs }) => world.clock.wallMs() >= atMs + waitMs,
-      pauseMsMax: 1_000,
+      backoff: { ...pauses, maxMs: 1_000 },
       isQuiet: true,
     }
     return this.#work(`lock ${name}`, work, undefined, { isCertain: true })
@@ -419,9 +422,10 @@ export class SagaContext implements Saga {
 
 function limitsOf({
   attempts = 3,
+  backoff,
   timeout,
   heartbeatTimeout,
-}: Pick<SagaStepOptions, 'attempts' | 'timeout' | 'heartbeatTimeout'>): Omit<Work, 'run'> {
+}: Pick<SagaStepOptions, 'attempts' | 'backoff' | 'timeout' | 'heartbeatTimeout'>): Omit<Work, 'run'> {
   const attemptsMax = wholeNumber('attempts', attempts ?? 3, 1, 1e6)
   const heartbeatMs =
     heartbeatTimeout === undefined ? undefined : durationArgument('heartbeatTimeout', heartbeatTimeout, 1)
@@ -429,6 +433,7 @@ function limitsOf({
   return {
     timeoutMs: isUnlimited ? Infinity : durationArgument('timeout', timeout ?? stepTimeoutMs),
     heartbeatMs,
-    isSpent: ({ failures }) => failures >= attemptsMax,
+    backoff: backoff === undefined ? undefined : backoffFrom(backoff),
+    isSpent: (_, failures) => failures >= attemptsMax,
   }
 }

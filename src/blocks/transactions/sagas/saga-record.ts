@@ -62,7 +62,7 @@ export interface UnresolvedEffect {
    * - `lost-race`: it lost a `race`, and the workflow completed.
    * - `unfinished`: it may still have been running when it was compensated, or when the workflow completed.
    * - `terminated`: the workflow was terminated, which compensates nothing.
-   * - `unread-signal`: `signalWithStart` started this run, which ended without reading the signal.
+   * - `unread-signal`: a signal with this name was accepted, but the workflow ended without reading it.
    */
   readonly reason: (typeof unresolvedReasons)[number]
 }
@@ -91,6 +91,8 @@ export interface Effort {
   state: 'open' | 'done' | 'failed'
   attempts: number
   failures: number
+  /** How many of the failures were thrown with `counts: false`. */
+  uncounted?: number
   /** The number of consecutive attempts that were interrupted. */
   unended?: number
   error?: string

@@ -1,5 +1,6 @@
 import type { Duration } from '../../../core/base/duration.ts'
 import type { Fence } from '../../../core/block/fencing.ts'
+import type { BackoffOption } from '../../queues/queue-settings.ts'
 import type { StoreChanges } from '../commit/store-ledger.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 import type { IsolationLevel } from '../sql/transaction-options.ts'
@@ -45,6 +46,11 @@ export interface StepOptions<Result = unknown> {
   compensate?(result: Result | undefined, context: StepContext): unknown
   /** The maximum number of attempts. Throw `reject(reason)` to fail without further retries. Default 3. */
   readonly attempts?: number
+  /**
+   * The delay between attempts of the step, and of its compensation. It doubles after each failure. Default
+   * `{ first: '200ms', max: '30s' }`.
+   */
+  readonly backoff?: BackoffOption
   /** The time limit for each attempt. Default `'5m'`. */
   readonly timeout?: Duration
 }
@@ -235,7 +241,8 @@ export interface Saga {
   /**
    * Waits for the first of several `step`, `sleep`, `waitFor` or `child` calls to settle, and cancels the
    * others. A cancelled `waitFor` consumes no signal. A losing step may still take effect: a rollback
-   * compensates it, and a saga that completes lists it in `status.unresolved`.
+   * compensates it, and a saga that completes lists it in `status.unresolved`. A losing sleep or wait can join
+   * a later race, and keeps its deadline.
    *
    * @example
    * ```ts

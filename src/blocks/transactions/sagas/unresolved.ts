@@ -13,6 +13,14 @@ export function mayHaveEffect({ kind, state, attempts, failures, undo, isUncerta
   )
 }
 
+/** Lists each name once. */
+export function noteUnreadSignal(record: SagaRecord, name: string): void {
+  const { unresolved = [] } = record
+  const signals = unresolved.filter(({ reason }) => reason === 'unread-signal')
+  if (signals.length < carriedMax && !signals.some((signal) => signal.name === name))
+    record.unresolved = [...unresolved, { name, reason: 'unread-signal' }]
+}
+
 /** Everything to report, for a record with its whole history. */
 export function unresolvedOf(record: SagaRecord): UnresolvedEffect[] {
   return listOf(record, hasEnded(record) ? record.steps : [], record.state)
