@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import { open } from 'althing'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
@@ -46,3 +47,37 @@ test.skipIf(postgresUnavailable() !== undefined)(
     expect([await store.get('audits/7'), await store.get('audits/june')]).toEqual([undefined, undefined])
   },
 )
+
+test.each([
+  ['leaves the process running', '', [0, 'declined 0\n', false]],
+  ['hides no other unhandled rejection', "Promise.reject(new Error('unrelated'))", [1, '', true]],
+])('a step that fails before its helper is awaited %s', (_, extra, expected) => {
+  const program = `
+    import { open } from 'althing'
+    const althing = await open('memory:')
+    async function pay(saga) {
+      try {
+        await saga.step('charge', () => Promise.reject(new Error('declined')), { attempts: 1 })
+      } finally {
+        await saga.step('audit', () => {})
+        saga.setState('audited')
+        ${extra}
+      }
+    }
+    const booking = althing.workflows.saga('booking', async (saga) => {
+      const payment = pay(saga)
+      await saga.waitFor('guest')
+      await payment
+    })
+    const { id } = await booking.start()
+    while (!(await booking.state(id))) await new Promise((resolve) => setTimeout(resolve, 10))
+    await booking.signal(id, 'guest')
+    const error = await booking.result(id).catch((error) => error)
+    await althing.close()
+    setImmediate(() => console.log(error.cause.message, String(process.listenerCount('unhandledRejection'))))`
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
+    encoding: 'utf8',
+    timeout: 60_000,
+  })
+  expect([status, stdout, stderr.includes('Error: unrelated')], stderr).toEqual(expected)
+})

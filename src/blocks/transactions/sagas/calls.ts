@@ -6,6 +6,7 @@ import type { Pass } from './pass.ts'
 import type { Replay } from './replay.ts'
 import { newEffort, type StepRecord, valueIn } from './saga-record.ts'
 import { revivedError } from './stored-error.ts'
+import { markFailure, tolerateFailures } from './unawaited-failures.ts'
 
 export interface CallPlan {
   readonly kind: StepRecord['kind']
@@ -47,6 +48,7 @@ export class Calls {
   readonly #replay: Replay
   readonly #pending = new WeakMap<Promise<unknown>, Pending>()
   #nextOrder = 0
+  #hasFailure = false
 
   constructor(pass: Pass, replay: Replay) {
     const { steps, run, atMs } = pass.record
@@ -166,6 +168,10 @@ export class Calls {
   #deliver({ name, plan, outcome }: Pending, step: StepRecord, isNew: boolean): void {
     const pass = this.#pass
     pass.branches.deliver(step.order, () => {
+      pass.draws.align(step)
+      // A `finally` block may pass the failure on only after further steps.
+      this.#hasFailure ||= step.state === 'failed' && step.isLost !== true
+      if (this.#hasFailure) tolerateFailures(pass.world)
       if (step.order === undefined) pass.change(step, { order: this.#nextOrder++ })
       this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)
       this.hasAdvanced ||= isNew
@@ -179,9 +185,12 @@ export class Calls {
         step.isLost === true
           ? ' and was cancelled; to await it later, use Promise.race instead of saga.race'
           : ''
-      outcome.reject(
-        new AlthingError(code, `${name}: ${step.error}${advice}`, { cause, details: { step: name } }),
-      )
+      const error = new AlthingError(code, `${name}: ${step.error}${advice}`, {
+        cause,
+        details: { step: name },
+      })
+      markFailure(error)
+      outcome.reject(error)
     })
   }
 }

@@ -108,3 +108,27 @@ test.each(['completed', 'aborted'])(
       { crashes: true },
     ),
 )
+
+test('a replay repeats no id that a step has drawn, and keeps the state that a step has set', () =>
+  testSaga(
+    async ({ althing }) => {
+      const plan = althing.workflows.saga('plan', async (saga) => {
+        saga.setState('new')
+        const ids = await Promise.all([
+          saga.step('retried', ({ attempt }) =>
+            attempt === 1 ? Promise.reject(new Error('down')) : saga.uuid(),
+          ),
+          saga.step('deposit', () => saga.uuid()),
+        ])
+        ids.push(await saga.transaction('book', () => saga.uuid()))
+        const outside = saga.uuid()
+        const stored = await saga.step('store', () => outside)
+        await saga.step('show', () => saga.setState('booked'))
+        await saga.sleep('month', '30d')
+        ids.push(outside, await saga.step('rest', () => saga.uuid()))
+        return [new Set(ids).size, stored === outside]
+      })
+      expect([await plan.run(null, { id: '1' }), await plan.state('1')]).toEqual([[5, true], 'booked'])
+    },
+    { crashes: true },
+  ))

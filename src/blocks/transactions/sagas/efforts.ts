@@ -102,6 +102,10 @@ export class Efforts {
           const stop = branches.wait(effort.dueMs, resolve)
           if (call !== undefined) call.stop = stop
         })
+      // The step may draw values too, which must come after those in the history.
+      if (effort.attempts > 0 && pass.draws.areInHistory)
+        await new Promise<void>((resolve) => branches.deliver(undefined, resolve))
+      if (!isOpen()) return
       if (!mayStart()) await branches.halt()
       if (pass.mustYield) {
         pass.hasYielded = true
@@ -264,6 +268,7 @@ export class Efforts {
     } finally {
       if (work.isRepeatable === true && attempt.stopping.fired !== undefined)
         this.#keepLateOutcome(step, attempt)
+      if (step.state === 'open') this.#pass.draws.record(step)
       attempts.delete(attempt)
       deadline?.cancel()
       heart.stop()

@@ -4,6 +4,7 @@ import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Attempt } from './attempt.ts'
 import { Branches } from './branches.ts'
+import { Draws } from './draws.ts'
 import type { Journal } from './journal.ts'
 import { MailWaits } from './mail-waits.ts'
 import {
@@ -25,6 +26,7 @@ export class Pass {
   readonly record: SagaRecord
   readonly branches: Branches
   readonly mail: MailWaits
+  readonly draws: Draws
   /** It only replays, and starts nothing. */
   isDry = false
   /** The worker is draining, and has left a step to another. */
@@ -42,6 +44,7 @@ export class Pass {
       onBusy: () => this.mail.watch(),
     })
     this.mail = new MailWaits(journal, this.branches)
+    this.draws = new Draws(journal.history, this.branches)
   }
 
   get deadlineMs(): number {

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import type { Duration } from '../../../core/base/duration.ts'
 import type { Fence } from '../../../core/block/fencing.ts'
 import { keySegment } from '../../../core/block/names.ts'
@@ -35,7 +34,6 @@ import {
   type SagaRecord,
   type StepRecord,
   stepKeyOf,
-  stepNonceOf,
   updateReplies,
   valueBytesMax,
   valueIn,
@@ -69,7 +67,6 @@ export class SagaContext implements Saga {
   nextInput: string | undefined
   readonly #pass: Pass
   readonly #replay: Replay
-  readonly #draws = { random: 0, uuid: 0 }
   #state: string | undefined
 
   constructor(pass: Pass, replay: Replay, parkAfter: number) {
@@ -297,7 +294,11 @@ export class SagaContext implements Saga {
   }
 
   setState(value: unknown): void {
-    this.#state = inputText('state', value, valueBytesMax)
+    const { branches, record } = this.#pass
+    const state = inputText('state', value, valueBytesMax)
+    if (!this.#isReplaying) record.isSharedByStep = branches.runningSteps > 0 || undefined
+    else if (record.isSharedByStep === true) return
+    this.#state = state
     this.publish()
   }
 
@@ -305,9 +306,13 @@ export class SagaContext implements Saga {
   publish(): void {
     const { branches, record } = this.#pass
     if (this.#state === undefined || this.#state === record.shared) return
-    if (this.#replay.isBehind || branches.isReplaying) return
+    if (this.#isReplaying) return
     record.shared = this.#state
     branches.hasNews = true
+  }
+
+  get #isReplaying(): boolean {
+    return this.#replay.isBehind || this.#pass.branches.isReplaying
   }
 
   now(): number {
@@ -315,11 +320,11 @@ export class SagaContext implements Saga {
   }
 
   random(): number {
-    return this.#draw('random').readUIntBE(0, 6) / 2 ** 48
+    return this.#pass.draws.next('random').readUIntBE(0, 6) / 2 ** 48
   }
 
   uuid(): string {
-    const hex = this.#draw('uuid').toString('hex')
+    const hex = this.#pass.draws.next('uuid').toString('hex')
     const variant = '89ab'[Number.parseInt(hex.slice(16, 17), 16) % 4]
     return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20, 32)}`
   }
@@ -333,13 +338,6 @@ export class SagaContext implements Saga {
   handTo(queue: string): Promise<never> {
     this.handedTo = queue
     return this.#pass.branches.halt()
-  }
-
-  #draw(kind: 'random' | 'uuid'): Buffer {
-    const seed = this.record.seed ?? stepNonceOf(this.record)
-    return createHash('sha256')
-      .update(`${seed} ${kind} ${this.#draws[kind]++}`)
-      .digest()
   }
 
   #beginWait(step: StepRecord, forMs: number | undefined): void {

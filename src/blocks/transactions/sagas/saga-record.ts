@@ -113,6 +113,8 @@ export interface StepRecord extends Effort {
   index: number
   /** The step's position in completion order, which a replay follows. */
   order?: number
+  /** How many values the saga had drawn when it got this outcome. Present only if a step may have drawn some. */
+  draws?: { readonly random: number; readonly uuid: number }
   atMs: number
   endMs?: number
   /** True if the step lost a `race`. */
@@ -177,6 +179,8 @@ export interface SagaRecord {
   patches?: readonly (readonly [name: string, steps: number])[]
   /** The value last passed to `setState`, as JSON text. */
   shared?: string
+  /** True if a step may have set that value, so a replay must not replace it with an older one. */
+  isSharedByStep?: boolean
   /** The seed of the saga's random values. Set after a restart. */
   readonly seed?: string
   /** The run's number and start time. Present only after `continueAsNew`. */
