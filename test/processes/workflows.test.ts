@@ -65,6 +65,9 @@ test.each([
       }
     }
     const booking = althing.workflows.saga('booking', async (saga) => {
+      const loser = saga.waitFor('never')
+      loser.then(() => {})
+      await saga.race({ loser, winner: saga.sleep('now', 0) })
       const payment = pay(saga)
       await saga.waitFor('guest')
       await payment

@@ -30,6 +30,8 @@ interface Pending {
   readonly outcome: Deferred<unknown>
   call?: Call
   step?: StepRecord | undefined
+  /** The undecided races that it is in. Only the last cancels it. */
+  races: number
   hasWon?: boolean
   isLost?: boolean
   /** The wait that this one continues, after that has lost a race. */
@@ -62,7 +64,7 @@ export class Calls {
     const { journal, branches } = this.#pass
     const replay = this.#replay
     const name = replay.reach(given)
-    const pending: Pending = { given, name, plan, original, outcome: createDeferred() }
+    const pending: Pending = { given, name, plan, original, races: 0, outcome: createDeferred() }
     const { promise } = pending.outcome
     // The function may await another step first.
     promise.catch(() => {})
@@ -107,7 +109,10 @@ export class Calls {
       winner.hasWon = true
     }
     first.then(won, () => {})
-    const outcome = first.finally(() => all.forEach((pending) => this.#lose(pending)))
+    for (const pending of all.values()) pending.races += 1
+    const outcome = first.finally(() => {
+      for (const pending of all.values()) if (--pending.races === 0) this.#lose(pending)
+    })
     outcome.catch(() => {})
     return outcome
   }
@@ -170,7 +175,7 @@ export class Calls {
     pass.branches.deliver(step.order, () => {
       pass.draws.align(step)
       // A `finally` block may pass the failure on only after further steps.
-      this.#hasFailure ||= step.state === 'failed' && step.isLost !== true
+      this.#hasFailure ||= step.state === 'failed'
       if (this.#hasFailure) tolerateFailures(pass.world)
       if (step.order === undefined) pass.change(step, { order: this.#nextOrder++ })
       this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)

@@ -132,3 +132,29 @@ test('a replay repeats no id that a step has drawn, and keeps the state that a s
     },
     { crashes: true },
   ))
+
+test('each compensation draws its own id, and the same one when it is retried', () =>
+  testSaga(async ({ althing }) => {
+    const ids: string[] = []
+    const plan = althing.workflows.saga('plan', async (saga) => {
+      const compensate = () => ids.push(saga.uuid()) === 2 && Promise.reject(new Error('down'))
+      for (const name of ['deposit', 'rest']) await saga.step(name, () => {}, { compensate })
+      throw new Error('sold out')
+    })
+    await expect(plan.run(null)).rejects.toThrow('sold out')
+    expect(ids.map((id) => ids.indexOf(id))).toEqual([0, 1, 1])
+  }))
+
+test('parallel races share a deadline', () =>
+  testSaga(
+    async ({ althing }) => {
+      const bill = althing.workflows.saga('bill', async (saga) => {
+        const late = saga.sleep('late', '1d')
+        const races = ['ada', 'bob'].map((guest) => saga.race({ late, paid: saga.waitFor(guest) }))
+        return (await Promise.all(races)).map(({ name }) => name)
+      })
+      await bill.signalWithStart('1', 'ada', null)
+      expect(await bill.result('1')).toEqual(['paid', 'late'])
+    },
+    { crashes: true },
+  ))

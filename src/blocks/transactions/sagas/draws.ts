@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { Branches } from './branches.ts'
 import type { History } from './history.ts'
-import { type StepRecord, stepNonceOf } from './saga-record.ts'
+import { type Effort, type StepRecord, stepNonceOf } from './saga-record.ts'
 
 /** The values of `saga.random` and `saga.uuid`. A replay skips finished steps, so it must also skip the values that they drew. */
 export class Draws {
@@ -28,14 +28,20 @@ export class Draws {
 
   /** Call it before the function gets this step's outcome. It restores the counts, or records them the first time. */
   align(step: StepRecord): void {
+    this.skipPast(step)
+    if (step.order === undefined) this.record(step, step)
+  }
+
+  skipPast({ draws }: Effort): void {
     const counts = this.#counts
-    counts.random = Math.max(counts.random, step.draws?.random ?? 0)
-    counts.uuid = Math.max(counts.uuid, step.draws?.uuid ?? 0)
-    if (step.order === undefined) this.record(step)
+    counts.random = Math.max(counts.random, draws?.random ?? 0)
+    counts.uuid = Math.max(counts.uuid, draws?.uuid ?? 0)
   }
 
   /** Call it when an attempt ends, since its result may be stored before the function gets it. */
-  record(step: StepRecord): void {
-    if (this.#mayStepHaveDrawn) this.#history.touch(step).draws = { ...this.#counts }
+  record(step: StepRecord, effort: Effort): void {
+    if (!this.#mayStepHaveDrawn) return
+    effort.draws = { ...this.#counts }
+    this.#history.touch(step)
   }
 }

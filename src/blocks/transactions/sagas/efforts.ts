@@ -268,7 +268,7 @@ export class Efforts {
     } finally {
       if (work.isRepeatable === true && attempt.stopping.fired !== undefined)
         this.#keepLateOutcome(step, attempt)
-      if (step.state === 'open') this.#pass.draws.record(step)
+      if (effort.state === 'open') this.#pass.draws.record(step, effort)
       attempts.delete(attempt)
       deadline?.cancel()
       heart.stop()

@@ -93,6 +93,8 @@ export interface Effort {
   failures: number
   /** How many of the failures were thrown with `counts: false`. */
   uncounted?: number
+  /** How many values the saga had drawn when it got this outcome. Present only if a step may have drawn some. */
+  draws?: { readonly random: number; readonly uuid: number }
   /** The number of consecutive attempts that were interrupted. */
   unended?: number
   error?: string
@@ -113,8 +115,6 @@ export interface StepRecord extends Effort {
   index: number
   /** The step's position in completion order, which a replay follows. */
   order?: number
-  /** How many values the saga had drawn when it got this outcome. Present only if a step may have drawn some. */
-  draws?: { readonly random: number; readonly uuid: number }
   atMs: number
   endMs?: number
   /** True if the step lost a `race`. */

@@ -212,6 +212,7 @@ export class SagaRun {
 
   async #undo(step: StepRecord): Promise<void> {
     const [record, saga] = [this.#record, this.#saga]
+    if (step.undo?.state === 'done') this.#pass.draws.skipPast(step.undo)
     if (step.undo?.state !== 'open') return
     const { undo } = step
     if (step.attempts === 0 && step.state !== 'done') return this.#pass.change(step, { undo: undefined })
