@@ -26,3 +26,9 @@ test('generated workflows account for every effect', async () => {
     ]),
   )
 })
+
+test('a compensation that is deployed after a crash undoes a first step whose start was never stored', async () => {
+  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 1319)
+  expect([program.body[0], program.crashes]).toMatchObject([{ type: 'step', undoFrom: 2 }, [5, 1]])
+  expect(ledger.violations).toEqual([])
+})

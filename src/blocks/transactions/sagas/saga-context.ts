@@ -367,13 +367,9 @@ export class SagaContext implements Saga {
       reach: (step) => {
         if (isBranch === true) step.isBranch = true
         if (isInternal === true) step.isInternal = true
-        // The process that started the saga may have run this step without storing its start.
-        if (
-          undo === undefined &&
-          step.attempts === 0 &&
-          work.isRepeatable === true &&
-          this.#pass.mayHaveBegun
-        )
+        // The process that started the saga may have run this step without storing its start. That holds even if
+        // the step has a compensation now, since a deploy may have added it.
+        if (step.attempts === 0 && work.isRepeatable === true && this.#pass.mayHaveBegun)
           Object.assign(step, { attempts: 1, unended: 1, isUncertain: true })
         if (undo === undefined) return
         // A deploy may have added the compensation after the step ran.
