@@ -7,9 +7,8 @@ const blockRows = [
   ['semaphores', 'tree', 'discovery', 'files'],
   ['config', 'sessions'],
   ['resilience', 'alerts'],
-  ['queues', 'topics'],
+  ['gateway', 'queues', 'topics'],
   ['bus', 'cache', 'transactions', 'compute', 'actors', 'streams'],
-  ['gateway'],
 ]
 
 const pure = ['core', 'protocols']

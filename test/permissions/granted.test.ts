@@ -1,7 +1,7 @@
 // What `althing access role grant --block` grants is enough for the block, and reaches no further than it says.
 import { open } from 'althing'
 import { expect, test } from 'vitest'
-import { OwnerMap } from '../../src/blocks/actors/owner-map.ts'
+import { OwnerMap } from '../../src/blocks/gateway/balancing/owner-map.ts'
 import { type BlockName, blocks } from '../../src/blocks/services.ts'
 import { blockGrants, blockPermissions, reportKeys } from '../../src/cli/access/block-grants.ts'
 import type { Grant } from '../../src/cluster/access/grants.ts'

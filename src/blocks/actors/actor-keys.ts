@@ -44,10 +44,9 @@
 //     relay/PARTITION/TYPE/TO/ORDER    a tell to another partition. TYPE is empty within a type
 //     heard/PARTITION/TYPE/FROM        the last tells that were relayed from there
 import { byteStringFromText } from '../../core/base/bytes.ts'
-import { textHash } from '../../core/base/text-hash.ts'
-import { keySegment } from '../../core/block/names.ts'
+import { placementKeys } from '../../core/block/actor-placement.ts'
 
-export const actorsPrefix = '/althing/actors/'
+export { actorsPrefix, partitionOf } from '../../core/block/actor-placement.ts'
 
 export interface KindRecord {
   readonly partitions: number
@@ -155,16 +154,16 @@ export class ActorKeys {
   readonly paused: string
 
   constructor(name: string) {
-    const root = `${actorsPrefix}${keySegment('name', name)}/`
+    const { root, kind, owners } = placementKeys(name)
     this.root = root
     this.schema = `${root}live/schema`
     this.pins = `${root}live/pins/`
     this.finishing = `${root}live/finishing/`
-    this.kind = `${root}kind`
+    this.kind = kind
     this.parts = `${root}parts`
     this.live = `${root}live/`
     this.hosts = `${root}live/hosts/`
-    this.owners = `${root}live/owners/`
+    this.owners = owners
     this.figures = `${root}figures/`
     this.gates = `${root}gates/`
     this.receipts = `${root}receipts/`
@@ -215,8 +214,4 @@ export function sortable(number: number): string {
 
 export function orderOf(key: string): string {
   return key.slice(key.lastIndexOf('/') + 1)
-}
-
-export function partitionOf(id: string, partitions: number): number {
-  return (textHash(id) >>> 0) % partitions
 }

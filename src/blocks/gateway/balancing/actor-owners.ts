@@ -1,6 +1,6 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { ProxyRequest } from '../../../core/contracts/http.ts'
-import { OwnerMap, type OwnerMapParts } from '../../actors/owner-map.ts'
+import { OwnerMap, type OwnerMapParts } from './owner-map.ts'
 import type { ClientIdentity } from '../clients/client-identity.ts'
 import type { Rule } from '../rules/rule-table.ts'
 

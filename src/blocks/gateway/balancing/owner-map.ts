@@ -1,10 +1,14 @@
-import { type KeySpan, prefixRange } from '../../core/base/bytes.ts'
-import { objectFromBytes } from '../../core/base/json-bytes.ts'
-import { followRange, type RangeFollowerOptions, type RangeState } from '../../core/block/range-follower.ts'
-import { loopFailed } from '../../core/contracts/background-failure.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
-import { pause } from '../../core/contracts/waiting.ts'
-import { ActorKeys, type KindRecord, type OwnerRecord, partitionOf } from './actor-keys.ts'
+import { type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import {
+  followRange,
+  type RangeFollowerOptions,
+  type RangeState,
+} from '../../../core/block/range-follower.ts'
+import { loopFailed } from '../../../core/contracts/background-failure.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { partitionOf, placementKeys } from '../../../core/block/actor-placement.ts'
 
 export type OwnerMapParts = Pick<RangeFollowerOptions, 'store' | 'world'>
 
@@ -24,15 +28,18 @@ export class OwnerMap {
   constructor(parts: OwnerMapParts, name: string) {
     this.#parts = parts
     this.#name = name
-    const { kind, owners } = new ActorKeys(name)
+    const { kind, owners } = placementKeys(name)
     void this.#follow({ key: kind, end: `${kind}\0` }, ({ kvs }) => {
       const kv = kvs.get(kind)
-      this.#partitions = kv && objectFromBytes<KindRecord>(kv.value)?.partitions
+      this.#partitions = kv && objectFromBytes<{ partitions: number }>(kv.value)?.partitions
     })
     void this.#follow(prefixRange(owners), ({ kvs }) => {
       this.#instances = new Map()
       for (const [key, { value }] of kvs)
-        this.#instances.set(Number(key.slice(owners.length)), objectFromBytes<OwnerRecord>(value)?.instance)
+        this.#instances.set(
+          Number(key.slice(owners.length)),
+          objectFromBytes<{ instance: string }>(value)?.instance,
+        )
     })
   }
 
