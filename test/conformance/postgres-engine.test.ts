@@ -50,6 +50,16 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
     }
   }
 
+  test('gives each of many watches under one prefix exactly its own keys', () =>
+    using(fresh(), async (store) => {
+      const keys = ['\xff/', ...[...'abcdefghij'].map((each) => `\xff/${each}`)]
+      const watches = keys.map((key) => store.watch({ key })[Symbol.asyncIterator]())
+      await Promise.all(watches.map((watch) => watch.next()))
+      for (const key of ['a', '\xff/aa', ...keys]) await put(store, key, 'v')
+      for (const [i, watch] of watches.entries())
+        expect((await watch.next()).value).toMatchObject({ events: [{ kv: { key: keys[i] } }] })
+    }))
+
   test('makes its tables once, however many programs start at the same time', async () => {
     const options = fresh()
     const stores = await Promise.all(Array.from({ length: 8 }, () => openPostgresStore(world, options)))

@@ -19,6 +19,8 @@ const eventsMax = 1_000
 const bytesMax = 4 * 1024 * 1024
 /** Spans that are named to the server; of more, it is told the one that holds them all. */
 const spansMax = 64
+/** Each poll names its spans, so from this many on, their common prefix is sent only once. */
+const minSpansForPrefix = 8
 
 /** The ranges, each once. */
 export function spansOf(ranges: readonly KeyRange[]): readonly Span[] {
@@ -40,7 +42,11 @@ export function historyStatement(
   options: { readonly after: number; readonly only?: number; readonly previous: boolean },
 ): Statement {
   const { after, only, previous } = options
-  const concerned = `exists (select 1 from unnest($2::bytea[], $3::bytea[]) s(low, high) where h.key >= s.low and h.key < s.high)`
+  const prefix = spans.length < minSpansForPrefix ? '' : commonPrefix(spans)
+  const arrays = ['$2::bytea[]', '$3::bytea[]'].map((each) =>
+    prefix === '' ? each : `array(select $6::bytea || unnest(${each}))`,
+  )
+  const concerned = `exists (select 1 from unnest(${arrays.join(', ')}) s(low, high) where h.key >= s.low and h.key < s.high)`
   // Without an upper bound the planner may expect a third of the table, and scan all of it.
   const which = only === undefined ? 'h.revision > $1 and h.revision <= m.revision' : 'h.revision = $1'
   const bounds = only === undefined ? [eventsMax + 1, bytesMax] : [null, Number.MAX_SAFE_INTEGER]
@@ -67,11 +73,19 @@ ${before}
 order by e.revision, e.key`,
     values: [
       only ?? after,
-      spans.map(({ from }) => bufferOf(from)),
-      spans.map(({ end }) => bufferOf(end)),
+      spans.map(({ from }) => bufferOf(from.slice(prefix.length))),
+      spans.map(({ end }) => bufferOf(end.slice(prefix.length))),
       ...bounds,
+      ...(prefix === '' ? [] : [bufferOf(prefix)]),
     ],
   }
+}
+
+function commonPrefix(spans: readonly Span[]): ByteString {
+  let prefix = spans[0]?.from ?? ''
+  for (const { from, end } of spans)
+    while (!from.startsWith(prefix) || !end.startsWith(prefix)) prefix = prefix.slice(0, -1)
+  return prefix
 }
 
 /** What a statement without `only` found. `cutRevision` is set when not even the first revision is whole: it must be read by itself. */
