@@ -97,6 +97,8 @@ export interface Block {
     secrets?(file?: string): SecretKeys
     pairedLog?(url: string, world: World): Promise<object>
     pairedBlobs?(url: string): Promise<object>
+    /** Exports a `HomesPlugin`, for data that is spread over further stores. */
+    homeTools?(): ServerModule
   }
   /** Each exports `BlockMetrics`. */
   readonly metrics?: ByName<() => ServerModule>

@@ -1,6 +1,7 @@
 import { open } from 'althing'
 import { expect, onTestFinished, test } from 'vitest'
 import { Child } from '../processes/support/child.ts'
+import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { TestBrowser } from './browser.test-support.ts'
 import { UpCluster } from './local-cluster.test-support.ts'
 
@@ -82,4 +83,30 @@ test('an operator replays and drops dead letters, and destroys an actor', async 
   }
   await expect.poll(() => Promise.all([chats.list(), chats.deadLetters()])).toEqual([[], []])
   expect(browser.errors).toEqual([])
+})
+
+test('an operator sees the homes of an actor type, and which of them the console cannot read', {
+  tags: 'long',
+}, async () => {
+  const [cluster, browser] = [await UpCluster.start(1), await TestBrowser.start()]
+  onTestFinished(() =>
+    browser
+      .close()
+      .then(() => cluster.stop())
+      .then(removeScratchFolders),
+  )
+  await using althing = await open(cluster.url, {
+    timeout: '1m',
+    homes: { east: `file:${scratchFolder('home')}` },
+  })
+  const carts = althing.actors.open('carts', { state: {}, partitions: 2, methods: {} })
+  await carts.setHomes(['main', 'east'])
+  await carts.host()
+  const { page } = browser
+  await page.goto(`${cluster.consoleOf(1)}#/actors`)
+  await page.locator('[data-test=actor-kinds]', { hasText: 'Home unreachable' }).getByRole('link').click()
+  const homes = page.locator('[data-test=actor-homes]', { hasText: "no URL for the home 'east'" })
+  await homes.getByText('Reachable', { exact: true }).waitFor()
+  await page.setViewportSize({ width: 375, height: 800 })
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(375)
 })

@@ -5,7 +5,7 @@ import { type Describes, operationsOn } from '../../core/block/operation.ts'
 import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { listActors, readLayout } from './actor-listing.ts'
 import { readKnownKind, readOverview } from './actor-overview.ts'
-import type { ActorHostOverview, ActorKindOverview } from './actor-types.ts'
+import type { ActorHomeOverview, ActorHostOverview, ActorKindOverview } from './actor-types.ts'
 import { listDeadLetters, resolveDeadLetter } from './dead-letters.ts'
 import type { ActorDeadLetter } from './effect-types.ts'
 import { readActor, requestDestroy, tellsReadMax } from './stored-actor.ts'
@@ -23,6 +23,18 @@ const host = z
   })
   .meta({ id: 'ActorHost' }) satisfies Describes<ActorHostOverview>
 
+const home = z
+  .object({
+    name: z.string(),
+    partitions: whole,
+    incoming: whole.describe('partitions that are being copied to this home'),
+    tells: whole,
+    effects: whole,
+    deadLetters: whole,
+    error: z.string().optional().describe('why the home could not be read; its backlog then counts as 0'),
+  })
+  .meta({ id: 'ActorHome' }) satisfies Describes<ActorHomeOverview>
+
 const kind = z
   .object({
     name: z.string(),
@@ -36,6 +48,7 @@ const kind = z
     ),
     deadLetters: whole.describe('tells, timers and effects that have used up their attempts'),
     hosts: z.array(host).describe('the hosts, oldest first'),
+    homes: z.array(home).optional().describe('the stores that hold the partitions, if the type is spread'),
   })
   .meta({ id: 'ActorKind' }) satisfies Describes<ActorKindOverview>
 
@@ -102,11 +115,16 @@ const onDeadLetter = (action: 'replay' | 'drop', summary: string, done: string) 
     show: ({ id }) => `${done} ${id}\n`,
   })
 
+const unreadHomes = ({ name: type, homes = [] }: Pick<ActorKindOverview, 'name' | 'homes'>): string[] =>
+  homes
+    .filter(({ error }) => error !== undefined)
+    .map(({ name, error }) => `The counts of '${type}' leave out the home '${name}': ${error}\n`)
+
 export const operations = {
   list: read({
     summary: 'list the actor types with their hosts, loaded actors and undelivered messages',
     answer: z.array(kind),
-    run: ({ store }, _, call) => readOverview(store, call),
+    run: (desk, _, call) => readOverview(desk, call),
     show: (kinds) =>
       kinds.length === 0
         ? 'there are no actors\n'
@@ -122,13 +140,13 @@ export const operations = {
               each.effects,
               each.deadLetters,
             ]),
-          ]),
+          ]) + kinds.flatMap(unreadHomes).join(''),
   }),
   hosts: read({
     summary: 'list the hosts of an actor type with their partitions and loaded actors',
     input: { name },
     answer: z.array(host),
-    run: async ({ store }, { name }, call) => (await readKnownKind(store, name, call)).hosts,
+    run: async (desk, { name }, call) => (await readKnownKind(desk, name, call)).hosts,
     show: (hosts) =>
       hosts.length === 0
         ? 'no process hosts these actors, so calls wait; call host() in at least one\n'

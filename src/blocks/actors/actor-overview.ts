@@ -1,56 +1,75 @@
 import { prefixRange } from '../../core/base/bytes.ts'
+import { errorText } from '../../core/base/error-text.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
-import { ActorKeys, actorsPrefix, type Family, type FiguresRecord, type KindRecord } from './actor-keys.ts'
-import { unknownKind } from './actor-listing.ts'
-import type { ActorKindOverview } from './actor-types.ts'
+import { actorsPrefix, type Family, type FiguresRecord } from './actor-keys.ts'
+import { findLayout, type Layout, readLayout } from './actor-listing.ts'
+import type { ActorHomeOverview, ActorKindOverview } from './actor-types.ts'
 import { viewOf } from './directory.ts'
+import { type HomesRecord, mainHome } from './homes/home-map.ts'
+import { type HomeAccess, Locator } from './homes/locator.ts'
 
-export async function readOverview(store: Store, call: CallOptions): Promise<ActorKindOverview[]> {
-  const kinds: ActorKindOverview[] = []
+type Backlog = Pick<ActorKindOverview, 'tells' | 'effects' | 'deadLetters'>
+
+/** A home that is down must not hide the others. */
+const homeTimeoutMs = 3_000
+
+/** Every actor type by name, in key order. */
+export async function readLayouts(store: Store, call: CallOptions = {}): Promise<Map<string, Layout>> {
+  const layouts = new Map<string, Layout>()
   const { end } = prefixRange(actorsPrefix)
   // Jumps from name to name, over the receipts and tells of each.
   for (let key = actorsPrefix; ; ) {
     const [first] = (await store.range({ key, end, limit: 1, keysOnly: true }, call)).kvs
-    if (first === undefined) return kinds.sort((a, b) => (a.name < b.name ? -1 : 1))
+    if (first === undefined) return layouts
     const [segment = ''] = first.key.slice(actorsPrefix.length).split('/')
-    const kind = await readKind(store, nameOfSegment(segment), call)
-    if (kind !== undefined) kinds.push(kind)
+    const name = nameOfSegment(segment)
+    const layout = await findLayout(store, name, call)
+    if (layout !== undefined) layouts.set(name, layout)
     key = prefixRange(`${actorsPrefix}${segment}/`).end
   }
 }
 
+export async function readOverview(access: HomeAccess, call: CallOptions): Promise<ActorKindOverview[]> {
+  const layouts = [...(await readLayouts(access.store, call))]
+  const kinds: ActorKindOverview[] = []
+  while (layouts.length > 0)
+    kinds.push(
+      ...(await Promise.all(
+        layouts.splice(0, 16).map(([name, layout]) => readKind(access, name, layout, call)),
+      )),
+    )
+  return kinds.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
 /** Rejects with `not-found`. */
 export async function readKnownKind(
-  store: Store,
+  access: HomeAccess,
   name: string,
   call: CallOptions,
 ): Promise<ActorKindOverview> {
-  const kind = await readKind(store, name, call)
-  if (kind === undefined) throw unknownKind(name)
-  return kind
+  return await readKind(access, name, await readLayout(access.store, name, call), call)
 }
 
 async function readKind(
-  store: Store,
+  access: HomeAccess,
   name: string,
+  layout: Layout,
   call: CallOptions,
-): Promise<ActorKindOverview | undefined> {
-  const keys = new ActorKeys(name)
-  const count = async (family: Family): Promise<number> =>
-    (await store.range({ ...prefixRange(`${keys.root}${family}/`), countOnly: true }, call)).count
-  const [kind, live, figures, tells, effects, deadLetters] = await Promise.all([
-    store.range({ key: keys.kind }, call),
+): Promise<ActorKindOverview> {
+  const { store } = access
+  const { keys, partitions, prefix } = layout
+  const [live, figures, homes] = await Promise.all([
     readWholeRange(store, prefixRange(keys.live), call),
     readWholeRange(store, prefixRange(keys.figures), call),
-    count('mail'),
-    count('outbox'),
-    count('dead'),
+    layout.homes && Promise.all(layout.homes.names.map((home) => readHome(access, layout, home, call))),
   ])
-  const { partitions, prefix } = (kind.kvs[0] && objectFromBytes<KindRecord>(kind.kvs[0].value)) ?? {}
-  if (partitions === undefined || prefix === undefined) return undefined
+  const backlogs = homes ?? [await readBacklog(store, layout, mainHome, call)]
+  const total = (field: keyof Backlog): number => backlogs.reduce((sum, each) => sum + each[field], 0)
   const view = viewOf(keys, partitions, live.kvs)
   const awake = new Map(
     figures.kvs.map(({ key, value }) => [key, objectFromBytes<FiguresRecord>(value)?.awake]),
@@ -68,9 +87,67 @@ async function readKind(
     partitions,
     unowned: view.owners.filter((owner) => owner === undefined).length,
     awake: hosts.reduce((sum, host) => sum + host.awake, 0),
-    tells,
-    effects,
-    deadLetters,
+    tells: total('tells'),
+    effects: total('effects'),
+    deadLetters: total('deadLetters'),
     hosts,
+    ...(homes && { homes }),
   }
+}
+
+async function readHome(
+  access: HomeAccess,
+  layout: Layout,
+  name: string,
+  call: CallOptions,
+): Promise<ActorHomeOverview> {
+  const { of, move } = layout.homes as HomesRecord
+  const partitions = of.filter((each) => each === name).length
+  const incoming = move?.to === name ? copiesIn(layout, name).length : 0
+  const timeoutMs = Math.min(homeTimeoutMs, call.timeoutMs ?? Infinity)
+  const late = () => refusal('timeout', `no answer within ${timeoutMs} ms`)
+  const limit = new WaitLimit().endWith(call.signal).endAfter(access.world, timeoutMs, late)
+  try {
+    const opening = new Locator(access, layout.keys, layout.homes).open(name)
+    const reading = opening.then((store) => readBacklog(store, layout, name, { timeoutMs }))
+    return {
+      name,
+      partitions,
+      incoming,
+      ...(await untilAborted(reading, limit.signal, ({ reason }) => reason)),
+    }
+  } catch (error) {
+    if (call.signal?.aborted === true) throw error
+    return { name, partitions, incoming, tells: 0, effects: 0, deadLetters: 0, error: errorText(error) }
+  } finally {
+    limit.dispose()
+  }
+}
+
+async function readBacklog(store: Store, layout: Layout, home: string, call: CallOptions): Promise<Backlog> {
+  const { keys } = layout
+  const under = async (prefix: string) =>
+    (await store.range({ ...prefixRange(prefix), countOnly: true }, call)).count
+  const count = async (family: Family): Promise<number> => {
+    const copies = copiesIn(layout, home).map((partition) => keys.of(family, partition))
+    const counts = await Promise.all([`${keys.root}${family}/`, ...copies].map(under))
+    return Math.max(
+      0,
+      counts.reduce((rest, copied) => rest - copied),
+    )
+  }
+  const [relay, mail, effects, deadLetters] = await Promise.all([
+    count('relay'),
+    count('mail'),
+    count('outbox'),
+    count('dead'),
+  ])
+  return { tells: relay + mail, effects, deadLetters }
+}
+
+/** The moving partitions that a home stores but does not serve. */
+function copiesIn({ homes }: Layout, home: string): number[] {
+  const move = homes?.move
+  if (move === undefined || (move.from !== home && move.to !== home)) return []
+  return move.partitions.filter((each) => homes?.of[each] !== home)
 }

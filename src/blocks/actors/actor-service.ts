@@ -126,7 +126,8 @@ export class ActorService extends Service {
     assertKnownOptions(options, ['signal', 'timeoutMs'])
     return await this.whileOpen(options.signal, async (signal) => {
       const { readOverview } = await lateModule(() => import('./actor-overview.ts'))
-      return await readOverview(this.store, { ...options, signal })
+      const { store, world } = this
+      return await readOverview({ store, world, openHome: this.#openHome }, { ...options, signal })
     })
   }
 }

@@ -424,4 +424,18 @@ export interface ActorKindOverview {
   readonly deadLetters: number
   /** The hosts, oldest first. */
   readonly hosts: readonly ActorHostOverview[]
+  /** The stores that hold the partitions. Absent until the type's homes are first set. */
+  readonly homes?: readonly ActorHomeOverview[]
+}
+
+/** One home of an actor type, with its share of the type's counts. */
+export interface ActorHomeOverview extends Pick<ActorKindOverview, 'tells' | 'effects' | 'deadLetters'> {
+  /** The name of the home. */
+  readonly name: string
+  /** The number of partitions that it serves. */
+  readonly partitions: number
+  /** The number of partitions that are being copied to it. */
+  readonly incoming: number
+  /** Why this process could not read the home. Its tells, effects and dead letters then count as 0. */
+  readonly error?: string
 }

@@ -7,9 +7,12 @@ import { examineStore } from '../../server/diagnosis/examine-store.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { withKnownAges } from '../../server/diagnosis/finding-ages.ts'
-import type { Finding, Severity } from '../../server/diagnosis/finding.ts'
+import { type Finding, type Severity, warning } from '../../server/diagnosis/finding.ts'
 import { leaderAmong, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 import { withContents } from '../../server/diagnosis/space-findings.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { openedStores } from '../../core/block/opened-store.ts'
+import { loadHomesPlugin } from '../../server/homes/homes-plugin.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { askMembers } from './ask-members.ts'
 import { formatFindings } from './format-findings.ts'
@@ -57,8 +60,35 @@ async function knownFindings(world: World, members: readonly MemberAnswer[]): Pr
 
 /** Whatever the engine, unless it is a cluster of ours, whose nodes can be asked for more. */
 async function examineEngine(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
-  const ofStore = () => withStore({ ...options, url }, (althing) => examineStore(althing.raw, althing.world))
+  const ofStore = () =>
+    withStore({ ...options, url }, async (althing) => [
+      ...(await examineStore(althing.raw, althing.world)),
+      ...(await examineHomes(althing.raw, world)),
+    ])
   return bySeverity(await examineServer(url, world, ofStore))
+}
+
+/** The state of each home, and whatever is wrong with its server. */
+async function examineHomes(store: Store, world: World): Promise<Finding[]> {
+  const plugin = await loadHomesPlugin()
+  const openHome = openedStores.get(store)?.parts.openHome
+  // If the main store cannot be read, its own examination says why.
+  const homes = await plugin.list(store).catch(() => undefined)
+  if (homes === undefined || openHome === undefined) return []
+  const ofServer = async (name: string): Promise<Finding[]> => {
+    const url = plugin.urlOf(name)
+    if (url === undefined) return []
+    const found = await examineServer(
+      url,
+      world,
+      async () => await examineStore(await openHome(name), world),
+    ).catch((error: unknown) => [warning('store', 'its server was not checked', errorText(error))])
+    return found
+      .filter(({ severity }) => severity !== 'ok')
+      .map((each) => ({ ...each, subject: name, message: `home '${name}': ${each.message}` }))
+  }
+  const names = [...new Set(homes.map(({ name }) => name))]
+  return (await Promise.all([plugin.findings({ store, world, openHome }), ...names.map(ofServer)])).flat()
 }
 
 async function examineCluster(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
@@ -78,8 +108,9 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
     const ofBlocks = await readStore(url, world, (store) =>
       Promise.all(Object.values(declared('storeFindings')).map((find) => find(store, quotaBytes))),
     )
+    const ofHomes = await readStore(url, world, (store) => examineHomes(store, world))
     const explained = await Promise.all(findings.map((finding) => explainQuota(url, world, finding)))
-    return bySeverity([...explained, ...(ofBlocks ?? []).flat()])
+    return bySeverity([...explained, ...(ofBlocks ?? []).flat(), ...(ofHomes ?? [])])
   })
 }
 

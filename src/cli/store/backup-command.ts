@@ -18,6 +18,7 @@ import { once, wholeNumber } from '../arguments.ts'
 import { leaderAmong } from '../../server/diagnosis/member-answer.ts'
 import { askMembers } from '../cluster/ask-members.ts'
 import { addCommand, type Typed } from '../command-form.ts'
+import { freezeHomes } from './backup-homes.ts'
 import { type BackupSource, type PartitionSource, planBackup, planPartition } from './backup-plan.ts'
 import { exitCodeOf, formatGaps, formatTaken } from './format-backup.ts'
 import { keepNewest, keptFileIn, nameIfIncomplete } from './kept-backups.ts'
@@ -28,7 +29,7 @@ import { registerVerifyCommand } from './verify-command.ts'
 import { openExistingShards } from '../../blocks/declared-adapters.ts'
 
 const takes = {
-  '<file>': 'file to write, or - for standard output',
+  '<file>': 'file to write, or - for standard output; on PostgreSQL or with --exec, a new folder',
   '--group <name>': [
     'group to back up, by name or number (default: the default store, with topics, sharded stores and blobs)',
     undefined,
@@ -42,7 +43,20 @@ const takes = {
   '--without-messages': 'save the settings and offsets of topics, but not their messages',
   '--without-blobs': 'leave out blobs, including the contents of files',
   '--serializable': 'read without the leader, if the cluster has lost its quorum',
+  '--exec <command>':
+    'save the store and each home of its actors with this shell command, which gets $STORE_NAME, $STORE_URL and $STORE_FILE',
 } as const
+
+const clusterFlags = [
+  'group',
+  'all',
+  'keep',
+  'node',
+  'withoutAccess',
+  'withoutMessages',
+  'withoutBlobs',
+  'serializable',
+] as const
 
 const callTimeoutMs = 30_000
 /** Outlasts an election. */
@@ -50,13 +64,19 @@ const leaderWait = { timeoutMs: 10_000, backoff: { minMs: 100, maxMs: 1_000 } }
 
 /** `althing backup FILE` and `althing backup verify FILE` */
 export function registerBackupCommand(program: Command): void {
-  const about = 'save a consistent copy of the store to a file, while the cluster runs'
+  const about = 'save a consistent copy of the store to a file, while it is in use'
   const command = addCommand(program, 'backup', { about, takes, run: backup })
   command.options.find(({ long }) => long === '--all')?.conflicts('group')
   registerVerifyCommand(command)
 }
 
 async function backup(options: Typed<typeof takes>): Promise<void> {
+  if (options.exec !== undefined || /^postgres(ql)?:/.test(options.url ?? process.env['ALTHING_URL'] ?? '')) {
+    const name = clusterFlags.find((each) => (options[each] ?? false) !== false)
+    if (name === undefined) return await (await import('./backup-stores.ts')).backUpStores(options)
+    const flag = `--${name.replace(/[A-Z]/, '-$&').toLowerCase()}`
+    throw invalidArgument(flag, options[name], 'omitted on PostgreSQL and with --exec')
+  }
   const world = commandWorld()
   const count = wholeNumber('--keep', options.keep)
   if (count === undefined) return void (await backupInto(world, options))
@@ -106,6 +126,7 @@ async function backupInto(world: World, { file, ...options }: Typed<typeof takes
       nodeOf,
       openSharded: (name) => openExistingShards(world, client, name),
       serializable,
+      prepare: serializable ? undefined : (freeze) => freezeHomes({ world, client, sources, all }, freeze),
       onProgress: progress.show,
     })
     const taken = await save(file, bytes)

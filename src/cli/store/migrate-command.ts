@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { Migration, type MigrationProgress } from '../../server/migration/migration.ts'
+import { loadHomesPlugin } from '../../server/homes/homes-plugin.ts'
 import type { Althing } from '../../blocks/althing.ts'
 import { prefixKeyRange } from '../../server/http/store/key-range.ts'
 import { folderOf, isZooKeeperUrl } from '../../engines/open/open-engine.ts'
@@ -75,7 +76,10 @@ async function fromStore(from: Althing, to: Althing, options: MigrateOptions): P
     withoutTopics: options.withoutTopics === true,
     withoutBlobs: options.withoutBlobs === true,
   }
-  const leftovers = () => clusterLeftovers(from, options.from, options.to)
+  const leftovers = async () => [
+    ...(await clusterLeftovers(from, options.from, options.to)),
+    ...(await homesLeft(from)),
+  ]
   if (options.dryRun === true) {
     const { stays, ...moves } = await Migration.plan(move)
     const plan = { ...moves, stays: [...(await leftovers()), ...stays] }
@@ -83,6 +87,14 @@ async function fromStore(from: Althing, to: Althing, options: MigrateOptions): P
   }
   const others = options.cutOver === true ? await leftovers() : []
   await run(options, storeWording, (progressed) => Migration.begin({ ...move, progressed }), others)
+}
+
+async function homesLeft({ raw }: Althing): Promise<string[]> {
+  const homes = await (await loadHomesPlugin()).list(raw).catch((error: unknown) => {
+    if (!isAlthingError(error, 'permission-denied')) throw error
+    return []
+  })
+  return homes.map(({ title }) => `${title}: keep it, and never use it with both stores`)
 }
 
 async function fromZooKeeper(options: MigrateOptions, world: World): Promise<void> {

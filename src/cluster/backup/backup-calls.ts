@@ -43,6 +43,8 @@ export interface BackupCallsOptions {
 
 /** Backups open at a time: each holds on to a state that would otherwise be let go. */
 const backupsOpenMax = 4
+/** Groups that must be frozen together, and are read later, have a limit of their own. */
+const maxJointBackups = 1_000
 /** One that nobody reads from for so long is closed. */
 const backupIdleMs = 60_000
 
@@ -50,6 +52,7 @@ interface OpenBackup {
   chunks: Iterator<Chunk> | AsyncIterator<Chunk>
   readonly release: (() => void) | undefined
   readonly held: readonly HeldData[]
+  readonly isJoint: boolean
   /** Where the next chunk begins. */
   offset: number
   /** The last chunk, kept so that a client can retry after a lost reply. */
@@ -62,7 +65,7 @@ interface OpenBackup {
  *
  *     backup.list                                       -> [{ group, name }] of which the node has a copy
  *     backup.list   { logs: [group] }                   -> [{ group, lastTerm, lastIndex }]: where these logs end
- *     backup.begin  { group, withoutAccess, serializable } -> { id, clusterId, node, version, group, name, revision, compactRevision, index, keys, leases, groups, elsewhere }
+ *     backup.begin  { group, withoutAccess, serializable, joint } -> { id, clusterId, node, version, group, name, revision, compactRevision, index, keys, leases, groups, elsewhere }
  *     backup.touch  { id }                              keeps it open
  *     backup.read   { id, offset }                      -> { data, frames, done }
  *     backup.end    { id }
@@ -109,20 +112,21 @@ export class OpenBackups {
   }
 
   async begin(argument: Plain): Promise<Plain> {
-    const fields = fieldsOf(argument, ['group', 'withoutAccess', 'serializable'])
+    const fields = fieldsOf(argument, ['group', 'withoutAccess', 'serializable', 'joint'])
     const found = this.#find(fields['group'] ?? 1)
     const withoutAccess = optionalFlag(fields, 'withoutAccess') ?? false
+    const form = { withoutAccess, isJoint: optionalFlag(fields, 'joint') ?? false }
     await this.admit(found.host, fields)
     const mayLack = optionalFlag(fields, 'serializable') === true
     const salvaged = mayLack ? (await salvageStore(this.options.world, found.host)).freeze() : undefined
     const state = salvaged ?? found.host.model.freeze()
     const held = found.group === 1 ? this.options.sources.flatMap((each) => each.toHold?.(state) ?? []) : []
-    if (held.length === 0) return this.#freeze(found, salvaged, withoutAccess, held)
+    if (held.length === 0) return this.#freeze(found, salvaged, form, held)
     try {
       // Without a quorum nothing can be held, and no node deletes anything.
       if (!mayLack) for (const each of held) await each.hold()
       await this.admit(found.host, fields)
-      return this.#freeze(found, salvaged, withoutAccess, held)
+      return this.#freeze(found, salvaged, form, held)
     } catch (error) {
       for (const each of held) each.release()
       throw error
@@ -173,13 +177,27 @@ export class OpenBackups {
     else this.options.access()?.assertCurrent()
   }
 
-  add(chunks: OpenBackup['chunks'], release?: () => void, held: readonly HeldData[] = []): number {
-    if (this.#open.size >= backupsOpenMax) {
+  add(
+    chunks: OpenBackup['chunks'],
+    release?: () => void,
+    held: readonly HeldData[] = [],
+    isJoint = false,
+  ): number {
+    const max = isJoint ? maxJointBackups : backupsOpenMax
+    if ([...this.#open.values()].filter((each) => each.isJoint === isJoint).length >= max) {
       release?.()
-      throw new AlthingError('overloaded', `${backupsOpenMax} backups are being read from this node already`)
+      throw new AlthingError('overloaded', `${max} backups are being read from this node already`)
     }
     const id = ++this.#lastId
-    this.#open.set(id, { chunks, release, held, offset: 0, last: undefined, idle: this.#idleTimer(id) })
+    this.#open.set(id, {
+      chunks,
+      release,
+      held,
+      isJoint,
+      offset: 0,
+      last: undefined,
+      idle: this.#idleTimer(id),
+    })
     return id
   }
 
@@ -197,7 +215,7 @@ export class OpenBackups {
   #freeze(
     { group, name, host }: HostedGroup,
     salvaged: StoreState | undefined,
-    withoutAccess: boolean,
+    { withoutAccess, isJoint }: Record<'withoutAccess' | 'isJoint', boolean>,
     held: readonly HeldData[],
   ): Plain {
     const { nodeId, clusterId, version, sources } = this.options
@@ -207,7 +225,7 @@ export class OpenBackups {
     const listed: Record<string, Plain> = {}
     for (const each of sources) Object.assign(listed, each.list(state))
     for (const each of held) Object.assign(listed, each.freeze(state, salvaged !== undefined))
-    const id = this.add(storeChunks(state), () => held.forEach((each) => each.release()), held)
+    const id = this.add(storeChunks(state), () => held.forEach((each) => each.release()), held, isJoint)
     const { revision, compactRevision, current } = state.keys
     const origin = { id, clusterId, node: nodeId, version, group, name }
     const index = host.group.appliedIndex

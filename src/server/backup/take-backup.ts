@@ -3,6 +3,7 @@ import type { Store } from '../../core/contracts/store.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import {
+  type BackupGap,
   type BackupGroup,
   type BackupManifest,
   groupSection,
@@ -15,6 +16,9 @@ import { answerFields } from '../../cluster/backup/answer-fields.ts'
 import type { BegunStore, BlockSaving } from './block-backup.ts'
 import { chunksOf, endBackup, section, unreadable, wholeIn } from './backup-sections.ts'
 import { declaredBackups } from './declared-backups.ts'
+
+/** Fixes the state in which one of the backup's groups is saved. It can be called once for each. */
+export type FreezeGroup = (group: number) => Promise<void>
 
 export interface TakeBackupOptions {
   /** What to back up, and from which node each group is read; one or more. */
@@ -35,6 +39,8 @@ export interface TakeBackupOptions {
   nodeOf?(group: number): Promise<CalledNode | undefined>
   /** A client of a sharded store, which the backup closes. Needed where the cluster has such stores. */
   openSharded?(name: string): Promise<Store>
+  /** Runs first, to freeze groups that must fit together. Returns what the backup lacks. */
+  prepare?(freeze: FreezeGroup): Promise<readonly BackupGap[]>
   /** How many bytes to add to a backup of this size, for a reader that expects certain sizes. */
   readonly padding?: (bytes: number) => number
   /** Told after each piece. */
@@ -60,7 +66,7 @@ const touchEveryParts = 8
 export async function* takeBackup(
   options: TakeBackupOptions,
 ): AsyncGenerator<Uint8Array[], TakenBackup, undefined> {
-  const open: BegunStore[] = []
+  const open = new Set<BegunStore>()
   const parts = takeParts(options, open)
   try {
     for (let count = 1; ; count++) {
@@ -78,13 +84,24 @@ export async function* takeBackup(
 
 async function* takeParts(
   options: TakeBackupOptions,
-  open: BegunStore[],
+  open: Set<BegunStore>,
 ): AsyncGenerator<Uint8Array[], TakenBackup, undefined> {
   const writer = new BackupWriter()
   const { all: wantsAll = false } = options
   const stores: Begun[] = []
+  const frozen = new Map<number | string, Begun>()
+  const gaps = await options.prepare?.(async (group) => {
+    const node = options.groups.find((each) => each.group === group)?.node
+    if (node === undefined || frozen.has(group))
+      throw new AlthingError('conflict', `group ${group} cannot be saved in step with two main stores`)
+    const begun = await begin(node, group, options, { joint: true })
+    frozen.set(group, begun)
+    open.add(begun)
+  })
   for (const { group, node } of options.groups)
-    stores.push(yield* takeStore({ writer, open, first: stores[0] }, node, group, options))
+    stores.push(
+      yield* takeStore({ writer, open, first: stores[0], frozen: frozen.get(group) }, node, group, options),
+    )
   const [first] = stores
   if (first === undefined) throw new AlthingError('invalid-argument', 'there is no group to back up')
   const named = stores.flatMap(({ groups = [] }) => groups)
@@ -103,22 +120,33 @@ async function* takeParts(
     wantsAll,
     elsewhere: stores.flatMap((each) => each.elsewhere),
   })
+  lacks.push(...(gaps ?? []))
   yield writer.end(options.padding, lacks)
   return { ...saved, manifest: withGaps(manifest, lacks), bytes: writer.bytes }
 }
 
+interface Progress {
+  readonly writer: BackupWriter
+  readonly open: Set<BegunStore>
+  readonly first: Begun | undefined
+  readonly frozen?: Begun | undefined
+}
+
 async function* takeStore(
-  { writer, open, first }: { writer: BackupWriter; open: BegunStore[]; first: Begun | undefined },
+  { writer, open, first, frozen }: Progress,
   node: CalledNode,
   wanted: number | string,
   options: TakeBackupOptions,
 ): AsyncGenerator<Uint8Array[], Begun, undefined> {
-  const begun = await begin(node, wanted, options).catch((error: unknown) => {
-    const name = first?.groups?.find(({ group }) => group === wanted)?.name ?? wanted
-    throw isAlthingError(error, 'unavailable') ? unreadable(`group ${name}`, error) : error
-  })
+  const begun =
+    frozen ??
+    (await begin(node, wanted, options).catch((error: unknown) => {
+      const name = first?.groups?.find(({ group }) => group === wanted)?.name ?? wanted
+      throw isAlthingError(error, 'unavailable') ? unreadable(`group ${name}`, error) : error
+    }))
   const staysOpen = begun.savings.some((each) => each.staysOpen)
-  if (staysOpen) open.push(begun)
+  if (staysOpen) open.add(begun)
+  else open.delete(begun)
   // A node that restarted without a quorum may not know the name.
   const { name } = first?.groups?.find(({ group }) => group === begun.group.group) ?? begun.group
   const group = { ...begun.group, name }
@@ -156,9 +184,16 @@ interface Begun extends BegunStore {
   readonly elsewhere: readonly string[]
 }
 
-async function begin(node: CalledNode, group: number | string, options: TakeBackupOptions): Promise<Begun> {
+async function begin(
+  node: CalledNode,
+  group: number | string,
+  options: TakeBackupOptions,
+  more: { joint?: true } = {},
+): Promise<Begun> {
   const { withoutAccess = false, serializable = false } = options
-  const answer = answerFields(await node.operate('backup.begin', { group, withoutAccess, serializable }))
+  const answer = answerFields(
+    await node.operate('backup.begin', { group, withoutAccess, serializable, ...more }),
+  )
   const whole = wholeIn(answer)
   const store = { node, id: whole('id'), answer }
   return {

@@ -4,6 +4,7 @@ import { asAlthingError } from '../../core/contracts/errors.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 import { bySeverity } from '../diagnosis/diagnose.ts'
 import { examineServer } from '../diagnosis/examine-server.ts'
+import { loadHomesPlugin } from '../homes/homes-plugin.ts'
 import { examineStore } from '../diagnosis/examine-store.ts'
 import { type Finding, problem } from '../diagnosis/finding.ts'
 import { type HttpPlugin, type LiveContext, merged, type ReadPart } from '../http/http-plugin.ts'
@@ -51,7 +52,11 @@ export class EngineMonitor {
     this.#plugins = plugins
     this.#readers = plugins.flatMap((each) => each.live?.(context) ?? [])
     this.snapshot = cached(world.clock, snapshotAgeMs, () => this.#take())
-    const ofStore = () => examineStore(store, world, isReadOnly)
+    const ofStore = async () => [
+      ...(await examineStore(store, world, isReadOnly)),
+      // If the store cannot be read, its own examination says why.
+      ...(await (await loadHomesPlugin()).findings(opened.parts).catch(() => [])),
+    ]
     const examine = async (): Promise<Finding[]> =>
       bySeverity(
         await (url === undefined

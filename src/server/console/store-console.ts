@@ -51,7 +51,7 @@ export function openedStoreOf(options: ConsoleOptions, more: readonly string[]):
 
 /** The pages, API, metrics and alerts that a node serves, on a store of any engine. It opens no port. */
 export async function startConsole(opened: OpenedStore, options: StoreConsoleOptions): Promise<StoreConsole> {
-  const { store, world, openLog, openBlobs } = opened.parts
+  const { store, world, openLog, openBlobs, openHome } = opened.parts
   const { readOnly = false, alerts = true, moreRoutes = [], alertsEveryMs } = options
   const plugins = await loadHttpPlugins()
   const calls = new OperatorCalls()
@@ -69,7 +69,7 @@ export async function startConsole(opened: OpenedStore, options: StoreConsoleOpt
     metricsRoute({ metrics: text }),
     ...moreRoutes,
     ...storeRoutes(context),
-    ...(await blockRoutes(context, () => guard.visitor.name, { secrets, openLog, openBlobs })),
+    ...(await blockRoutes(context, () => guard.visitor.name, { secrets, openLog, openBlobs, openHome })),
   ]
   const quiet = routes.map((route) => ({ ...route, isQuiet: true }))
   const pages = new ConsoleFiles(undefined, options.mode)

@@ -61,7 +61,7 @@ export async function apiRoutes(http: HttpContext): Promise<readonly Route[]> {
       () => http.access.logins,
       () => ({ user: callerName(), accessControl: http.access.control.isEnabled }),
     ),
-    ...(await blockRoutes(http, callerName, { secrets: declared('desk').secrets })),
+    ...(await blockRoutes(http, callerName, { secrets: declared('desk').secrets, openHome: http.openHome })),
   ]
 }
 
@@ -73,7 +73,7 @@ export function storeRoutes(http: StoreContext): readonly Route[] {
 export async function blockRoutes(
   http: StoreContext,
   callerName: () => string,
-  parts: Pick<Desk, 'secrets' | 'openLog' | 'openBlobs'>,
+  parts: Pick<Desk, 'secrets' | 'openLog' | 'openBlobs' | 'openHome'>,
 ): Promise<readonly Route[]> {
   const [plugins, blocks] = await Promise.all([loadHttpPlugins(), declaredOperations()])
   const desk: Desk = {

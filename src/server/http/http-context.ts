@@ -1,3 +1,4 @@
+import type { OpenHome } from '../../core/block/operation.ts'
 import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { ReadOptions, RangeReply, RangeRequest, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -40,6 +41,8 @@ export interface HttpContext extends StoreContext {
   readonly node: ServedNode
   readonly members: MemberClients
   readonly access: HttpAccess
+  /** With the permissions that the current request's caller has in the main store. */
+  readonly openHome: OpenHome
   readonly live: LiveFeed
   readonly health: HealthWatch
   readonly history: FiguresHistory

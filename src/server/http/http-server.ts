@@ -15,6 +15,9 @@ import { ConsoleFiles } from './console-files.ts'
 import { ControlClient } from './cluster/control-client.ts'
 import { admittedListener, apiListenerLimits } from './http-admission.ts'
 import { apiRoutes, createHttpApp, type HttpAppOptions } from './http-app.ts'
+import { declaredAdapters } from '../../blocks/declared-adapters.ts'
+import { loadHomesPlugin } from '../homes/homes-plugin.ts'
+import { callersHome } from './access/callers-home.ts'
 import { HttpAccess, type HttpReach } from './access/http-access.ts'
 import { figuresOf } from './live/figures.ts'
 import { FiguresHistory } from './live/figures-history.ts'
@@ -109,6 +112,8 @@ export class HttpServer {
 export async function httpContext(options: HttpServerOptions): Promise<HttpContext> {
   const [plugins, blocks] = await Promise.all([loadHttpPlugins(), loadBlockMetrics()])
   const { world, node, clusterId, control, services, samples } = options
+  const homes = (await loadHomesPlugin()).connect(world, declaredAdapters)
+  const openHome = (name: string) => homes.open(name)
   const nodeStores = new NodeStores(options)
   const { credentials } = nodeStores
   const own = nodeStores.openOwn()
@@ -142,7 +147,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     accepted: () => acceptedWeaknesses(own, { consistency: 'serializable' }),
   })
   const snapshots = new LiveSnapshots({ ...asked, health, history }, plugins)
-  const gauges = () => readGauges(blocks, { node, store: own, world, timeoutMs: blocksTimeoutMs })
+  const gauges = () => readGauges(blocks, { node, store: own, world, openHome, timeoutMs: blocksTimeoutMs })
   const here = samples && (async (names: readonly string[]) => await samples(names, await gauges()))
   return {
     ...shared,
@@ -150,7 +155,8 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     history,
     node: servedNode(node, access),
     store: new CurrentCallersStore(own.capabilities),
-    closeStores: async () => void (await Promise.all([own.close(), stores.close()])),
+    openHome: async (name) => callersHome(await openHome(name), access),
+    closeStores: async () => void (await Promise.all([own.close(), stores.close(), homes.close()])),
     live: new LiveFeed(world, async () => JSON.stringify(await snapshots.take())),
     streams: new StreamSlots(streamsMax),
     metrics: async (accept) => options.metrics(await gauges(), accept),

@@ -1,6 +1,7 @@
 import { declared } from '../../blocks/declared.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
+import type { OpenHome } from '../../core/block/operation.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { MetricTable } from '../../core/metrics/metric-table.ts'
@@ -11,6 +12,7 @@ export interface Scrape {
   readonly node?: ClusterNode
   /** Where topics are kept. Default: in the store's own log. */
   readonly openLog?: Store['openLog']
+  readonly openHome?: OpenHome | undefined
   /** With the permissions of the node. */
   readonly store: Store
   readonly world: World

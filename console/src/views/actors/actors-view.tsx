@@ -1,4 +1,4 @@
-import type { ActorKindOverview } from '../../../../src/blocks/actors/actor-types.ts'
+import type { ActorHomeOverview, ActorKindOverview } from '../../../../src/blocks/actors/actor-types.ts'
 import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Badge } from '../../parts/badge.tsx'
@@ -101,18 +101,56 @@ function Kind(kind: ActorKindOverview) {
           [t('awake'), (host) => <ShareBar count={host.awake} max={awakeMax} />, 'wide'],
         ]}
       />
+      {kind.homes && <Homes homes={kind.homes} />}
       {deadLetters > 0 ? <DeadLetters name={name} /> : null}
       <ActorPanel name={name} />
     </>
   )
 }
 
-function stateOf({ hosts, unowned }: ActorKindOverview) {
+function Homes({ homes }: { readonly homes: readonly ActorHomeOverview[] }) {
+  const stateOfHome = ({ error, incoming }: ActorHomeOverview) => {
+    if (error !== undefined)
+      return (
+        <>
+          <Badge tone="bad">{t('unreachable')}</Badge> {error}
+        </>
+      )
+    return incoming > 0 ? (
+      <Badge tone="warn">{t('receiving')}</Badge>
+    ) : (
+      <Badge tone="ok">{t('reachable')}</Badge>
+    )
+  }
+  return (
+    <ListPanel
+      title={t('homes')}
+      note={t('homesNote')}
+      test="actor-homes"
+      items={homes}
+      keyOf={({ name }) => name}
+      columns={[
+        [t('name'), ({ name }) => name, 'break'],
+        [t('state'), stateOfHome, 'break'],
+        [
+          t('partitions'),
+          ({ partitions, incoming }) => (incoming > 0 ? `${partitions} + ${incoming}` : partitions),
+          'number',
+        ],
+        [t('tells'), ({ tells, error }) => (error === undefined ? count(tells) : '–'), 'number'],
+      ]}
+    />
+  )
+}
+
+function stateOf({ hosts, unowned, homes = [] }: ActorKindOverview) {
   if (hosts.length === 0) return 'hostless'
+  if (homes.some(({ error, partitions }) => error !== undefined && partitions > 0)) return 'homeUnreachable'
   return unowned === 0 ? 'served' : 'moving'
 }
 
 function StateBadge(kind: ActorKindOverview) {
   const state = stateOf(kind)
-  return <Badge tone={({ served: 'ok', moving: 'warn', hostless: 'bad' } as const)[state]}>{t(state)}</Badge>
+  const tones = { served: 'ok', moving: 'warn', hostless: 'bad', homeUnreachable: 'bad' } as const
+  return <Badge tone={tones[state]}>{t(state)}</Badge>
 }

@@ -3,7 +3,7 @@ import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { readOverview } from '../actor-overview.ts'
 
 export const plugin = blockMetrics({
-  read: ({ store, timeoutMs }) => readOverview(store, { timeoutMs }),
+  read: (scrape) => readOverview(scrape, { timeoutMs: scrape.timeoutMs }),
   table: {
     'actor_hosts{actor}': [
       'Processes that host a kind of actor',
@@ -12,6 +12,11 @@ export const plugin = blockMetrics({
     'actor_partitions_unowned{actor}': [
       'Partitions without a host; calls to their actors wait',
       (actors) => byName(actors, 'unowned'),
+    ],
+    'actor_homes_unreachable{actor}': [
+      'Homes that could not be read; the counts of tells, effects and dead letters leave them out',
+      (actors) =>
+        actors.map(({ name, homes = [] }) => [name, homes.filter(({ error }) => error !== undefined).length]),
     ],
     'actor_awake{actor}': ['Actors in the memory of their hosts', (actors) => byName(actors, 'awake')],
     'actor_tells{actor}': [

@@ -1,9 +1,9 @@
 import type { AccessControl, Credentials } from '../../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../../cluster/access/principal.ts'
-import { authorizeRead, needAny } from '../../../cluster/access/requirements.ts'
+import { authorizeCommand, authorizeRead, needAny } from '../../../cluster/access/requirements.ts'
 import { hostOf } from '../../../core/contracts/address.ts'
 import { AlthingError, asAlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
-import type { RangeRequest } from '../../../core/contracts/store.ts'
+import type { RangeRequest, TxnRequest } from '../../../core/contracts/store.ts'
 import { clientRange } from '../../../core/model/system-keys.ts'
 import type { HttpCaller } from './caller-context.ts'
 import type { CallerStores } from './caller-stores.ts'
@@ -119,6 +119,17 @@ export class HttpAccess implements RouteGuard {
     const caller = control.principal(principal)
     if (control.isEnabled && !caller.isNode) authorizeRead(caller.rightsIn(undefined), range)
     return range
+  }
+
+  /** For a transaction on another store. Throws `permission-denied` if the main store would. */
+  authorizeTxn(principal: PrincipalRef, { compare = [], then = [], else: otherwise = [] }: TxnRequest): void {
+    const caller = this.control.principal(principal)
+    if (this.control.isEnabled && !caller.isNode)
+      authorizeCommand(
+        caller.rightsIn(undefined),
+        { type: 'txn', compare, then, else: otherwise, session: 0, sequence: 0, acknowledged: 0 },
+        () => undefined,
+      )
   }
 
   /** The caller by its `Authorization` header, or the cookie of the console. */

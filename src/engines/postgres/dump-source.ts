@@ -1,0 +1,64 @@
+import { createDeferred } from '../../core/base/deferred.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { withPrimary } from './open-postgres-store.ts'
+import { postgresError } from './postgres-errors.ts'
+
+/** How to call `pg_dump`. The password is in `env`, where other users cannot see it. */
+export interface DumpCall {
+  readonly args: readonly string[]
+  readonly env: Readonly<Record<string, string>>
+}
+
+/** A connection that holds a snapshot of a store for `pg_dump`. */
+export interface DumpSource {
+  /** Takes the snapshot, which lasts until `close`. */
+  snapshot(): Promise<DumpCall>
+  close(): Promise<void>
+}
+
+/** libpq refuses parameters that it does not know. */
+const libpqParameters = /^(host|port|user|options|sslmode|sslcert|sslkey|sslrootcert)$/
+
+export async function openDumpSource(world: World, url: string): Promise<DumpSource> {
+  const [opened, closing] = [createDeferred<DumpSource>(), createDeferred<void>()]
+  const closed: Promise<void> = withPrimary(world, { url }, (client, _, { schema }) => {
+    const query = (text: string) =>
+      client.query({ text }).catch((error: unknown) => Promise.reject(postgresError(error)))
+    opened.resolve({
+      async snapshot() {
+        await query(
+          'begin isolation level repeatable read read only; set local idle_in_transaction_session_timeout = 0',
+        )
+        const { rows } = await query('select pg_export_snapshot() as id')
+        const { args, env } = connectionOf(url)
+        return { args: [...args, `--schema=${schema}`, `--snapshot=${String(rows[0]?.['id'])}`], env }
+      },
+      close() {
+        closing.resolve()
+        return closed
+      },
+    })
+    return closing.promise
+  }).catch(opened.reject)
+  return await opened.promise
+}
+
+export function connectionOf(given: string): DumpCall {
+  // `URL` cannot parse a list of hosts.
+  const [, head, hosts, rest] = /^(\w+:\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/s.exec(given) ?? []
+  const { username, password, pathname, searchParams } = new URL(`${head}host${rest}`)
+  if (searchParams.get('ssl') === 'true' && !searchParams.has('sslmode'))
+    searchParams.set('sslmode', 'verify-full')
+  if (searchParams.get('sslmode') === 'no-verify') searchParams.set('sslmode', 'require')
+  const parameters = [...searchParams]
+    .filter(([name]) => libpqParameters.test(name))
+    .map(([name, value]) => `&${name}=${encodeURIComponent(value)}`)
+  const secret = searchParams.get('password') ?? decodeURIComponent(password)
+  const login = username === '' ? '' : `${username}@`
+  return {
+    args: [
+      `--dbname=postgresql://${login}${hosts}${pathname}?target_session_attrs=read-write${parameters.join('')}`,
+    ],
+    env: secret === '' ? {} : { PGPASSWORD: secret },
+  }
+}
