@@ -33,6 +33,7 @@ import { benchProtocols } from './areas/protocols.ts'
 import { benchQueue } from './areas/queue.ts'
 import { benchQueueSize } from './areas/queue-size.ts'
 import { benchScale } from './areas/scale.ts'
+import { benchScaleOut } from './areas/scale-out.ts'
 import { benchShards } from './areas/shards.ts'
 import { benchStartUp } from './areas/start-up.ts'
 import { benchStore } from './areas/store.ts'
@@ -96,6 +97,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'workflows-search') return benchWorkflowSearch(options, print)
   if (area === 'workflows-asleep') return benchSleepingWorkflows(options, print)
   if (area === 'actors') return benchActors(options, print)
+  if (area === 'scale-out') return benchScaleOut(options, print)
   if (area === 'shards') return benchShards(options, print)
   if (area === 'files') return benchFiles(options, print)
   if (area === 'files-size') return benchFilesSize(print)

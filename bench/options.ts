@@ -47,6 +47,7 @@ export const areas = [
   'workflows-asleep',
   'workflows-search',
   'actors',
+  'scale-out',
   'shards',
   'erasure',
   'files',
@@ -84,6 +85,8 @@ export type QueueOperation = (typeof queueOperations)[number]
 
 export const actorOperations = ['redis', 'http', 'release', 'history', 'awake', 'timers'] as const
 export type ActorOperation = (typeof actorOperations)[number]
+
+export const scaleOutParts = ['balance', 'directory', 'capped'] as const
 
 interface ActorWork {
   readonly operations: readonly ActorOperation[]
@@ -150,6 +153,8 @@ export interface BenchOptions {
   readonly queue?: QueueWork
   /** Of area `actors`. */
   readonly actors?: ActorWork
+  /** Of area `scale-out`; absent: all. */
+  readonly scaleOut?: readonly (typeof scaleOutParts)[number][] | undefined
   /** Of area `store-size`. */
   readonly storeSize?: StoreSizeWork
   /** Of area `overload`; absent: all. */
@@ -174,6 +179,7 @@ Areas
   workflows-asleep    a worker's memory and CPU beside a million sleeping sagas, or --jobs of them
   workflows-search    finding ten parked workflows among a million, or --jobs of them, beside among 10,000
   actors              counters and appends beside workerd, Restate, Redis and version 0.2; the cost of long histories and of timers
+  scale-out           actors on 1 to 8 PostgreSQL servers: each server's share of the work, and throughput with capped links
   shards              single keys by number of shards and by style, beside Redis Cluster; 100 machines in the simulator
   files               erasure; then large and small files, written and read, beside plain files and an S3 server on the same disk
   files-size          a million small files on one node: rate, memory, listing and restart
@@ -239,6 +245,7 @@ Options
                      of area engines: ${engineMeasurements.join(', ')} (default all)
                      of area front-doors: ${doorOperations.etcd.join(', ')} (etcd); ${doorOperations.zookeeper.join(', ')} (ZooKeeper)
                      of area actors: ${actorOperations.join(', ')} (default all but timers, whose number is --jobs)
+                     of area scale-out: ${scaleOutParts.join(', ')} (default all)
                      of area queue: ${queueOperations.join(', ')} (default all)
   --engine NAME[,NAME]  of areas engines, queue, queue-size and transactions: ${engineNames.join(', ')} (default all)
   --clients N[,N]    closed-loop clients of put (default 1,16,64,256; beside NATS 1,64,256; areas protocols and front-doors 1,64),
@@ -295,6 +302,7 @@ function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'front-doors') return { clients: '1,64', seconds: '2', rounds: '3' }
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
   if (area === 'actors') return { clients: '64', seconds: '1', rounds: '5' }
+  if (area === 'scale-out') return { clients: '64', seconds: '10', rounds: '3' }
   if (area === 'queue') return { clients: '1', seconds: '1', rounds: '3' }
   if (area === 'overload') return { clients: '64', seconds: '7', rounds: '1' }
   if (area === 'start-up') return { clients: '1', seconds: '1', rounds: '15' }
@@ -331,10 +339,15 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     ...operationsOf(
       area,
       peer,
-      isOfDoors || isOfQueues || area === 'store-size' || area === 'actors' ? undefined : values.operation,
+      isOfDoors || isOfQueues || ['store-size', 'actors', 'scale-out'].includes(area)
+        ? undefined
+        : values.operation,
     ),
     ...(isOfQueues && { queue: queueOf(values) }),
     ...(area === 'actors' && { actors: actorsOf(values) }),
+    ...(area === 'scale-out' && {
+      scaleOut: values.operation?.split(',').map((each) => oneOf('--operation', each, scaleOutParts)),
+    }),
     ...(isOfDoors && { doors: doorsOf(values.peer, values.operation) }),
     engines:
       values.engine === undefined
