@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { type Althing, type Blobs, open } from 'althing'
+import { messageType } from 'althing/messaging'
 import { Migration } from 'althing/migration'
 import { Kysely, PostgresDialect } from 'kysely'
 import pg from 'pg'
@@ -25,6 +26,14 @@ let server: PostgresServer
 let schemas = 0
 const types = { paid: {} }
 const paid = (data: unknown) => [{ type: 'paid' as const, data }]
+const listing = {
+  initial: (): unknown[] => [],
+  apply: (list: unknown[], { data }: { data: unknown }) => {
+    list.push(data)
+    return list
+  },
+  snapshot: { name: 'list', every: 10 },
+}
 const upTo = (length: number) => Array.from({ length }, (_, n) => n)
 const dataOf = async (items: AsyncIterable<{ data: unknown }>) => (await all(items)).map(({ data }) => data)
 const countOf = async (table: string) =>
@@ -43,6 +52,8 @@ async function begin(level = 'read committed', url = server.url): Promise<pg.Cli
   await client.query(`begin isolation level ${level}; select 1`)
   return client
 }
+
+const lockWaits = async () => (await server.query('select from pg_locks where not granted')).length
 
 async function newDatabase(name: string): Promise<string> {
   await server.query(`create database ${name}`)
@@ -131,6 +142,78 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     expect(await dataOf(events.read('a'))).toEqual(['x'])
     await transaction.query('commit')
     expect([await dataOf(events.read('a')), await countOf('log_staged_events')]).toEqual([['x', 'y', 'z'], 0])
+  })
+
+  test('a transaction reads its own events, and no snapshot keeps them', async () => {
+    const { topics, store } = await openStore()
+    const events = topics.events('e', { types })
+    for (const n of upTo(20)) await events.append('a', paid(n), { expectedVersion: n })
+    const transaction = await begin()
+    await events.append('a', paid(20), { expectedVersion: 20, transaction })
+    const execute = (id: string) =>
+      events.execute('a', listing, ({ length }) => paid(length), { id, transaction })
+    expect([await execute('x'), await execute('y'), await execute('x')]).toEqual([22, 23, 22])
+    await expect.poll(() => store.get('/althing/topics/e/events/snapshots/list/a')).toBeDefined()
+    expect(await events.load('a', listing, { transaction })).toEqual({ state: upTo(23), version: 23 })
+    expect(await dataOf(events.read('a', { after: 19, transaction }))).toEqual([19, 20, 21, 22])
+    expect(await events.load('a', listing)).toEqual({ state: upTo(20), version: 20 })
+    await events.append('a', paid('other'), { expectedVersion: 20 })
+    await expect(events.load('a', listing, { transaction })).rejects.toMatchObject({ code: '40001' })
+  })
+
+  test('transactions take turns to execute on a stream, and wait no longer than their timeout', async () => {
+    const events = (await openStore()).topics.events('e', { types })
+    const [first, second, hasty] = [await begin(), await begin(), await begin()]
+    const execute = (transaction: pg.Client, timeoutMs = 60_000) =>
+      events.execute('a', listing, ({ length }) => paid(length), { transaction, timeoutMs })
+    await execute(first)
+    expect((await first.query('show lock_timeout')).rows).toEqual([{ lock_timeout: '0' }])
+    expect(await execute(hasty, 20)).toBe(1)
+    const waiting = execute(second)
+    await expect.poll(lockWaits).toBe(1)
+    await first.query('commit')
+    await waiting
+    await second.query('commit')
+    await expect(hasty.query('commit')).rejects.toMatchObject({ code: '40001' })
+    expect(await dataOf(events.read('a'))).toEqual([0, 1])
+  })
+
+  test('a commit locks the store before the queue, even if it completed its job first', async () => {
+    const { topics, queues } = await openStore()
+    const [transaction, writer] = [await begin(), await begin()]
+    const queue = queues.open('q')
+    const added = await queue.add(1)
+    queue.process(async (job) => {
+      await job.complete(transaction, 'done')
+      await topics.events('e', { types }).append('a', paid(1), { expectedVersion: 0, transaction })
+      await writer.query(`select from s${schemas}.meta for update`)
+      await transaction.query('commit')
+    })
+    const committing = `select pid from pg_stat_activity where query = 'commit' and wait_event_type = 'Lock'`
+    await expect.poll(() => server.query(committing), { timeout: 30_000 }).toHaveLength(1)
+    const held = await server.query(
+      `select from pg_locks where locktype = 'advisory' and pid in (${committing})`,
+    )
+    await writer.query('commit')
+    expect([held, await added.result()]).toEqual([[], 'done'])
+  })
+
+  test.skipIf(bouncerUnavailable())('calls in a transaction need no second connection', async () => {
+    const bouncer = await PgBouncer.start(server, 'pool_mode = transaction\ndefault_pool_size = 1')
+    onTestFinished(() => bouncer.stop())
+    const schema = ++schemas
+    // The first process finds no tables, topics or types. The second has cached nothing.
+    for (const version of [1, 2]) {
+      const { topics, queues } = await openStore(bouncer.url, schema)
+      const queue = queues.open('q', { type: messageType('order', {}), maxJobs: 10 })
+      const transaction = await begin(undefined, bouncer.url)
+      await queue.add(version, { transaction })
+      await topics.topic('e').publish(version, { transaction })
+      expect(await topics.events('e', { types }).execute('a', listing, paid, { transaction })).toBe(version)
+      await transaction.query('commit')
+      expect(await dataOf(topics.topic('e').read({ until: 'end' }))).toHaveLength(2 * version)
+      await expect.poll(() => countOf(`keys where key like '/althing/message-types/%'`)).toBe(2)
+    }
   })
 
   test('appends in one commit leave the same head and messages as on other engines', async () => {

@@ -23,6 +23,7 @@ import { deleteKey, isPresent } from '../../core/block/key-operations.ts'
 import { checkedName, keySegment, shortText } from '../../core/block/names.ts'
 import { dataText } from '../../core/messages/message.ts'
 import { checkedData } from '../../core/messages/types/checked-data.ts'
+import { declareInTransaction } from '../../core/messages/types/declare-in-transaction.ts'
 import { declareType } from '../../core/messages/types/declared-types.ts'
 import type { MessageType } from '../../core/messages/types/message-type.ts'
 import { isEmpty } from './inbox.ts'
@@ -152,6 +153,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   readonly #parts: QueueParts
   readonly #options: QueueOptions<Payload>
   #declared: Promise<void> | undefined
+  #isDeclared = false
   readonly #jobsMax: number | undefined
   readonly #waitTimeoutMs: number
   readonly #intake: JobIntake
@@ -225,11 +227,15 @@ export class Queue<Payload = unknown, Result = unknown> {
       ...new Set([call, ...jobs].flatMap(({ fence }) => (fence === undefined ? [] : fencesOf(fence)))),
     ]
     const fence = fences.length === 0 ? undefined : fences
+    if (transaction !== undefined) await this.#declareIn(transaction)
     const additions: Addition[] = []
     const isOneOfMany = jobs.length > 1 && isTraced()
     for (const { data, ...options } of jobs)
-      additions.push(this.#prepared(await this.#encoded(data), options, isOneOfMany))
-    await this.#takePlaces(additions.length, signal)
+      additions.push(
+        this.#prepared(await this.#encoded(data, transaction === undefined), options, isOneOfMany),
+      )
+    if (transaction === undefined) await this.#takePlaces(additions.length, signal)
+    else this.#assertOpen()
     const areNew = await (transaction === undefined
       ? this.#intake.addMany(additions, { signal, timeoutMs, fence })
       : this.#intake.addIn(transaction, additions, { signal, fence }))
@@ -505,16 +511,27 @@ export class Queue<Payload = unknown, Result = unknown> {
     return { id: segment, queue: this.name, isNew, result: (options) => this.result(segment, options) }
   }
 
+  async #declareIn(transaction: SqlTransaction): Promise<void> {
+    const { type } = this.#options
+    if (type === undefined || this.#isDeclared) return
+    const { link } = this.#parts
+    this.#isDeclared = await declareInTransaction(link, type, (key) =>
+      link.jobs.sql.readKey(transaction, key),
+    )
+  }
+
   /** Checked, and with its type and version. */
-  async #encoded(payload: Payload): Promise<Encoded> {
+  async #encoded(payload: Payload, declares = true): Promise<Encoded> {
     const { type, schema } = this.#options
     if (type === undefined)
       return { text: dataText(schema === undefined ? payload : await checkedData(schema, payload)) }
-    this.#declared ??= declareType(this.#parts.link.store, type)
-    await this.#declared.catch((error: unknown) => {
-      this.#declared = undefined
-      throw error
-    })
+    if (declares) {
+      this.#declared ??= declareType(this.#parts.link.store, type)
+      await this.#declared.catch((error: unknown) => {
+        this.#declared = undefined
+        throw error
+      })
+    }
     const { data, ...typed } = await type.encode(payload)
     return { text: dataText(data), typed }
   }

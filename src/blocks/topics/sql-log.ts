@@ -1,12 +1,15 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Log, NewRecord, Partition } from '../../core/contracts/log.ts'
+import type { Log, NewRecord, Partition, TopicSettings } from '../../core/contracts/log.ts'
 import type { SqlQuery } from '../../core/contracts/sql-transaction.ts'
-import type { CallOptions } from '../../core/contracts/store.ts'
+import type { CallOptions, KeyValue } from '../../core/contracts/store.ts'
 import type { Compression } from './model/batch.ts'
 
 /** What a log adds when it shares a SQL database with its store, and with the application. */
 export interface SqlLog {
+  /** Whether the tables are known to exist. Looking up an existing topic finds that out. */
+  readonly hasTables: boolean
+  join(query: SqlQuery): JoinedLog
   /** Appends the batches when the user's transaction commits. */
   stage(
     query: SqlQuery,
@@ -21,6 +24,28 @@ export interface SqlLog {
   appendEvents(events: SqlEvents, call: CallOptions): Promise<'appended' | 'declined' | 'unknown'>
   /** The same, during the commit of the user's transaction. That commit fails if the stream has changed meanwhile. */
   stageEvents(query: SqlQuery, events: SqlEvents): Promise<StagedEvents>
+}
+
+export type JoinedEntry = Pick<KeyValue, 'key' | 'value' | 'modRevision'>
+
+/**
+ * The log and the store, as a user's transaction sees them. It uses only that transaction's connection: if open
+ * transactions hold the whole pool, waiting for another one is a deadlock.
+ */
+export interface JoinedLog {
+  /** Given full settings, it creates a missing topic if the transaction allows that. */
+  topic(topic: TopicSettings | { readonly name: string }): Promise<TopicSettings | undefined>
+  key(key: ByteString): Promise<JoinedEntry | undefined>
+  /** Fails with SQLSTATE 40001 if another writer has overtaken the transaction's staged appends. */
+  stream(
+    keys: SqlEvents['keys'],
+  ): Promise<
+    readonly [head: JoinedEntry | undefined, pending: JoinedEntry | undefined, staged: readonly Uint8Array[]]
+  >
+  /** The value of the first record at or after each offset. */
+  values(from: Partition, offsets: readonly number[]): Promise<readonly (Uint8Array | undefined)[]>
+  /** Waits up to `waitMs` for the end of other transactions that have taken a turn on this stream. */
+  takeTurn(head: ByteString, waitMs: number): Promise<void>
 }
 
 export interface StagedBatch {

@@ -31,7 +31,7 @@ export async function stageMessages(
 ): Promise<Published[]> {
   const sql = sqlLogOf(await catalog.log())
   if (sql === undefined) throw noSqlLog()
-  const topic = catalog.known(name, wanted) ?? (await catalog.find(name, wanted, call))
+  const topic = catalog.known(name, wanted) ?? (await catalog.findIn(query, name, wanted, call))
   const anyPartition = world.random.integer(0, logLimits.partitionsMax * topic.partitions) % topic.partitions
   const batches: Batch[] = []
   const published = messages.map((outgoing) => {

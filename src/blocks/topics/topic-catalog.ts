@@ -2,9 +2,12 @@ import { detached } from '../../core/base/async-context.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
+import { checkTopic } from '../../core/contracts/log-arguments.ts'
+import { secondConnectionMs, type SqlQuery } from '../../core/contracts/sql-transaction.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
-import { pause } from '../../core/contracts/waiting.ts'
+import { pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { sqlLogOf } from './sql-log.ts'
 import { settingsFrom } from './topic-options.ts'
 import type { TopicOptions } from './topic-types.ts'
 
@@ -65,8 +68,7 @@ export class TopicCatalog {
         : await log.shared.topic(name, call)
     let found = await look()
     if (found === undefined && wanted.create !== false) {
-      const settings = { name, partitions: wanted.partitions ?? 1, ...settingsFrom(wanted) }
-      await log.create(settings, call).catch(async (error: unknown) => {
+      await log.create(newTopic(name, wanted), call).catch(async (error: unknown) => {
         // A conflict means that another program was first, or that there is no room for more partitions.
         if (!isAlthingError(error, 'conflict') || (await look()) === undefined) throw error
       })
@@ -85,6 +87,30 @@ export class TopicCatalog {
     if (this.#fits(found, partitions)) return found
     const message = `topic '${name}' has ${found.partitions} partitions, not ${partitions}; their number cannot change`
     throw refusal('conflict', message, { topic: name, partitions: found.partitions })
+  }
+
+  /** Like {@link find}, but works while users' transactions hold every connection. */
+  async findIn(
+    query: SqlQuery,
+    name: string,
+    wanted: WantedTopic,
+    call: CallOptions,
+  ): Promise<TopicSettings> {
+    const log = await this.log()
+    const sql = sqlLogOf(log)
+    if (sql?.hasTables !== true) return await this.find(name, wanted, call)
+    // Only this fills the cache, because the transaction may see a topic that it never commits.
+    const finding = detached(() => this.find(name, wanted, { timeoutMs: call.timeoutMs }))
+    // Its failure matters only where it is awaited below.
+    finding.catch(() => {})
+    let seen = await sql.join(query).topic({ name })
+    if (seen === undefined && wanted.create !== false) {
+      await untilAborted(settledWithin(this.#world, finding, secondConnectionMs), call.signal)
+      seen = await sql.join(query).topic(checkTopic(newTopic(name, wanted), log.capabilities))
+    }
+    return seen !== undefined && this.#fits(seen, wanted.partitions)
+      ? seen
+      : await untilAborted(finding, call.signal)
   }
 
   /** Calls `onGrown` whenever partitions were added to the topic, until the signal fires. */
@@ -149,4 +175,8 @@ export class TopicCatalog {
       fields,
     )
   }
+}
+
+function newTopic(name: string, wanted: WantedTopic): TopicSettings {
+  return { name, partitions: wanted.partitions ?? 1, ...settingsFrom(wanted) }
 }

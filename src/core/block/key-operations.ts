@@ -27,7 +27,7 @@ export function isPresent(key: ByteString): Compare {
 }
 
 /** A record that the block itself wrote. */
-export function recordIn<T>({ value }: KeyValue): T {
+export function recordIn<T>({ value }: Pick<KeyValue, 'value'>): T {
   return parseExactJson(textFromBytes(value)) as T
 }
 

@@ -19,6 +19,8 @@ export interface SqlJobs {
    * and rejects with `stale-token`. If the delivery ends later, the commit fails.
    */
   end(transaction: SqlTransaction, queue: string, change: SqlJobEnd): Promise<StagedEnd>
+  /** Reads a key of the store through the transaction's connection. */
+  readKey(transaction: SqlTransaction, key: string): Promise<Uint8Array | undefined>
 }
 
 export type SqlJobEnd = Omit<JobChange, 'ifVersion' | 'ifState'> & { readonly ifDelivery: number }

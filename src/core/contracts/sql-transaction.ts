@@ -29,6 +29,9 @@ export interface SqlResult<Row> {
  */
 export type SqlQuery = <Row = never>(sql: string, values?: readonly SqlParameter[]) => Promise<SqlResult<Row>>
 
+/** How long a call in a user's transaction waits for work on another connection. Such transactions may hold them all. */
+export const secondConnectionMs = 1_000
+
 export type SqlLibrary = keyof typeof libraries
 
 /** The members that we use, of all libraries together. */

@@ -13,12 +13,14 @@ export interface BlockSchema extends MigrationSeries {
   readonly alternative: string
 }
 
+/** The identities of a store's tables, so that a block that is opened again needs no connection. */
+const identities = new WeakMap<PostgresAccess['connection'], Record<string, string>>()
+
 /** A block's own tables in the store's schema. The first write creates them, so a client that only looks needs no new privileges. */
 export class BlockTables {
   readonly access: PostgresAccess
   readonly calls: Calls<Statement, readonly Row[]>
   readonly #schema: BlockSchema
-  #identity: string | undefined
 
   constructor(access: PostgresAccess, schema: BlockSchema) {
     if (access.closing.aborted) throw closedError('none')
@@ -29,11 +31,11 @@ export class BlockTables {
 
   /** Distinguishes these tables from another database's. `undefined` until they are known to exist. */
   get identity(): string | undefined {
-    return this.#identity
+    return identities.get(this.access.connection)?.[this.#schema.table]
   }
 
   async exist(): Promise<boolean> {
-    if (this.#identity !== undefined) return true
+    if (this.identity !== undefined) return true
     const [row] = await this.run({
       text: 'select to_regclass($1) is not null as found',
       values: [this.#table],
@@ -92,7 +94,8 @@ export class BlockTables {
 
   async #prepare(): Promise<void> {
     const row = await this.access.prepare(this.#schema, identityQuery(this.#table)).catch(unchanged)
-    this.#identity = row.id as string
+    const { connection } = this.access
+    identities.set(connection, { ...identities.get(connection), [this.#schema.table]: row.id as string })
   }
 }
 

@@ -24,6 +24,7 @@ import { isOfPooler, postgresError, standbyError } from './postgres-errors.ts'
 import { postgresRenewal } from './renewal-thread.ts'
 import { asynchronousStandby, capabilitiesOf, replicationQuery, settingsQuery } from './server-settings.ts'
 import { warnOfSettings } from './setting-warnings.ts'
+import { isDirect } from './timeline.ts'
 import { hasPlainTxnQuery } from './sql/plain-txn.ts'
 
 export type { PostgresStoreOptions }
@@ -85,11 +86,16 @@ async function openOn(
   const prepare = preparing(checked, onPrimary)
   try {
     const connection = new PostgresConnection({ world, pool, place, usesNames, release })
-    const { capabilities, host, hasPlainTxn } = await onPrimary(async (client, settings) => {
+    const { capabilities, host, isPooled, hasPlainTxn } = await onPrimary(async (client, settings) => {
       const found = capabilitiesOf(settings)
       const features = await prepareSchema(world, client, checked)
       await connection.timeline.adopt(client)
-      return { capabilities: found, host: client.host, ...features }
+      return {
+        capabilities: found,
+        host: client.host,
+        isPooled: !isDirect(client, settings.pid),
+        ...features,
+      }
     })
     if (!capabilities.linearizable) warnOfStandby(world)
     const calls = new Calls(world, connection, timeoutMs)
@@ -110,12 +116,13 @@ async function openOn(
       borrowed: 'pool' in source ? { connection: pool, closers: ['end'] } : undefined,
       ...renewal,
     })
-    // Later, the application's transactions may hold its whole pool while they wait to add a job. The first use of a queue reports any failure.
-    if ('pool' in source)
-      await openJobs().then(
-        (jobs) => jobs.close(),
-        () => {},
-      )
+    // Later, the application's transactions may hold every connection while they wait for these tables. Their first use reports any failure.
+    if ('pool' in source || isPooled)
+      for (const open of [openJobs, () => postgresLog?.({ ...shared, store, needsTables: true })])
+        await open()?.then(
+          (block) => block.close(),
+          () => {},
+        )
     return store
   } catch (error) {
     await release()

@@ -13,6 +13,7 @@ export const settingsQuery = `select
   current_setting('synchronous_commit') as commit,
   current_setting('synchronous_standby_names') as standbys,
   current_setting('transaction_isolation') as isolation,
+  pg_backend_pid() as pid,
   pg_is_in_recovery() as standby`
 
 /** A slot stands for a standby that is away. Backups and logical subscribers are never promoted. */

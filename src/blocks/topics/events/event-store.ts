@@ -1,14 +1,16 @@
 import { eachWithAnySignal } from '../../../core/base/any-signal.ts'
+import { detached } from '../../../core/base/async-context.ts'
 import type { ByteString } from '../../../core/base/bytes.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-import type { Log } from '../../../core/contracts/log.ts'
+import type { Log, TopicSettings } from '../../../core/contracts/log.ts'
 import { joinTransaction, type SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, WriteOptions } from '../../../core/contracts/store.ts'
 import { retry, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
 import { withTurn } from '../../../core/block/with-turn.ts'
+import { noSqlLog, sqlLogOf } from '../sql-log.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import { topicPrefix } from '../topic-keys.ts'
 import { callOptionNames } from '../topic-options.ts'
@@ -17,7 +19,7 @@ import { type Append, EventCodec, type EventTypes, type NewEvent, type StreamEve
 import { Projection, type ProjectionOptions, type ProjectionParts } from './projection.ts'
 import { ReadModel } from './read-model.ts'
 import { type Loaded, Snapshot, type SnapshotOptions } from './snapshots.ts'
-import { appendCodec, type Head, Streams } from './streams.ts'
+import { appendCodec, type Head, type Joined, Streams } from './streams.ts'
 
 /** Options for `topics.events`. */
 export interface EventStoreOptions<Types extends EventTypes>
@@ -45,7 +47,8 @@ export interface ExecuteOptions extends WriteOptions {
   readonly id?: string
   /**
    * Appends within your open `read committed` transaction on the store's PostgreSQL database. If another writer
-   * appends to the stream first, your commit fails with SQLSTATE 40001. Not available with `fence`.
+   * appends to the stream first, your commit fails with SQLSTATE 40001. To avoid that, `execute` waits up to
+   * `timeoutMs` for other transactions that have called it on this stream. Not available with `fence`.
    */
   readonly transaction?: SqlTransaction
 }
@@ -58,6 +61,8 @@ export interface AppendOptions extends ExecuteOptions {
 
 /** Options for `EventStore.read`. */
 export interface ReadStreamOptions extends CallOptions {
+  /** Reads within your open transaction on the store's PostgreSQL database, including its uncommitted events. */
+  readonly transaction?: SqlTransaction
   /** Reads only the events after this version. Default: 0. */
   readonly after?: number
 }
@@ -90,7 +95,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     this.#access = access
     this.#partitions = settings.partitions
     this.#prefix = prefix
-    this.#codec = new EventCodec(access.store, name, types)
+    this.#codec = new EventCodec(access, name, types)
     this.#streams = new Streams({ ...access, topic, prefix, log: (call) => this.#log(call) })
     this.#projectionParts = { access, topic, prefix, codec: this.#codec, streams: this.#streams }
   }
@@ -105,14 +110,15 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     wholeNumber('expectedVersion', expectedVersion, 0)
     if (events?.length === 0) throw invalidArgument('events', events, 'a list of one or more events')
     const change = { stream: checkedName('stream', stream), id: this.#idOf(id), expectedVersion }
-    return await this.#whileOpen(call, (open) =>
-      this.#append(change, events, { ...open, fence, transaction }, id !== undefined),
-    )
+    return await this.#whileOpen(call, async (open) => {
+      const joined = transaction === undefined ? undefined : await this.#join(transaction, { ...open, fence })
+      return await this.#append(change, events, { ...open, fence }, joined, id !== undefined)
+    })
   }
 
   /** Yields the events that the stream has when iteration starts, oldest first. */
   read(stream: string, options: ReadStreamOptions = {}): AsyncIterable<StreamEvent<Types>> {
-    assertKnownOptions(options, ['after', ...callOptionNames])
+    assertKnownOptions(options, ['after', 'transaction', ...callOptionNames])
     const { after = 0, ...call } = options
     checkedName('stream', stream)
     wholeNumber('after', after, 0)
@@ -123,12 +129,14 @@ export class EventStore<Types extends EventTypes = EventTypes> {
   async load<State>(
     stream: string,
     fold: Fold<Types, State>,
-    options: CallOptions = {},
+    options: Omit<ReadStreamOptions, 'after'> = {},
   ): Promise<Loaded<State>> {
-    assertKnownOptions(options, callOptionNames)
-    return await this.#whileOpen(options, async (call) => {
-      const { state, head } = await this.#load(stream, fold, call)
-      return { state, version: head.version }
+    assertKnownOptions(options, ['transaction', ...callOptionNames])
+    const { transaction, ...rest } = options
+    return await this.#whileOpen(rest, async (call) => {
+      const joined = transaction === undefined ? undefined : await this.#join(transaction, call)
+      const { state, version } = await this.#load(stream, fold, call, joined)
+      return { state, version }
     })
   }
 
@@ -147,26 +155,27 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     if (typeof decide !== 'function') throw invalidArgument('decide', decide, 'a function')
     const { id: given, fence, transaction, ...rest } = options
     const id = this.#idOf(given)
-    const attempt = async (call: CallOptions): Promise<number> => {
-      const { state, head } = await this.#load(stream, fold, call)
+    const attempt = async (call: CallOptions, joined?: Joined): Promise<number> => {
+      const { state, version, head } = await this.#load(stream, fold, call, joined)
       const made = given === undefined ? undefined : await this.#streams.versionOf(id, head, call)
       if (made !== undefined) return made
-      const events = await decide(state, head.version)
-      if (Array.isArray(events) && events.length === 0) return head.version
-      return await this.#append({ stream, id, expectedVersion: head.version }, events, {
-        ...call,
-        fence,
-        transaction,
-      })
+      const events = await decide(state, version)
+      if (Array.isArray(events) && events.length === 0) return version
+      return await this.#append({ stream, id, expectedVersion: version }, events, { ...call, fence }, joined)
     }
     const mayRepeat = (error: unknown): boolean =>
       isAlthingError(error, 'conflict') && error.details?.stream === stream
-    return await this.#whileOpen(rest, (call) => {
+    return await this.#whileOpen(rest, async (call) => {
       const { signal, timeoutMs = 5_000 } = call
       const rules = { timeoutMs, backoff: conflictPauses, mayRepeat, signal }
       const { world, store } = this.#access
+      if (transaction !== undefined) {
+        const joined = await this.#join(transaction, { ...call, fence })
+        await this.#streams.takeTurn(joined, stream, timeoutMs)
+        return await retry(world, () => attempt(call, joined), rules)
+      }
       let attempts = 0
-      return withTurn(store, (turn) => {
+      return await withTurn(store, (turn) => {
         const inTurn = async (leftMs: number): Promise<number> => {
           if (++attempts > 1)
             await untilAborted(settledWithin(world, turn(this.#prefix + stream), Math.max(0, leftMs)), signal)
@@ -187,31 +196,59 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     return new ReadModel(this.#access, this.#prefix, name)
   }
 
-  async *#read(stream: string, after: number, call: CallOptions): AsyncGenerator<StreamEvent<Types>> {
-    const head = await this.#whileOpen(call, (open) => this.#streams.head(stream, open))
+  async *#read(
+    stream: string,
+    after: number,
+    { transaction, ...call }: ReadStreamOptions,
+  ): AsyncGenerator<StreamEvent<Types>> {
+    const head = await this.#whileOpen(call, async (open) =>
+      this.#streams.head(
+        stream,
+        open,
+        transaction === undefined ? undefined : await this.#join(transaction, open),
+      ),
+    )
     for await (const append of this.#streams.appendsAfter(head, after, call))
       yield* await this.#codec.decode(append, after)
+    for (const append of head.staged) yield* await this.#codec.decode(append, after)
   }
 
   async #append(
     { stream, id, expectedVersion }: { stream: string; id: string; expectedVersion: number },
     given: readonly NewEvent<Types>[],
-    { fence, transaction, ...call }: ExecuteOptions,
+    { fence, ...call }: WriteOptions,
+    joined: Joined | undefined,
     mayBeRepeat = false,
   ): Promise<number> {
-    const events = await this.#codec.encode(given, call)
+    const events = await this.#codec.encode(given, call, joined)
     const timeMs = Math.floor(this.#access.world.clock.wallMs())
     const append = { stream, version: expectedVersion + 1, id, timeMs, events }
-    if (transaction === undefined) return await this.#streams.append(append, { ...call, fence }, mayBeRepeat)
+    if (joined === undefined) return await this.#streams.append(append, { ...call, fence }, mayBeRepeat)
+    return await this.#streams.stage(joined, append, call, mayBeRepeat)
+  }
+
+  async #join(transaction: SqlTransaction, { fence, ...call }: WriteOptions): Promise<Joined> {
     if (fence !== undefined) throw invalidArgument('fence', fence, 'omitted when transaction is set')
-    return await this.#streams.stage(joinTransaction(transaction), append, call, mayBeRepeat)
+    const query = joinTransaction(transaction)
+    const { catalog, isOwnLog } = this.#access
+    const sql = sqlLogOf(await catalog.log())
+    if (sql === undefined || !isOwnLog) throw noSqlLog()
+    const wanted = { partitions: this.#partitions }
+    const topic = catalog.known(this.name, wanted) ?? (await catalog.findIn(query, this.name, wanted, call))
+    this.#assertKeepsAll(topic)
+    return {
+      ...sql.join(query),
+      partitions: topic.partitions,
+      stage: (events) => sql.stageEvents(query, events),
+    }
   }
 
   async #load<State>(
     stream: string,
     fold: Fold<Types, State>,
     call: CallOptions,
-  ): Promise<{ readonly state: State; readonly head: Head }> {
+    joined: Joined | undefined,
+  ): Promise<Loaded<State> & { readonly head: Head }> {
     if (typeof fold?.initial !== 'function' || typeof fold.apply !== 'function')
       throw invalidArgument('fold', fold, 'an object with the functions initial and apply')
     const snapshot =
@@ -219,13 +256,23 @@ export class EventStore<Types extends EventTypes = EventTypes> {
         ? undefined
         : new Snapshot<State>(this.#access, this.#prefix, stream, fold.snapshot)
     // In this order, so that the snapshot is never ahead of the head.
-    const saved = (await snapshot?.read(call)) ?? { state: fold.initial(), version: 0 }
-    const head = await this.#streams.head(stream, call)
+    const saved = (await snapshot?.read(call, joined)) ?? { state: fold.initial(), version: 0 }
+    const head = await this.#streams.head(stream, call, joined)
     let { state } = saved
     for await (const append of this.#streams.appendsAfter(head, saved.version, call))
       for (const event of await this.#codec.decode(append, saved.version)) state = fold.apply(state, event)
-    await snapshot?.saveIfDue({ state, version: head.version }, head.version - saved.version, call)
-    return { state, head }
+    let { version } = head
+    const save = async (options: CallOptions): Promise<void> =>
+      await snapshot?.saveIfDue({ state, version }, version - saved.version, options)
+    if (joined === undefined) await save(call)
+    // Saving needs another connection. It comes before the staged events, which may be rolled back.
+    else void detached(() => save({}))
+    for (const append of head.staged)
+      for (const event of await this.#codec.decode(append, version)) {
+        state = fold.apply(state, event)
+        version = event.version
+      }
+    return { state, version, head }
   }
 
   #idOf(id: string | undefined): string {
@@ -236,9 +283,13 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     const { catalog } = this.#access
     const wanted = { partitions: this.#partitions }
     const topic = catalog.known(this.name, wanted) ?? (await catalog.find(this.name, wanted, call))
-    if (topic.compact !== true && (topic.retentionMs ?? topic.retentionBytes) === undefined)
-      return await catalog.log()
-    catalog.forget(this.name)
+    this.#assertKeepsAll(topic)
+    return await catalog.log()
+  }
+
+  #assertKeepsAll(topic: TopicSettings): void {
+    if (topic.compact !== true && (topic.retentionMs ?? topic.retentionBytes) === undefined) return
+    this.#access.catalog.forget(this.name)
     const message = `topic '${this.name}' deletes old messages, so it cannot store events: turn off its retention and compaction`
     throw refusal('conflict', message, { topic: this.name })
   }

@@ -1,13 +1,16 @@
 import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-import type { CallOptions, Store } from '../../../core/contracts/store.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
 import { checkedName } from '../../../core/block/names.ts'
+import { declareInTransaction } from '../../../core/messages/types/declare-in-transaction.ts'
 import { declareType } from '../../../core/messages/types/declared-types.ts'
 import {
   MessageType,
   type MessageTypeOptions,
   type TypedData,
 } from '../../../core/messages/types/message-type.ts'
+import type { JoinedLog } from '../sql-log.ts'
+import type { TopicAccess } from '../topic-access.ts'
 
 /** The event types by name, each with its schema, version, and upgrades from older versions. */
 export type EventTypes = Readonly<Record<string, MessageTypeOptions<unknown>>>
@@ -52,13 +55,13 @@ export function lastVersionOf({ version, events }: Append): number {
 export class EventCodec<Types extends EventTypes> {
   readonly #types = new Map<string, MessageType>()
   readonly #declared = new Set<MessageType>()
-  readonly #store: Store
+  readonly #parts: Pick<TopicAccess, 'store' | 'world'>
 
-  constructor(store: Store, topic: string, types: Types) {
+  constructor(parts: Pick<TopicAccess, 'store' | 'world'>, topic: string, types: Types) {
     const isObject = typeof types === 'object' && types !== null && !Array.isArray(types)
     if (!isObject || Object.keys(types).length === 0)
       throw invalidArgument('types', types, 'an object with at least one event type')
-    this.#store = store
+    this.#parts = parts
     for (const [name, options] of Object.entries(types)) {
       assertKnownOptions(options, ['schema', 'version', 'from'])
       this.#types.set(name, new MessageType(`${topic}.${checkedName('type', name)}`, options))
@@ -66,7 +69,11 @@ export class EventCodec<Types extends EventTypes> {
   }
 
   /** Throws `invalid-argument`, or `conflict` where a type has changed without a new version. */
-  async encode(events: readonly NewEvent<Types>[], call: CallOptions): Promise<TypedData[]> {
+  async encode(
+    events: readonly NewEvent<Types>[],
+    call: CallOptions,
+    joined?: JoinedLog,
+  ): Promise<TypedData[]> {
     if (!Array.isArray(events)) throw invalidArgument('events', events, 'a list of events')
     const encoded: TypedData[] = []
     const used = new Set<MessageType>()
@@ -78,7 +85,11 @@ export class EventCodec<Types extends EventTypes> {
       if (!this.#declared.has(type)) used.add(type)
     }
     for (const type of used) {
-      await declareType(this.#store, type, call)
+      if (joined === undefined) await declareType(this.#parts.store, type, call)
+      else if (
+        !(await declareInTransaction(this.#parts, type, async (key) => (await joined.key(key))?.value))
+      )
+        continue
       this.#declared.add(type)
     }
     return encoded

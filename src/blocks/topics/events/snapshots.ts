@@ -9,6 +9,7 @@ import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { writtenAt } from '../../../core/block/key-operations.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import { jsonCodec } from '../../../core/store/codecs.ts'
+import type { JoinedLog } from '../sql-log.ts'
 import type { TopicAccess } from '../topic-access.ts'
 
 /** Controls the snapshots that speed up loading an event stream. */
@@ -58,14 +59,15 @@ export class Snapshot<State> {
     this.#every = wholeNumber('snapshot.every', every, 1, 1e6)
   }
 
-  async read(call: CallOptions): Promise<Loaded<State> | undefined> {
-    const [kv] = (await this.#parts.store.range({ key: this.#key }, call)).kvs
+  async read(call: CallOptions, joined?: JoinedLog): Promise<Loaded<State> | undefined> {
+    const key = this.#key
+    const kv = joined ? await joined.key(key) : (await this.#parts.store.range({ key }, call)).kvs[0]
     this.#revision = kv?.modRevision ?? 0
     this.#found = kv && (jsonCodec.decode(kv.value) as SnapshotRecord<State>)
     return this.#found?.fold === this.#fold ? this.#found : undefined
   }
 
-  /** Never rejects: without a snapshot, loads are only slower. */
+  /** Never rejects: without a snapshot, loads are only slower. The state is copied before this returns. */
   async saveIfDue(loaded: Loaded<State>, folded: number, call: CallOptions): Promise<void> {
     // During a release, old programs leave the snapshots of new ones alone.
     if (folded < this.#every || (this.#found?.fold ?? 0) > this.#fold) return
@@ -75,7 +77,7 @@ export class Snapshot<State> {
       const value = bytesFromText(unchangedJson('value', { ...loaded, fold: this.#fold }, 'store'))
       await store.txn({ compare: [writtenAt(key, this.#revision)], then: [{ op: 'put', key, value }] }, call)
     } catch (error) {
-      const level = isAlthingError(error) && error.retryable ? 'debug' : 'warn'
+      const level = isAlthingError(error) && (error.retryable || error.code === 'closed') ? 'debug' : 'warn'
       world.logger.log(
         level,
         'could not save a snapshot of an event stream; no events are lost, but loading the stream replays more of them',

@@ -14,8 +14,7 @@ import { objectFromBytes, jsonBytes } from '../../../core/base/json-bytes.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
 import { writeTxn } from '../../../core/contracts/fenced-txn.ts'
-import type { Log } from '../../../core/contracts/log.ts'
-import type { SqlQuery } from '../../../core/contracts/sql-transaction.ts'
+import type { Log, Partition } from '../../../core/contracts/log.ts'
 import type { CallOptions, KeyValue, Store, WriteOptions } from '../../../core/contracts/store.ts'
 import { pollUntil } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -26,7 +25,7 @@ import type { Codec } from '../../../core/store/codecs.ts'
 import { boundedJson } from '../../../core/messages/bounded-json.ts'
 import { outgoing } from '../message-format.ts'
 import { partitionOfKey } from '../murmur2.ts'
-import { noSqlLog, type SqlEvents, type SqlLog, sqlLogOf } from '../sql-log.ts'
+import { type JoinedLog, type SqlEvents, type SqlLog, type StagedEvents, sqlLogOf } from '../sql-log.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import type { Topic } from '../topic.ts'
 import { type Append, lastVersionOf } from './event-types.ts'
@@ -40,6 +39,12 @@ export interface StreamParts extends Pick<TopicAccess, 'catalog' | 'isOwnLog'> {
   readonly prefix: ByteString
   /** The log, once the topic exists. */
   log(call: CallOptions): Promise<Log>
+}
+
+/** A user's SQL transaction, for the length of one call. */
+export interface Joined extends JoinedLog {
+  readonly partitions: number
+  stage(events: SqlEvents): Promise<StagedEvents>
 }
 
 /** Where an append is: the version of its first event, and its offset. */
@@ -63,6 +68,10 @@ export interface Head extends HeadRecord {
   readonly stream: string
   readonly revision: number
   readonly pending?: LinkedAppend
+  /** The transaction through which the stream is read. */
+  readonly joined?: Joined
+  /** That transaction's uncommitted appends, which follow `version`. */
+  readonly staged: readonly Append[]
 }
 
 const blockLinks = 16
@@ -78,10 +87,14 @@ export class Streams {
     this.#parts = parts
   }
 
-  async head(stream: string, call: CallOptions): Promise<Head> {
-    const [head, pending] = await readKeys(this.#parts.store, this.#keysOf(stream), call)
-    if (head === undefined) return { stream, revision: 0, version: 0, partition: 0, block: [] }
-    const found = { ...recordIn<HeadRecord>(head), stream, revision: head.modRevision }
+  async head(stream: string, call: CallOptions, joined?: Joined): Promise<Head> {
+    const keys = this.#keysOf(stream)
+    const seen = await joined?.stream(keys)
+    const [head, pending] = seen ?? (await readKeys(this.#parts.store, keys, call))
+    const staged = seen?.[2].map((value) => appendCodec.decode(value)) ?? []
+    if (head === undefined)
+      return { stream, revision: 0, version: 0, partition: 0, block: [], joined, staged }
+    const found = { ...recordIn<HeadRecord>(head), stream, revision: head.modRevision, joined, staged }
     return pending === undefined ? found : { ...found, pending: recordIn<LinkedAppend>(pending) }
   }
 
@@ -100,27 +113,28 @@ export class Streams {
     }
   }
 
+  /** Transactions that take turns on a stream do not fail each other's commits. */
+  takeTurn(joined: Joined, stream: string, waitMs: number): Promise<void> {
+    return joined.takeTurn(this.#keysOf(stream)[0], waitMs)
+  }
+
   /** Like {@link append}, in the user's SQL transaction. */
-  async stage(query: SqlQuery, append: Append, call: CallOptions, mayBeRepeat: boolean): Promise<number> {
+  async stage(joined: Joined, append: Append, call: CallOptions, mayBeRepeat: boolean): Promise<number> {
     boundedJson('events', append.events)
-    const direct = await this.#direct(append, mayBeRepeat, call)
-    if (direct === undefined) throw noSqlLog()
+    let events = await this.#sqlEvents(append, joined.partitions, mayBeRepeat, call)
     const { stream, id } = append
-    const { topic, expected } = direct.events
-    for (let { events } = direct; ; ) {
-      const { isStaged, version, isOwn } = await direct.sql
-        .stageEvents(query, events)
-        .catch((error: unknown) => {
-          if (isAlthingError(error, 'not-found')) this.#parts.catalog.forget(topic)
-          throw error
-        })
+    const { topic, expected } = events
+    for (;;) {
+      const { isStaged, version, isOwn } = await joined.stage(events).catch((error: unknown) => {
+        if (isAlthingError(error, 'not-found')) this.#parts.catalog.forget(topic)
+        throw error
+      })
       if (isStaged) return version
-      const head = await this.head(stream, call)
+      const head = await this.head(stream, call, joined)
       await this.#publish(head, call)
       const repeated = mayBeRepeat ? await this.versionOf(id, head, call) : undefined
       if (repeated !== undefined) return repeated
-      if (version !== expected)
-        throw (isOwn === true ? appendedBefore : wrongVersion)(stream, expected, version)
+      if (version !== expected) throw wrongVersion(stream, expected, version, isOwn)
       events = { ...events, newAt: head.version }
     }
   }
@@ -136,13 +150,22 @@ export class Streams {
     if (sql === undefined || !isOwnLog) return undefined
     const { partitions } =
       catalog.known(topic.name, {}) ?? (await catalog.find(topic.name, { create: false }, call))
+    return { sql, events: await this.#sqlEvents(append, partitions, mayBeRepeat, call) }
+  }
+
+  async #sqlEvents(
+    append: Append,
+    partitions: number,
+    mayBeRepeat: boolean,
+    call: CallOptions,
+  ): Promise<SqlEvents> {
     const keys = this.#keysOf(append.stream)
     if (keys[1].length > shortKeyBytes) await this.head(append.stream, call)
     const value = appendCodec.encode(append)
     const { record } = outgoing({ data: append, key: append.stream }, value)
     const expected = append.version - 1
-    const events = {
-      topic: topic.name,
+    return {
+      topic: this.#parts.topic.name,
       partition: partitionOfKey(record.key as Uint8Array, partitions),
       keys,
       expected,
@@ -151,7 +174,6 @@ export class Streams {
       newAt: mayBeRepeat ? 0 : expected,
       record: { ...record, value },
     }
-    return { sql, events }
   }
 
   async #appendInSteps(
@@ -185,6 +207,8 @@ export class Streams {
 
   /** The stream's version after the recent append with this id, if there is one. */
   async versionOf(id: string, head: Head, call: CallOptions): Promise<number | undefined> {
+    const staged = head.staged.find((append) => append.id === id)
+    if (staged !== undefined) return lastVersionOf(staged)
     if (isSurelyNew(id, head.ids, head.version)) return undefined
     for await (const append of this.appendsAfter(head, Math.max(0, head.version - idsRemembered), call))
       if (append.id === id) return lastVersionOf(append)
@@ -196,10 +220,10 @@ export class Streams {
     const published = (head.pending?.version ?? head.version + 1) - 1
     const blocks = published > after ? [head.block] : []
     for (let first = blocks[0]?.[0]; first !== undefined && first[0] > after + 1; first = blocks[0]?.[0])
-      blocks.unshift((await this.#fetch(head, first, call)).before ?? [])
+      blocks.unshift((await this.#fetch(head, [first], call))[0]?.before ?? [])
     for (const block of blocks) {
       const wanted = block.filter((_, i) => (block[i + 1]?.[0] ?? Infinity) > after + 1)
-      yield* await Promise.all(wanted.map((link) => this.#fetch(head, link, call)))
+      yield* await this.#fetch(head, wanted, call)
     }
     if (head.pending !== undefined && head.version > after) yield head.pending
   }
@@ -254,7 +278,7 @@ export class Streams {
       },
       call,
     )
-    return succeeded ? { ...record, stream, revision, pending } : undefined
+    return succeeded ? { ...record, stream, revision, pending, staged: [] } : undefined
   }
 
   async #publish(head: Head, call: CallOptions): Promise<void> {
@@ -272,23 +296,28 @@ export class Streams {
   }
 
   async #fetch(
-    { stream, partition }: Head,
-    [version, offset]: Link,
+    { stream, partition, joined }: Head,
+    links: readonly Link[],
     call: CallOptions,
-  ): Promise<LinkedAppend> {
+  ): Promise<LinkedAppend[]> {
+    const from = { topic: this.#parts.topic.name, partition }
+    const offsets = links.map(([, offset]) => offset)
+    const values = await (joined?.values(from, offsets) ??
+      Promise.all(offsets.map((offset) => this.#valueAt(from, offset, call))))
+    return links.map(([version, offset], i) => {
+      const append = objectFromBytes<LinkedAppend>(values[i] ?? new Uint8Array())
+      if (append?.stream === stream && append.version === version) return append as LinkedAppend
+      const message = `event ${version} of stream ${stream} is not at offset ${offset} of ${from.topic}/${partition}: the topic has lost messages`
+      throw new AlthingError('corrupt', message, { outcome: 'none', details: { stream, version } })
+    })
+  }
+
+  async #valueAt(from: Partition, offset: number, call: CallOptions): Promise<Uint8Array | undefined> {
     const log = await this.#parts.log(call)
-    const topic = this.#parts.topic.name
-    const { records, next } = await log.read(
-      { topic, partition },
-      { offset, bytesMax: 1, waitMs: 1_000 },
-      call,
-    )
+    const { records, next } = await log.read(from, { offset, bytesMax: 1, waitMs: 1_000 }, call)
     if (records.length === 0 && next <= offset)
-      throw refusal('unavailable', `offset ${offset} of ${topic}/${partition} cannot be read yet`)
-    const append = objectFromBytes<LinkedAppend>(records[0]?.value ?? new Uint8Array())
-    if (append?.stream === stream && append.version === version) return append as LinkedAppend
-    const message = `event ${version} of stream ${stream} is not at offset ${offset} of ${topic}/${partition}: the topic has lost messages`
-    throw new AlthingError('corrupt', message, { outcome: 'none', details: { stream, version } })
+      throw refusal('unavailable', `offset ${offset} of ${from.topic}/${from.partition} cannot be read yet`)
+    return records[0]?.value
   }
 
   #keysOf(stream: string): readonly [head: ByteString, pending: ByteString] {
@@ -302,15 +331,10 @@ function unchanged(error: unknown): never {
   throw isAlthingError(error) ? withOutcome(error, 'none') : error
 }
 
-function wrongVersion(stream: string, expected: number, actual: number): AlthingError {
-  const message = `stream ${stream} is at version ${actual}, not ${expected}: another writer appended to it; reload it and retry`
+function wrongVersion(stream: string, expected: number, actual: number, isOwn = false): AlthingError {
+  const writer = isOwn ? 'this transaction' : 'another writer'
+  const message = `stream ${stream} is at version ${actual}, not ${expected}: ${writer} appended to it; reload it and retry`
   return refusal('conflict', message, { stream, expected, actual })
-}
-
-/** It has no `details.stream`, so `execute` does not retry: another load would miss those events too. */
-function appendedBefore(stream: string, expected: number, actual: number): AlthingError {
-  const message = `this transaction has already moved stream ${stream} to version ${actual}, not ${expected}; continue with append and that expectedVersion`
-  return refusal('conflict', message, { expected, actual })
 }
 
 /** Only Althing writes a topic of events, so a long number in an old event stays a number. */

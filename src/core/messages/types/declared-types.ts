@@ -19,20 +19,30 @@ interface TypeRecord {
 
 /** Makes the type known to all programs. Throws `conflict`, which names the field, where running programs could not read its messages, or it theirs. */
 export async function declareType(store: Store, type: MessageType, call: CallOptions = {}): Promise<void> {
-  const form = type.schema === undefined ? undefined : formOf(type.schema)
-  const key = keyOf(type.name)
+  const key = typeKey(type.name)
   await compareAndWrite(
     store,
     key,
     (found) => {
-      const before = formsIn(found)
-      const forms = { ...before, [type.version]: nextForm(type, before, form) }
-      const value = jsonBytes({ forms } satisfies TypeRecord)
-      const isKnown = found !== undefined && Buffer.compare(value, found.value) === 0
-      return { result: undefined, ...(isKnown ? {} : { write: { op: 'put', key, value } }) }
+      const value = changedDeclaration(type, found)
+      return { result: undefined, ...(value === undefined ? {} : { write: { op: 'put', key, value } }) }
     },
     call,
   )
+}
+
+type Declaration = Pick<KeyValue, 'key' | 'value'>
+
+/** The value to store, unless `found` already declares the type. Throws like {@link declareType}. */
+export function changedDeclaration(
+  type: MessageType,
+  found: Declaration | undefined,
+): Uint8Array | undefined {
+  const form = type.schema === undefined ? undefined : formOf(type.schema)
+  const before = formsIn(found)
+  const forms = { ...before, [type.version]: nextForm(type, before, form) }
+  const value = jsonBytes({ forms } satisfies TypeRecord)
+  return found !== undefined && Buffer.compare(value, found.value) === 0 ? undefined : value
 }
 
 export interface DeclaredType {
@@ -60,12 +70,12 @@ export async function declaredTypes(store: Store, call?: CallOptions): Promise<r
 
 /** The next program that uses the type declares it anew. False: there was none of this name. */
 export async function forgetType(store: Store, name: string, call?: CallOptions): Promise<boolean> {
-  const { replies } = await store.txn({ then: [{ op: 'delete', key: keyOf(name) }] }, call)
+  const { replies } = await store.txn({ then: [{ op: 'delete', key: typeKey(name) }] }, call)
   const [reply] = replies
   return reply?.op === 'delete' && reply.deleted > 0
 }
 
-function keyOf(name: string): string {
+export function typeKey(name: string): string {
   return `${messageTypesPrefix}${keySegment('type', name)}`
 }
 
@@ -100,7 +110,7 @@ function common(type: string, version: number, known: JsonSchema, form: JsonSche
   }
 }
 
-function formsIn(found: KeyValue | undefined): TypeRecord['forms'] {
+function formsIn(found: Declaration | undefined): TypeRecord['forms'] {
   if (found === undefined) return {}
   const { forms } = objectFromBytes<TypeRecord>(found.value) ?? {}
   if (typeof forms === 'object') return forms

@@ -23,3 +23,6 @@ begin
       v_grant.privilege_type, v_grant.role);
   end loop;
 end $$;`
+
+/** The name of a setting that is on in a user's transaction whose commit takes the store's lock. */
+export const locksStore = `'althing.locks_' || md5(current_schema())`

@@ -2,12 +2,14 @@ import { refusal } from '../../../../core/contracts/errors.ts'
 import type { JobChange, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import type { SqlJobEnd, SqlJobs, SqlTransaction, StagedEnd } from '../../../../core/contracts/sql-jobs.ts'
 import { joinTransaction, sqlFailureOf } from '../../../../core/contracts/sql-transaction.ts'
+import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import type { JobCalls } from './job-calls.ts'
 import { checkedBytes } from './job-steps.ts'
 import { foreignState, staleState } from './sql/staging.ts'
 import { jobKey } from './sql/store-keys.ts'
 
 const noSuchSchema = '3F000'
+const noSuchTable = '42P01'
 
 /** See `sql/staging.ts`. Errors of the database pass unchanged, so the user's retry of a serialization failure still works. */
 export class StagedJobs implements SqlJobs {
@@ -41,6 +43,12 @@ export class StagedJobs implements SqlJobs {
     }
   }
 
+  async readKey(transaction: SqlTransaction, key: string): Promise<Uint8Array | undefined> {
+    const value = `(select encode(value, 'base64') from ${this.#calls.schema}.keys where key = decode($1::text, 'hex'))`
+    const reply: string | null = await this.#select(transaction, value, hexOf(key))
+    return reply === null ? undefined : Buffer.from(reply, 'base64')
+  }
+
   async #stage(
     transaction: SqlTransaction,
     queue: string,
@@ -48,17 +56,18 @@ export class StagedJobs implements SqlJobs {
   ): Promise<string> {
     checkedBytes(queue, entries)
     const request = this.#calls.json.stringify({ store: this.#store, queue, entries })
+    return await this.#select(transaction, `${this.#calls.schema}.stage_jobs($1::text::jsonb)`, request)
+  }
+
+  async #select(transaction: SqlTransaction, expression: string, parameter: string): Promise<string> {
     const query = joinTransaction(transaction)
     try {
-      const { rows } = await query<object>(
-        `select ${this.#calls.schema}.stage_jobs($1::text::jsonb) as reply`,
-        [request],
-      )
+      const { rows } = await query<object>(`select ${expression} as reply`, [parameter])
       return Object.values(rows[0] as object)[0] as string
     } catch (error) {
       const { state, message } = sqlFailureOf(error)
       if (state === staleState) throw refusal('stale-token', message)
-      if (state !== foreignState && state !== noSuchSchema) throw error
+      if (state !== foreignState && state !== noSuchSchema && state !== noSuchTable) throw error
       throw refusal(
         'invalid-argument',
         'transaction is on another database than the queue; connect both to the same database, or use an outbox',

@@ -2,6 +2,7 @@ import type { BlockSchema } from '../../../../engines/postgres/block-tables.ts'
 import { appending } from './sql/appending.ts'
 import { deleting } from './sql/deleting.ts'
 import { events } from './sql/events.ts'
+import { joinedReads } from './sql/joined-reads.ts'
 import { reading } from './sql/reading.ts'
 import { staging } from './sql/staging.ts'
 import { tables } from './sql/tables.ts'
@@ -16,7 +17,7 @@ export const logSchema: BlockSchema = {
       version: 1,
       name: 'topics, their messages and the functions that change them',
       sql: (schema, channel) =>
-        `set local search_path = ${schema}, pg_temp;${tables}${appending}${reading}${deleting}${events(channel)}${staging}`,
+        `set local search_path = ${schema}, pg_temp;${tables}${appending}${reading}${deleting}${events(channel)}${staging}${joinedReads}`,
     },
   ],
 }

@@ -10,9 +10,10 @@ import type { Statement } from '../../../../engines/postgres/postgres-connection
 import { pause } from '../../../../core/contracts/waiting.ts'
 import { hashOf } from '../../events/recent-ids.ts'
 import type { Compression } from '../../model/batch.ts'
-import type { SqlEvents, SqlLog, StagedBatch, StagedEvents } from '../../sql-log.ts'
+import type { JoinedLog, SqlEvents, SqlLog, StagedBatch, StagedEvents } from '../../sql-log.ts'
 import { noTopic } from '../server-log/log-server.ts'
 import type { AppendNotices } from './append-notices.ts'
+import { joinedLog } from './joined-log.ts'
 import { batchOf } from './stored-batches.ts'
 
 interface SentEvents {
@@ -52,6 +53,14 @@ export class PostgresSqlLog implements SqlLog {
     closing.addEventListener('abort', () => this.#events.close())
   }
 
+  get hasTables(): boolean {
+    return this.#tables.identity !== undefined
+  }
+
+  join(query: SqlQuery): JoinedLog {
+    return joinedLog((name, json) => this.#callIn(query, name, json))
+  }
+
   async stage(
     query: SqlQuery,
     topic: string,
@@ -82,13 +91,18 @@ export class PostgresSqlLog implements SqlLog {
   }
 
   async #stage(query: SqlQuery, name: string, topic: string, json: string): Promise<unknown> {
+    const reply = await this.#callIn(query, name, json)
+    if (reply === 'missing') throw noTopic(topic)
+    return reply
+  }
+
+  async #callIn(query: SqlQuery, name: string, json: string): Promise<unknown> {
     const { access, identity = '' } = this.#tables
     const text = `select ${access.place.schema}.${name}($1::text, $2::text::jsonb)::text as reply`
     const reply: unknown = await query<{ reply: string }>(text, [identity, json]).then(
       ({ rows }) => JSON.parse(rows[0]?.reply as string),
       (error: unknown) => (notOurs.includes(sqlFailureOf(error).state) ? 'foreign' : Promise.reject(error)),
     )
-    if (reply === 'missing') throw noTopic(topic)
     if (reply === 'foreign')
       throw invalidArgument(
         'transaction',

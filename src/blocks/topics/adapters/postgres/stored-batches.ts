@@ -25,7 +25,7 @@ export function batchOf(records: readonly NewRecord[], compression: Compression 
   return Buffer.from(buffer, byteOffset, length)
 }
 
-export function recordsIn(batches: readonly StoredBatch[], from = 0): LogRecord[] {
+export function recordsIn(batches: readonly Omit<StoredBatch, 'high'>[], from = 0): LogRecord[] {
   const records: LogRecord[] = []
   for (const { low, time_ms, data } of batches)
     readBatch(data, { offset: low, timeMs: time_ms }, from, records)

@@ -1,5 +1,5 @@
 import { stale } from './staging.ts'
-import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
+import { entrySettings, locksStore } from '../../../../../engines/postgres/sql/block-terms.ts'
 
 /**
  * Lets a "repeatable read" transaction complete a job that has reported progress since its snapshot.
@@ -20,6 +20,8 @@ do $patch$ begin
     v_twin jobs;
     v_index text;
   begin
+    -- Everyone locks the store before a queue, even if the events were appended after the job was completed.
+    if current_setting(${locksStore}, true) = 'on' then perform from meta where id = 1 for update; end if;
     perform pg_advisory_xact_lock_shared(queue_lock(new.queue));
     begin
       perform from jobs where name = job_name(new.path) and delivery = new.delivery for share;

@@ -1,7 +1,12 @@
 import { identityQuery } from '../../../../../engines/postgres/block-tables.ts'
-import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
+import { entrySettings, locksStore } from '../../../../../engines/postgres/sql/block-terms.ts'
 
-const checkDatabase = `if p_identity <> (${identityQuery('log_migrations')}) then return '"foreign"'; end if;`
+export const checkDatabase = `if p_identity <> (${identityQuery('log_migrations')}) then return '"foreign"'; end if;`
+
+export const raiseOvertaken = (
+  append: string,
+): string => `raise serialization_failure using hint = 'Retry the transaction.',
+      message = format('an event stream of %s is no longer at version %s', ${append}->>'topic', ${append}->'expected');`
 
 /** These run in a user's transaction. They only insert rows of their own, so it locks nothing while it is open. A string is a refusal. */
 export const staging = `
@@ -33,6 +38,7 @@ begin
   if (v_version = (e->'expected')::bigint and (e->'newAt' = e->'expected' and h is not null or log_is_new(e, h))) is not true then
     return jsonb_build_object('isStaged', false, 'version', v_version, 'isOwn', v_own is not null);
   end if;
+  perform set_config(${locksStore}, 'on', true);
   insert into log_staged_events values (sha256(decode(e->>'head', 'hex')), (e->'version')::bigint, e || jsonb_build_object('newAt', v_version));
   return jsonb_build_object('isStaged', true, 'version', e->'version');
 end $$;
@@ -40,8 +46,7 @@ end $$;
 create function log_commit_events() returns trigger language plpgsql ${entrySettings} as $$
 begin
   if log_events(jsonb_build_array(new.append)) = '[0]' then
-    raise serialization_failure using hint = 'Retry the transaction.',
-      message = format('an event stream of %s is no longer at version %s', new.append->>'topic', new.append->'expected');
+    ${raiseOvertaken('new.append')}
   end if;
   delete from log_staged_events where head = new.head and version = new.version;
   return null;

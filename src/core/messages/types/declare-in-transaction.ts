@@ -1,0 +1,32 @@
+import { detached } from '../../base/async-context.ts'
+import type { ByteString } from '../../base/bytes.ts'
+import { reportFailure } from '../../contracts/background-failure.ts'
+import { secondConnectionMs } from '../../contracts/sql-transaction.ts'
+import type { Store } from '../../contracts/store.ts'
+import { settledWithin } from '../../contracts/waiting.ts'
+import type { World } from '../../contracts/world.ts'
+import { changedDeclaration, declareType, typeKey } from './declared-types.ts'
+import type { MessageType } from './message-type.ts'
+
+/**
+ * Declares a type during a user's SQL transaction, which `read` goes through. The check needs no other connection.
+ * The write does, so it continues in the background if none is free. Returns whether the type is declared by now.
+ */
+export async function declareInTransaction(
+  { store, world }: { readonly store: Store; readonly world: World },
+  type: MessageType,
+  read: (key: ByteString) => Promise<Uint8Array | undefined>,
+): Promise<boolean> {
+  const key = typeKey(type.name)
+  const value = await read(key)
+  if (changedDeclaration(type, value && { key, value }) === undefined) return true
+  const declared = detached(() => declareType(store, type)).then(() => true)
+  await settledWithin(world, declared, secondConnectionMs)
+  if (await Promise.race([declared, Promise.resolve(false)])) return true
+  declared.catch((error: unknown) =>
+    reportFailure(world, 'could not declare a message type; its next use tries again', error, {
+      type: type.name,
+    }),
+  )
+  return false
+}
