@@ -216,6 +216,27 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     }
   })
 
+  test.skipIf(bouncerUnavailable())(
+    'transactions that hold the pool create topics in any order',
+    async () => {
+      const bouncer = await PgBouncer.start(server, 'pool_mode = transaction\ndefault_pool_size = 2')
+      onTestFinished(() => bouncer.stop())
+      const { topics } = await openStore(bouncer.url)
+      const [first, second] = [await begin(undefined, bouncer.url), await begin(undefined, bouncer.url)]
+      const publish = async (transaction: pg.Client, names: string) => {
+        for (const name of names) await topics.topic(name).publish(names, { transaction })
+      }
+      await publish(first, 'x')
+      const waiting = publish(second, 'yx')
+      await expect.poll(lockWaits, { timeout: 30_000 }).toBe(1)
+      await publish(first, 'y')
+      await first.query('rollback')
+      await waiting
+      await second.query('commit')
+      expect(await dataOf(topics.topic('x').read({ until: 'end' }))).toEqual(['yx'])
+    },
+  )
+
   test('appends in one commit leave the same head and messages as on other engines', async () => {
     await using memory = await open('memory:')
     const stored = async ({ topics, store }: Althing) => {

@@ -22,6 +22,8 @@ export class TopicCatalog {
   readonly #openLog: (() => Promise<Log>) | undefined
   readonly #world: World
   readonly #known = new Map<string, TopicSettings>()
+  /** SQL transactions share one wait for each new topic. */
+  readonly #creations = new Map<string, Promise<void>>()
   readonly #followers = new Set<{ readonly name: string; see(partitions: number): void }>()
   readonly #closed = new AbortController()
   #log: Promise<Log> | undefined
@@ -83,6 +85,7 @@ export class TopicCatalog {
     }
     if (!this.#known.has(name)) this.#warnOfOtherSettings(found, wanted)
     this.#known.set(name, found)
+    this.#creations.delete(name)
     const { partitions } = wanted
     if (this.#fits(found, partitions)) return found
     const message = `topic '${name}' has ${found.partitions} partitions, not ${partitions}; their number cannot change`
@@ -105,7 +108,9 @@ export class TopicCatalog {
     finding.catch(() => {})
     let seen = await sql.join(query).topic({ name })
     if (seen === undefined && wanted.create !== false) {
-      await untilAborted(settledWithin(this.#world, finding, secondConnectionMs), call.signal)
+      const creation = this.#creations.get(name) ?? settledWithin(this.#world, finding, secondConnectionMs)
+      this.#creations.set(name, creation)
+      await untilAborted(creation, call.signal)
       seen = await sql.join(query).topic(checkTopic(newTopic(name, wanted), log.capabilities))
     }
     return seen !== undefined && this.#fits(seen, wanted.partitions)

@@ -30,7 +30,7 @@ export interface SqlResult<Row> {
 export type SqlQuery = <Row = never>(sql: string, values?: readonly SqlParameter[]) => Promise<SqlResult<Row>>
 
 /** How long a call in a user's transaction waits for work on another connection. Such transactions may hold them all. */
-export const secondConnectionMs = 1_000
+export const secondConnectionMs = 500
 
 export type SqlLibrary = keyof typeof libraries
 

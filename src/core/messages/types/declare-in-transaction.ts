@@ -8,9 +8,12 @@ import type { World } from '../../contracts/world.ts'
 import { changedDeclaration, declareType, typeKey } from './declared-types.ts'
 import type { MessageType } from './message-type.ts'
 
+/** Transactions share one wait for each type. Otherwise, each would hold its connection for as long again. */
+const waits = new WeakMap<MessageType, Promise<void>>()
+
 /**
  * Declares a type during a user's SQL transaction, which `read` goes through. The check needs no other connection.
- * The write does, so it continues in the background if none is free. Returns whether the type is declared by now.
+ * The write does, so it continues in the background if none is free. Returns whether the type was already declared.
  */
 export async function declareInTransaction(
   { store, world }: { readonly store: Store; readonly world: World },
@@ -20,13 +23,12 @@ export async function declareInTransaction(
   const key = typeKey(type.name)
   const value = await read(key)
   if (changedDeclaration(type, value && { key, value }) === undefined) return true
-  const declared = detached(() => declareType(store, type)).then(() => true)
-  await settledWithin(world, declared, secondConnectionMs)
-  if (await Promise.race([declared, Promise.resolve(false)])) return true
-  declared.catch((error: unknown) =>
+  const declared = detached(() => declareType(store, type)).catch((error: unknown) =>
     reportFailure(world, 'could not declare a message type; its next use tries again', error, {
       type: type.name,
     }),
   )
+  if (!waits.has(type)) waits.set(type, settledWithin(world, declared, secondConnectionMs))
+  await waits.get(type)
   return false
 }

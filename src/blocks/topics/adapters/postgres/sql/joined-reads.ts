@@ -14,7 +14,11 @@ begin
   ${checkDatabase}
   if r ? 'partitions' and current_setting('transaction_isolation') = 'read committed' and current_setting('transaction_read_only') = 'off'
     and not exists (select from log_topics where name = r->>'name')
-  then perform log_create(r); end if;
+  then
+    -- Otherwise, transactions that create topics in different orders deadlock.
+    perform pg_advisory_xact_lock(hashtextextended(p_identity, 0));
+    perform log_create(r) where not exists (select from log_topics where name = r->>'name');
+  end if;
   return coalesce((select settings from log_topics where name = r->>'name'), 'null');
 end $$;
 
