@@ -295,7 +295,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Stream job {{ $labels.stream }} has dropped events that arrived late or could not be processed'
-          description: 'althing streams show {{ $labels.stream }} counts them for each stage, and the job''s log has examples.'
+          description: 'Run althing streams show {{ $labels.stream }} to count them for each stage. The job''s log has examples.'
           runbook_url: 'docs/operations/runbook.md#althingstreamdropsevents'
       - alert: AlthingBreakerOpen
         expr: max by (cluster, policy) (althing_policy_instances{state="open"}) > 0

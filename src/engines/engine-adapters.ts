@@ -19,7 +19,7 @@ import type { PartitionOptions } from '../cluster/storage/storage.ts'
 import type { ReserveShare } from '../core/contracts/store-reserve.ts'
 
 /**
- * Factories with which blocks add topics, jobs, blobs and shards to an engine. Each loads its code on first
+ * Functions that open an engine's storage for topics, jobs, blobs and shards. Each loads its code on first
  * use.
  */
 export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {

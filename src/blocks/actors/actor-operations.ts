@@ -15,7 +15,9 @@ export const about = 'inspect and destroy actors, replay their dead letters, and
 
 const host = z
   .object({
-    id: z.string().describe('the host id, which changes with each new lease'),
+    id: z
+      .string()
+      .describe('the id of the process that hosts the actors; it changes whenever the host rejoins'),
     program: z.string(),
     address: z.string(),
     partitions: whole,
@@ -40,13 +42,17 @@ const kind = z
     name: z.string(),
     prefix: z.string().describe('the key prefix of the stored state'),
     partitions: whole,
-    unowned: whole.describe('partitions without a host; calls to their actors wait'),
+    unowned: whole.describe(
+      'partitions without a host; calls to their actors wait until a process takes them over',
+    ),
     awake: whole,
     tells: whole.describe('one-way messages that are not yet delivered'),
     effects: whole.describe(
       'jobs, workflow starts and messages that actors have committed but not yet delivered',
     ),
-    deadLetters: whole.describe('tells, timers and effects that have used up their attempts'),
+    deadLetters: whole.describe(
+      'one-way messages, timers, and outgoing jobs, workflow starts and topic messages whose attempts have all failed',
+    ),
     hosts: z.array(host).describe('the hosts, oldest first'),
     homes: z.array(home).optional().describe('the stores that hold the partitions, if the type is spread'),
   })
@@ -71,7 +77,7 @@ export const storedActor = z
     ),
     collections: z
       .array(z.object({ name: z.string(), type: z.enum(['list', 'map']), size: whole }))
-      .describe('the first 100 lists and maps'),
+      .describe('the first 100 lists and maps that the actor has stored'),
     timers: z.array(
       z.object({
         name: z.string(),
@@ -89,8 +95,10 @@ const deadLetter = z
     id: z.string(),
     actor: z.string(),
     type: z.enum(['tell', 'timer', 'send', 'job', 'workflow', 'publish']),
-    target: z.string().describe('the method, actor type, queue, workflow or topic'),
-    input: z.string().describe('the start of the input, as JSON'),
+    target: z
+      .string()
+      .describe('what the failed delivery was addressed to: a method, actor type, queue, workflow or topic'),
+    input: z.string().describe("the first characters of the failed message's payload, as JSON"),
     error: z.string(),
     attempts: whole,
     atMs: whole,
@@ -213,14 +221,19 @@ export const operations = {
     summary: "cancel an actor's running method, and delete its state, collections, timers and dead letters",
     input: { name, id },
     answer: z.object({
-      isDone: z.boolean().describe('false if the request is stored but still waits for a host'),
+      isDone: z
+        .boolean()
+        .describe(
+          'false if the actor has not been destroyed yet; the request is stored, and runs once a host is available',
+        ),
     }),
     run: async (desk, { name, id }, call) => ({ isDone: await requestDestroy(desk, name, id, call) }),
     show: ({ isDone }, { id }) =>
       isDone ? `destroyed ${id}\n` : `${id} will be destroyed as soon as a host handles the request\n`,
   }),
   dead: read({
-    summary: 'list the dead letters: tells, timers and effects that have used up their attempts',
+    summary:
+      'list the dead letters: actor messages, timers, and outgoing jobs and workflow starts whose attempts have all failed',
     input: { name, ...page },
     answer: z.array(deadLetter),
     run: (desk, { name, ...page }, { signal, timeoutMs }) =>

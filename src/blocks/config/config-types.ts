@@ -78,7 +78,7 @@ export interface ConfigReader<Values = Readonly<Record<string, JsonValue>>> {
   readonly instance: string
   /** The current configuration, or `undefined` until a valid version has loaded. */
   readonly current: ConfigState<Values> | undefined
-  /** The service version in use, or 0 if there is none. */
+  /** The version of the service's configuration that is in use, or 0 if there is none. */
   readonly version: number
   /** True if nothing has loaded yet, or the store has been unreachable for longer than `staleAfter`. */
   readonly stale: boolean

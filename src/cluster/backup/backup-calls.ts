@@ -133,7 +133,10 @@ export class OpenBackups {
     }
   }
 
-  /** Switches an open backup to reading the selected held data, from offset 0. */
+  /**
+   * Switches an open backup to its next section: the pinned data, such as file contents, that `isWanted`
+   * selects. Reading restarts at offset 0.
+   */
   turnTo(argument: Plain, isWanted: (held: HeldData) => boolean): Plain {
     const { id } = fieldsOf(argument, ['id'])
     const backup = this.#backup(id)

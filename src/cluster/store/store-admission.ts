@@ -176,7 +176,10 @@ export class StoreAdmission {
     if (command.type === 'grantLease') {
       const { leasesMax } = this.#bounds
       if (this.#model.leaseCount < leasesMax) return undefined
-      return noSpace(`there are ${leasesMax} leases, the most allowed`, { limit: leasesMax })
+      return noSpace(
+        `there are ${leasesMax} leases, the most allowed in one store, so no new lease is granted`,
+        { limit: leasesMax },
+      )
     }
     return this.#keysPerLeaseProblem(command.then) ?? this.#keysPerLeaseProblem(command.else)
   }

@@ -66,7 +66,11 @@ const form = "'nats://HOST:PORT,HOST:PORT' or 'nats://USER:PASSWORD@HOST:PORT/ST
 export function checkNatsOptions(options: NatsStoreOptions): CheckedNatsOptions {
   const { url, connect, connection, domain } = options
   if ((connection === undefined) === (url === undefined && connect === undefined))
-    throw invalidArgument('options', Object.keys(options), "'url' or 'connect' or both, or 'connection'")
+    throw invalidArgument(
+      'options',
+      Object.keys(options),
+      "an object with either the key 'connection' or at least one of 'url' and 'connect'",
+    )
   const place = url === undefined ? undefined : placeOf(url)
   const timeoutMs = checkTimeout(options)
   checkHistoryBounds(options)

@@ -243,7 +243,11 @@ export function refusalOf(name: string, first = 0, second = 0): Error {
     case 'lease-full':
       return refusal('no-space', `lease ${first} has ${second} keys, the most allowed`, { limit: second })
     case 'too-many-leases':
-      return refusal('no-space', `there are ${first} leases, the most allowed`, { limit: first })
+      return refusal(
+        'no-space',
+        `there are ${first} leases, the most allowed in one store, so no new lease is granted`,
+        { limit: first },
+      )
     case 'no-space':
       return refusal(
         'no-space',

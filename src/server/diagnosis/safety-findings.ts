@@ -113,7 +113,7 @@ function replicaFindings({ id, status }: MemberAnswer): Finding[] {
       const advice =
         faulty.length === 0
           ? 'no majority agrees. Back up each replica first, then compare again'
-          : 'that node has stopped: replace it (docs/operations/cluster.md)'
+          : 'that node has stopped itself because its data differs: replace it (docs/operations/cluster.md)'
       const command = faulty.length === 0 ? 'althing check replicas' : `althing member replace ${faulty[0]}`
       return [problem('replicas', message, advice, { ...about, command })]
     },

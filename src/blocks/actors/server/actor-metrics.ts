@@ -10,7 +10,7 @@ export const plugin = blockMetrics({
       (actors) => actors.map(({ name, hosts }) => [name, hosts.length]),
     ],
     'actor_partitions_unowned{actor}': [
-      'Partitions without a host; calls to their actors wait',
+      'Partitions without a host; calls to their actors wait until a process takes them over',
       (actors) => byName(actors, 'unowned'),
     ],
     'actor_homes_unreachable{actor}': [
@@ -28,7 +28,7 @@ export const plugin = blockMetrics({
       (actors) => byName(actors, 'effects'),
     ],
     'actor_dead_letters{actor}': [
-      'Tells, timers and effects that have used up their attempts',
+      'Actor messages, timers, and outgoing jobs and workflow starts whose attempts have all failed',
       (actors) => byName(actors, 'deadLetters'),
     ],
   },

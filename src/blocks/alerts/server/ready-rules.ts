@@ -392,7 +392,7 @@ export const readyRules: readonly AlertRule[] = [
     combine: 'max',
     above: 0,
     summary: 'Stream job {stream} has dropped events that arrived late or could not be processed',
-    advice: "althing streams show {stream} counts them for each stage, and the job's log has examples.",
+    advice: "Run althing streams show {stream} to count them for each stage. The job's log has examples.",
   },
   {
     name: 'AlthingBreakerOpen',

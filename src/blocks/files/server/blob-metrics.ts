@@ -34,7 +34,7 @@ export const blobMetrics: MetricTable<Source> = {
     'Blocks of file data that cannot be read, because too few replicas or erasure-coded pieces are intact',
     ofCluster('unreadable'),
   ],
-  blob_bytes: ['Total size of all blocks before replication, in bytes', ofCluster('bytes')],
+  blob_bytes: ['Total size of all file and blob data before replication, in bytes', ofCluster('bytes')],
   blob_pending_blocks: ['Blocks waiting to be repaired, moved or erasure-coded', ofCluster('pending')],
   blob_pending_bytes: [
     'Bytes that pending repairs, moves and erasure coding will write',

@@ -40,7 +40,7 @@ export class ProcessFenceMemory implements FenceMemory {
     this.#resourcesMax = wholeNumber('resourcesMax', resourcesMax ?? 100_000, 1, 10_000_000)
   }
 
-  /** Records the stamp for `resource`. Returns false, and changes nothing, if the stamp is stale. */
+  /** Records a lock holder's fencing token for `resource`. Returns false, and changes nothing, if it is stale. */
   admit(resource: string, stamp: FenceStamp): boolean {
     const before = this.#states.get(resource)
     if (before === undefined && this.#states.size >= this.#resourcesMax) {

@@ -26,7 +26,7 @@ const table: MetricTable<readonly ShardsStatus[]> = {
     ),
   ],
   'shard_transfer_timestamp_seconds{shard,store,to,reason}': [
-    'Start time of a key transfer between shards',
+    'Start time of each running transfer of a key range between shards',
     (shards) =>
       shards.flatMap(({ settings: { name }, transfers }) =>
         transfers.map(

@@ -8,7 +8,7 @@ import type { SagaContext } from './saga-context.ts'
 /** The results of the steps so far, by their names. */
 export type StepResults = Readonly<Record<string, unknown>>
 
-/** One service's part in a choreography. */
+/** One service's step in a choreography, a saga whose steps run in different services. */
 export interface ChoreographedStep<Input> extends Omit<StepOptions, 'compensate'> {
   /** Performs the step. It runs at least once. */
   run(input: Input, context: StepContext & { readonly results: StepResults }): unknown
@@ -16,7 +16,10 @@ export interface ChoreographedStep<Input> extends Omit<StepOptions, 'compensate'
   compensate?(input: Input, context: StepContext & { readonly results: StepResults }): unknown
 }
 
-/** A step as `choreography` takes it: the compensation also gets `stepKey`. */
+/**
+ * A step that this service runs in `transactions.choreography`. Its `compensate` function also receives
+ * `stepKey`, the idempotency key of the step to undo.
+ */
 export interface OwnStep<Input> extends ChoreographedStep<Input> {
   /** Undoes the step when the saga rolls back. */
   compensate?(input: Input, context: CompensationContext & { readonly results: StepResults }): unknown

@@ -87,7 +87,11 @@ export class Efforts {
     history.resultBytes += Buffer.byteLength(result)
     if (result === '' || history.resultBytes <= resultsBytesMax || record.state !== 'running') return
     record.parked ??= `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
-    this.#pass.log('error', 'a workflow is parked', record.parked)
+    this.#pass.log(
+      'error',
+      'a workflow is parked: it has stopped until an operator intervenes',
+      record.parked,
+    )
   }
 
   async #persist(task: Task): Promise<void> {
@@ -255,7 +259,10 @@ export class Efforts {
     }
     if (call !== undefined)
       call.stop = () => {
-        const reason = new AlthingError('aborted', 'it lost a race')
+        const reason = new AlthingError(
+          'aborted',
+          'it lost a race: the step was cancelled, because another member of saga.race() finished first',
+        )
         if (step.undo === undefined) attempt.abandon(reason)
         else attempt.stopping.abort(reason)
       }

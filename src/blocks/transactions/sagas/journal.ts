@@ -162,7 +162,10 @@ export class Journal {
         if (mustRead) await mailbox.read()
         // The function has decided to end because no such signal was there. A replay takes it.
         if (mustRead && state === 'completed' && this.timeouts.some((name) => mailbox.hasSignal(name)))
-          throw refusal('conflict', 'a signal arrived as the workflow was ending')
+          throw refusal(
+            'conflict',
+            'a signal arrived as the workflow was ending; the workflow is replayed so that it receives the signal',
+          )
         const hasNextRun = await this.#sortMail()
         if (state === 'completed' && record.state !== 'running') return
         const commitOf = await prepareEnd(parts, path, record, result)
@@ -217,11 +220,15 @@ export class Journal {
     if (effects.length === 0) return
     const { name: saga, id } = placeOf(this.path)
     const unresolved = effects.map(({ name, reason }) => `${name} (${reason})`).join(', ')
-    this.parts.world.logger.log('warn', 'a workflow ended with effects that may need a manual check', {
-      saga,
-      id,
-      unresolved,
-    })
+    this.parts.world.logger.log(
+      'warn',
+      'a workflow ended with effects that may need a manual check: the listed steps may have changed external systems without being compensated',
+      {
+        saga,
+        id,
+        unresolved,
+      },
+    )
   }
 
   /** Replaces the record by one without steps. */

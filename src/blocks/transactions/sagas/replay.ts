@@ -103,7 +103,10 @@ export class Replay {
     if (this.isBehind || record.state !== 'running') this.#unpatched.add(name)
     if (this.#unpatched.has(name)) return false
     if (patches.length === patchesMax)
-      throw refusal('too-large', `a saga may have at most ${patchesMax} patches`)
+      throw refusal(
+        'too-large',
+        `a saga may have at most ${patchesMax} patches (code changes marked with saga.patched)`,
+      )
     record.patches = [...patches, [name, record.steps.length]]
     return true
   }

@@ -86,7 +86,10 @@ export function queueOf(name: string, step?: string): string {
   return step === undefined ? `transactions/${name}` : `transactions/${name}/${step}`
 }
 
-/** The attempts at a step, or at its compensation. */
+/**
+ * The retry state of a saga step or of its compensation: the attempts made, the last error and when the next
+ * is due.
+ */
 export interface Effort {
   state: 'open' | 'done' | 'failed'
   attempts: number
@@ -117,17 +120,20 @@ export interface StepRecord extends Effort {
   order?: number
   atMs: number
   endMs?: number
-  /** True if the step lost a `race`. */
+  /** True if the step was cancelled because another member of a `saga.race()` finished first. */
   isLost?: boolean
   /** True if the step succeeded, but another member won its `race`. */
   isUnused?: boolean
   /** For a step that is not done: whether an attempt may have taken effect. */
   isUncertain?: boolean
-  /** For a child: true once any version of the code has given it a compensation. */
+  /**
+   * For a child saga: true once any deployed version of the workflow's code has given it a `compensate`
+   * function.
+   */
   hasCompensation?: boolean
-  /** True if an attempt was never seen to end. */
+  /** True if the saga stopped waiting for an attempt of this step, which may therefore still be running. */
   isAbandoned?: boolean
-  /** True for the reply to an update, which is not an effect of the user's. */
+  /** True if Althing added this step to record the reply to an update. It runs no application code. */
   isInternal?: boolean
   /** The error with which the step failed for good. */
   cause?: StoredError
@@ -158,7 +164,10 @@ export interface SagaRecord {
   readonly kind: (typeof sagaKinds)[number]
   /** Distinguishes this saga from earlier ones with the same id. Idempotency keys start with it. */
   nonce: string
-  /** The nonce of the steps, once the compensations have their own. */
+  /**
+   * The original `nonce`, from which the steps' idempotency keys derive. It is set when `nonce` is changed to
+   * give the compensations different keys.
+   */
   stepNonce?: string
   /** The input, as JSON text. */
   input: string
@@ -171,11 +180,19 @@ export interface SagaRecord {
   /** The steps, in start order. */
   readonly steps: StepRecord[]
   pages?: number
-  /** Begun by version 0.1.0, or with `compatibility: '0.1'`. It ends under those rules, whichever process drives it. */
+  /**
+   * Set if the saga was started by Althing 0.1.0, or with `compatibility: '0.1'`. It then keeps that
+   * version's behaviour until it ends, whichever process runs it.
+   */
   rules?: '0.1' | undefined
-  /** A replay must reach the steps from this index on. Absent until a worker newer than 0.1.0 has driven it. */
+  /**
+   * The index of the first recorded step that the workflow's code must reach again when it is replayed.
+   * Absent until a worker newer than 0.1.0 has run the saga.
+   */
   checkedFrom?: number
-  /** The `patched` markers, each with the number of steps before it. */
+  /**
+   * The code changes that the saga has passed with `saga.patched()`, each with the number of steps before it.
+   */
   patches?: readonly (readonly [name: string, steps: number])[]
   /** The value last passed to `setState`, as JSON text. */
   shared?: string
@@ -203,9 +220,15 @@ export interface SagaRecord {
   stack?: string
   /** The error that caused the rollback. */
   cause?: StoredError
-  /** Unresolved effects that the steps do not show: those of earlier runs, and unread signals. */
+  /**
+   * Items that may need a manual check and are not in `steps`: uncompensated steps of earlier runs, and
+   * unread signals.
+   */
   unresolved?: readonly UnresolvedEffect[]
-  /** True if the saga ended with unresolved effects that deserve an operator's attention. */
+  /**
+   * True if the saga ended with steps that may have taken effect without being compensated, so an operator
+   * should check them.
+   */
   hasUnresolved?: boolean
   /** The reason why the saga is parked (paused for an operator). */
   parked?: string
@@ -224,7 +247,7 @@ export interface SagaRecord {
   /** The id of the delayed job that will resume the saga. */
   timer?: string
   timerMs?: number
-  /** The job that last wrote this record. Absent if it suspended the saga. */
+  /** The queue job whose worker last wrote this record. Absent if that worker then suspended the saga. */
   job?: string
 }
 

@@ -259,8 +259,8 @@ export interface Saga {
    */
   pointOfNoReturn(): Promise<void>
   /**
-   * Acquires a semantic lock, which the saga holds until it ends, even across crashes. Fails if the lock is
-   * not free within `waitTimeout` (default `'30s'`).
+   * Acquires an application-level lock by name, which the saga holds until it ends, even across crashes.
+   * Fails if the lock is not free within `waitTimeout` (default `'30s'`).
    */
   lock(name: string, options?: { readonly waitTimeout?: Duration }): Promise<Fence>
   /** Ends this run as if it had completed, and starts the function again with an empty history. It keeps the id, the published state and unread signals. */

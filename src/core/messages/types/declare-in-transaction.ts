@@ -24,9 +24,14 @@ export async function declareInTransaction(
   const value = await read(key)
   if (changedDeclaration(type, value && { key, value }) === undefined) return true
   const declared = detached(() => declareType(store, type)).catch((error: unknown) =>
-    reportFailure(world, 'could not declare a message type; its next use tries again', error, {
-      type: type.name,
-    }),
+    reportFailure(
+      world,
+      'could not register the schema of a message type in the store; its next use tries again',
+      error,
+      {
+        type: type.name,
+      },
+    ),
   )
   if (!waits.has(type)) waits.set(type, settledWithin(world, declared, secondConnectionMs))
   await waits.get(type)
