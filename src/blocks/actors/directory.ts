@@ -63,17 +63,14 @@ export async function followViews(
 
 export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyValue[]): View {
   const hosts = new Map<string | undefined, LiveHost>()
-  for (const { key, value, lease } of byCreation(kvs.filter(({ key }) => key.startsWith(keys.hosts)))) {
-    const record = objectFromBytes<HostRecord>(value) ?? {}
-    const { address, secret, program = '', isSealed = true } = record
-    const id = key.slice(keys.hosts.length)
-    if (typeof address === 'string' && typeof secret === 'string')
-      hosts.set(id, { ...record, id, lease, address, secret, program, isSealed })
+  for (const kv of byCreation(kvs.filter(({ key }) => key.startsWith(keys.hosts)))) {
+    const host = parsedOnce(kv, () => hostOf(kv.key.slice(keys.hosts.length), kv))
+    if (host !== undefined) hosts.set(host.id, host)
   }
   const byKey = new Map(kvs.map((kv) => [kv.key, kv]))
   const ownerKeys = Array.from({ length: partitions }, (_, partition) => byKey.get(keys.owner(partition)))
   const owners = ownerKeys.map((kv) => {
-    const host = kv && hosts.get(objectFromBytes<OwnerRecord>(kv.value)?.host)
+    const host = kv && hosts.get(ownerIn(kv)?.host)
     return kv && host && { host, token: tokenOf(kv) }
   })
   const pins = new Map<number, string>()
@@ -99,8 +96,27 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
 }
 
 /** The revision at which an owner key was claimed. */
-export function tokenOf({ lease, createRevision, modRevision, value }: KeyValue): number {
-  return lease === 0 ? (objectFromBytes<OwnerRecord>(value)?.token ?? modRevision) : createRevision
+export function tokenOf(kv: KeyValue): number {
+  return kv.lease === 0 ? (ownerIn(kv)?.token ?? kv.modRevision) : kv.createRevision
+}
+
+function hostOf(id: string, { value, lease }: KeyValue): LiveHost | undefined {
+  const record = objectFromBytes<HostRecord>(value) ?? {}
+  const { address, secret, program = '', isSealed = true } = record
+  if (typeof address !== 'string' || typeof secret !== 'string') return undefined
+  return { ...record, id, lease, address, secret, program, isSealed }
+}
+
+function ownerIn(kv: KeyValue): Partial<OwnerRecord> | undefined {
+  return parsedOnce(kv, () => objectFromBytes<OwnerRecord>(kv.value))
+}
+
+/** Every process rebuilds its view at each change, although few keys differ. */
+const parsed = new WeakMap<KeyValue, unknown>()
+
+function parsedOnce<T>(kv: KeyValue, parse: () => T): T {
+  if (!parsed.has(kv)) parsed.set(kv, parse())
+  return parsed.get(kv) as T
 }
 
 /** Registers the actor type at its first use, and returns its number of partitions. */

@@ -6,6 +6,8 @@ import { limitsOf, type Store, type TxnReply, type TxnRequest } from '../../../c
 import type { World } from '../../../core/contracts/world.ts'
 import { sizeOf } from '../homes/mover-link.ts'
 
+type Access = 'read' | 'write'
+
 interface Entry extends Required<TxnRequest> {
   readonly reply: Deferred<TxnReply>
 }
@@ -13,26 +15,34 @@ interface Entry extends Required<TxnRequest> {
 /** A host accepts no new work for a home that has not answered for this long, so that its backlog leaves room for the others. */
 export const stallMs = 1_000
 
+/** Longer than any pause between retries. After it, nothing is waiting for the home. */
+const forgetMs = 2_000
+
+function silence() {
+  return { inFlight: 0, sinceMs: Infinity, endedMs: 0 }
+}
+
 /** A host's connection to one home. Concurrent transactions of different partitions share a round trip. */
 export class HomeLink {
   readonly store: Store
   readonly #world: World
   readonly #reads: Batcher<Entry>
   readonly #writes: Batcher<Entry>
-  #inFlight = 0
-  #silentSinceMs: number | undefined
+  /** Kept apart, because a server that waits for its replicas still answers reads. */
+  readonly #silences = { read: silence(), write: silence() }
 
   constructor(world: World, store: Store) {
     this.store = store
     this.#world = world
-    this.#reads = this.#batcher(4)
-    this.#writes = this.#batcher(2)
+    this.#reads = this.#batcher('read', 4)
+    this.#writes = this.#batcher('write', 2)
   }
 
   get isStalled(): boolean {
-    return (
-      this.#silentSinceMs !== undefined && this.#world.clock.monotonicMs() - this.#silentSinceMs > stallMs
-    )
+    const nowMs = this.#world.clock.monotonicMs()
+    const isLong = ({ inFlight, sinceMs, endedMs }: ReturnType<typeof silence>): boolean =>
+      nowMs - sinceMs > stallMs && (inFlight > 0 || nowMs - endedMs < forgetMs)
+    return isLong(this.#silences.read) || isLong(this.#silences.write)
   }
 
   /** It must be safe to apply twice, and independent of the others in flight. */
@@ -44,23 +54,25 @@ export class HomeLink {
   }
 
   /** Notes whether the home answers this call. */
-  async timed<T>(call: Promise<T>): Promise<T> {
+  async timed<T>(call: Promise<T>, access: Access = 'write'): Promise<T> {
     const { clock } = this.#world
     let isAnswered = true
-    this.#inFlight++
-    this.#silentSinceMs ??= clock.monotonicMs()
+    const state = this.#silences[access]
+    state.inFlight++
+    state.sinceMs = Math.min(state.sinceMs, clock.monotonicMs())
     try {
       return await call
     } catch (error) {
       isAnswered = isRefusal(error)
       throw error
     } finally {
-      this.#inFlight--
-      if (isAnswered) this.#silentSinceMs = this.#inFlight > 0 ? clock.monotonicMs() : undefined
+      state.inFlight--
+      state.endedMs = clock.monotonicMs()
+      if (isAnswered) state.sinceMs = state.inFlight > 0 ? state.endedMs : Infinity
     }
   }
 
-  #batcher(lanes: number): Batcher<Entry> {
+  #batcher(access: Access, lanes: number): Batcher<Entry> {
     const { txnOperationsMax, txnBytesMax } = limitsOf(this.store.capabilities)
     return new Batcher({
       lanes,
@@ -75,10 +87,10 @@ export class HomeLink {
       },
       defer: (start) => detached(() => this.#world.timers.immediate(start)),
       run: async (entries) => {
-        const alone = entries.length === 1 ? entries : await this.#together(entries)
+        const alone = entries.length === 1 ? entries : await this.#together(entries, access)
         await Promise.all(
           alone.map(({ reply, ...request }) =>
-            this.timed(this.store.txn(request)).then(reply.resolve, reply.reject),
+            this.timed(this.store.txn(request), access).then(reply.resolve, reply.reject),
           ),
         )
       },
@@ -86,11 +98,11 @@ export class HomeLink {
   }
 
   /** Returns those that must be sent alone. */
-  async #together(entries: readonly Entry[]): Promise<readonly Entry[]> {
+  async #together(entries: readonly Entry[], access: Access): Promise<readonly Entry[]> {
     const compare = [...new Set(entries.flatMap((entry) => entry.compare))]
     let whole: TxnReply
     try {
-      whole = await this.timed(this.store.txn({ compare, then: entries.flatMap(({ then }) => then) }))
+      whole = await this.timed(this.store.txn({ compare, then: entries.flatMap(({ then }) => then) }), access)
     } catch (error) {
       if (isRefusal(error)) return entries
       for (const { reply } of entries) reply.reject(error)

@@ -168,6 +168,12 @@ export class Stage {
     return this.#options.upgrade(partition, ({ methods }) => methods?.includes(method) === true)
   }
 
+  /** A write can wait out any outage of its home. Until it is stored, only its receipt stops a repeat. */
+  ageReceipts(partitions: Iterable<Partition>): void {
+    const overdue = this.#writer.overdue()
+    for (const partition of partitions) if (!overdue.has(partition)) partition.receipts.age()
+  }
+
   /** Puts idle actors to sleep, and stops methods that exceed their timeout. */
   tick(idleTicks: number): void {
     this.#tick++

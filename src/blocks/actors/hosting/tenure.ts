@@ -130,9 +130,7 @@ export class Tenure implements Receiver {
     })
     const tickMs = Math.min(1_000, idleMs / 4, Math.max(10, kind.timeoutMs / 4))
     void this.#every(tickMs, () => this.#stage.tick(Math.ceil(idleMs / tickMs)))
-    void this.#every(receiptStepMs, () => {
-      for (const { receipts } of this.#partitions.values()) receipts.age()
-    })
+    void this.#every(receiptStepMs, () => this.#stage.ageReceipts(this.#partitions.values()))
     void this.#publishFigures()
     lease.onLost((reason) => this.end(reason.message))
   }

@@ -6,7 +6,7 @@ import { actorLimits, type ActorParts, type Request, shownMethod } from '../acto
 import { messageJson } from '../wire.ts'
 import { inTraceOf } from './batch-trace.ts'
 import { Batcher, laneCount } from './batcher.ts'
-import type { Cell } from './cell.ts'
+import type { Cell, Partition } from './cell.ts'
 import { Committer, type CommitterOptions } from './committer.ts'
 import { keepMsOf, keptKeyOf } from './kept-keys.ts'
 import { receiptLine, receiptName } from './receipts.ts'
@@ -48,6 +48,7 @@ export class Writer {
   readonly #heads = new SlotTable<Write>()
   /** Those that waited for a stalled home at the last tick. */
   #stalledCount = 0
+  readonly #seenHeads = new WeakSet<Write>()
   /** Counts across homes, because it names receipts, which move between them. */
   #batchCount = 0
 
@@ -65,6 +66,16 @@ export class Writer {
       ({ cell }) => cell.partition.seat?.isStalled,
     ).length
     this.#options.progressed()
+  }
+
+  /** The partitions with a write that has been waiting since the last call. */
+  overdue(): Set<Partition> {
+    const partitions = new Set<Partition>()
+    for (const head of this.#heads.unordered()) {
+      if (this.#seenHeads.has(head)) partitions.add(head.cell.partition)
+      this.#seenHeads.add(head)
+    }
+    return partitions
   }
 
   /** Every lane has full batches waiting, so running more methods would store nothing sooner. */
