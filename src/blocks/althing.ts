@@ -34,7 +34,7 @@ import { NodeHttpClient } from '../world/http-client.ts'
 import { simulatedPlace } from '../world/simulated-place.ts'
 import { declaredAdapters } from './declared-adapters.ts'
 import { openedStores } from '../core/block/opened-store.ts'
-import { checkHomes, type HomePlaces, HomeStores } from './actors/adapters/home-stores.ts'
+import { checkHomes, type HomePlaces, HomeStores } from '../engines/open/home-stores.ts'
 
 /** Options for {@link open}. */
 export interface OpenOptions extends EngineOptions {

@@ -81,7 +81,7 @@ function startPaying(althing: Althing) {
 }
 
 async function grow({ url, homes, althing, env: login, accept = [], outage }: Stores): Promise<void> {
-  const file = join(scratchFolder(), 'homes')
+  const file = join(scratchFolder('homes'), 'homes')
   const env = { ...login, ALTHING_HOMES_FILE: file }
   const children: Child[] = []
   const kept = (child: Child): Child => (children.push(child), child)

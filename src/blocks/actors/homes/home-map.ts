@@ -1,9 +1,9 @@
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
+import { checkedHomeName, mainHome } from '../../../core/contracts/home-names.ts'
 
-/** The store that holds the directory. */
-export const mainHome = 'main'
+export { checkedHomeName, mainHome }
 
 export interface Move {
   readonly from: string
@@ -50,13 +50,6 @@ export function homesIn(kv: KeyValue | undefined): HomesRecord | undefined {
 
 export function homeOf(homes: HomesRecord | undefined, partition: number): string {
   return homes?.of[partition] ?? mainHome
-}
-
-export function checkedHomeName(name: unknown): string {
-  if (typeof name === 'string' && /^[a-z\d][\w.-]{0,63}$/i.test(name)) return name
-  // A URL that was given by mistake may contain a password.
-  const shown = typeof name === 'string' && /[:@=]/.test(name) ? 'a URL' : name
-  throw invalidArgument('home', shown, "a name of 1 to 64 letters, digits, '_', '.' or '-'")
 }
 
 /** The fewest moves that spread the partitions evenly over `wanted`. Neighbours stay together, as they do on hosts. */

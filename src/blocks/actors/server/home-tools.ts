@@ -8,7 +8,7 @@ import { type Finding, ok, problem, warning } from '../../../server/diagnosis/fi
 import type { Home, HomesPlugin } from '../../../server/homes/homes-plugin.ts'
 import { withLayout } from '../actor-listing.ts'
 import { readLayouts } from '../actor-overview.ts'
-import { HomeStores, urlInEnvironment } from '../adapters/home-stores.ts'
+import { HomeStores, urlInEnvironment } from '../../../engines/open/home-stores.ts'
 import { whilePaused } from '../homes/backup-pause.ts'
 import { type HomesRecord, type IdentityRecord, mainHome } from '../homes/home-map.ts'
 import type { HomeAccess, Locator } from '../homes/locator.ts'

@@ -1,13 +1,13 @@
-import { detached } from '../../../core/base/async-context.ts'
-import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
-import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-import type { Store } from '../../../core/contracts/store.ts'
-import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
-import type { ClientSecurity } from '../../../engines/open/client-security.ts'
-import { engineKindOf, type EngineOptions } from '../../../engines/open/open-engine.ts'
-import { readPlainFile } from '../../../world/input-file.ts'
-import { checkedHomeName, mainHome } from '../homes/home-map.ts'
-import { parseClusterUrl } from '../../../engines/open/cluster-url.ts'
+import { detached } from '../../core/base/async-context.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { EngineAdapters } from '../engine-adapters.ts'
+import type { ClientSecurity } from './client-security.ts'
+import { engineKindOf, type EngineOptions } from './open-engine.ts'
+import { readPlainFile } from '../../world/input-file.ts'
+import { checkedHomeName, mainHome } from '../../core/contracts/home-names.ts'
+import { parseClusterUrl } from './cluster-url.ts'
 
 /** A store that holds partitions of actors, and its credentials. */
 export interface HomePlace extends ClientSecurity {
