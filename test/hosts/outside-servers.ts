@@ -9,7 +9,7 @@ import type { Environment, Host } from './host.ts'
 interface Servers {
   readonly hosts: readonly string[]
   readonly env: Environment
-  prepare?(host: Host, folder: string): unknown
+  prepare?(host: Host, folder: string, name: string): unknown
   start(host: Host, name: string, folder: string): Promise<unknown>
 }
 
@@ -19,7 +19,7 @@ function backendOf(servers: Servers): Backend {
     hosts: servers.hosts,
     start,
     async install(network) {
-      for (const name of servers.hosts) await servers.prepare?.(network.host(name), network.folder)
+      for (const name of servers.hosts) await servers.prepare?.(network.host(name), network.folder, name)
       await Promise.all(servers.hosts.map((name) => start(network, name)))
       return servers.env
     },
@@ -28,29 +28,35 @@ function backendOf(servers: Servers): Backend {
 
 const words = (line: string): string[] => line.split(/\s+/)
 
-const asPostgres = (program: string, flags: string): string[] => [
+const asPostgres = (program: string, data: string, flags: string): string[] => [
   ...words('setpriv --reuid postgres --regid postgres --init-groups'),
   path.join(binaryFolder() ?? '', program),
-  ...words(`-D postgres ${flags}`),
+  ...words(`-D ${data} ${flags}`),
 ]
 
-export const postgres = backendOf({
-  hosts: ['postgres'],
-  env: { ALTHING_URL: 'postgres://postgres@postgres:5432/postgres' },
-  async prepare(host, folder) {
-    const data = path.join(folder, 'postgres')
-    mkdirSync(data)
-    runAs(data)
-    await host.run(asPostgres('initdb', '--auth trust --encoding UTF8 --no-sync'))
-    appendFileSync(path.join(data, 'pg_hba.conf'), 'host all all samenet trust\n')
-  },
-  start(host, _, folder) {
-    // The new host numbers its processes from 1 again.
-    rmSync(path.join(folder, 'postgres/postmaster.pid'), { force: true })
-    const flags = '-h * --unix_socket_directories= --dynamic_shared_memory_type=sysv'
-    return serve(host, 5432, asPostgres('postgres', flags))
-  },
-})
+export const postgresUrl = (host: string): string => `postgres://postgres@${host}:5432/postgres`
+
+/** Independent servers. The first is the store. */
+export const postgresOn = (hosts: readonly [string, ...string[]]): Backend =>
+  backendOf({
+    hosts,
+    env: { ALTHING_URL: postgresUrl(hosts[0]) },
+    async prepare(host, folder, name) {
+      const data = path.join(folder, name)
+      mkdirSync(data)
+      runAs(data)
+      await host.run(asPostgres('initdb', name, '--auth trust --encoding UTF8 --no-sync'))
+      appendFileSync(path.join(data, 'pg_hba.conf'), 'host all all samenet trust\n')
+    },
+    start(host, name, folder) {
+      // The new host numbers its processes from 1 again.
+      rmSync(path.join(folder, name, 'postmaster.pid'), { force: true })
+      const flags = '-h * --unix_socket_directories= --dynamic_shared_memory_type=sysv'
+      return serve(host, 5432, asPostgres('postgres', name, flags))
+    },
+  })
+
+export const postgres = postgresOn(['postgres'])
 
 export const redis = backendOf({
   hosts: ['redis'],

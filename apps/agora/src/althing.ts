@@ -2,9 +2,17 @@
 export { AlthingError, isAlthingError, open, trace } from 'althing'
 export { createMiddleware } from 'althing/hono'
 export type { Aggregate, Flow, Processor, WindowResult } from 'althing/streams'
-export type { Actor, ActorHost, ActorHostOptions, Actors } from 'althing/actors'
+export type {
+  Actor,
+  ActorContext,
+  ActorHost,
+  ActorHostOptions,
+  ActorPeekOptions,
+  Actors,
+} from 'althing/actors'
+export { partitionForActor } from 'althing/actors'
 export type { CallLimit } from 'althing/resilience'
-export type { Queue, Topic } from 'althing/messaging'
+export { partitionForKey, type Queue, type Topic } from 'althing/messaging'
 export type { Althing, ErrorCode, KeyValue, Operation, Store, TxnRequest } from 'althing'
 export type { Registration as ServiceRegistration, ServiceInstance } from 'althing/coordination'
 export { createMemoryCache } from 'althing/cache'

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util'
-import { open } from './althing.ts'
+import { isAlthingError, open } from './althing.ts'
 import { Corpus } from './load/corpus.ts'
 import { Flags } from './flags.ts'
 import { agentsMax, Population } from './load/population.ts'
@@ -33,8 +33,11 @@ const begunMs = performance.now()
 let toldMs = begunMs
 try {
   const althing = await open(values.store)
+  const types = await althing.actors.overview().catch(unlessDenied)
+  const homes = types.find(({ name }) => name === 'agora')?.homes ?? []
   const writer = new PopulationWriter({
     store: althing.raw,
+    isSpread: homes.some(({ name }) => name !== 'main'),
     corpus: new Corpus(),
     onProgress: (done) => {
       if (performance.now() - toldMs < 5_000) return
@@ -49,4 +52,10 @@ try {
 } catch (error) {
   process.stderr.write(`althing: ${(error as Error).message}\n`)
   process.exit(1)
+}
+
+/** Populating needs access only to `/agora/`. */
+function unlessDenied(error: unknown): [] {
+  if (isAlthingError(error, 'permission-denied')) return []
+  throw error
 }

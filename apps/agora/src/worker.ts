@@ -7,6 +7,8 @@ import { limits } from './app/limits.ts'
 import { onlineOnAll, tellOnline } from './app/online.ts'
 import { warningOf } from './app/warning.ts'
 import { WorkerServer } from './app/worker-server.ts'
+import { workerVersion } from './app/older-workers.ts'
+import { defaultPartitions } from './app/relays/event-log.ts'
 
 const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a store of Althing's.
 
@@ -20,6 +22,9 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --actors-listen HOST:PORT   where other workers call this one's agents; default a free port on the host of --listen
   --actors-advertise HOST:PORT  the address that they dial, if it is another
   --actors-ttl SECONDS        a killed worker's agents wake elsewhere after this time; default 3
+  --relays N                  partitions of the posts, the same on all workers and fixed at first use; default ${defaultPartitions}
+  --relays-listen HOST:PORT   where other workers call this one's relays; default a free port on the host of --actors-listen
+  --relays-advertise HOST:PORT  the address that they dial; default that port on the host of --actors-advertise
   --awake-max N               agents that this worker keeps awake; default 100000
   --agent-limit N             requests of one agent a second, 0 for no limit; default ${limits.agentRequestsPerSecond}
   --wall URL                  the wall, for the page's link to it
@@ -46,6 +51,9 @@ const values = flags.read(() =>
       'actors-listen': { type: 'string' },
       'actors-advertise': { type: 'string' },
       'actors-ttl': { type: 'string', default: '3' },
+      relays: { type: 'string', default: `${defaultPartitions}` },
+      'relays-listen': { type: 'string' },
+      'relays-advertise': { type: 'string' },
       'awake-max': { type: 'string', default: '100000' },
       'agent-limit': { type: 'string', default: `${limits.agentRequestsPerSecond}` },
       wall: { type: 'string' },
@@ -56,7 +64,13 @@ const values = flags.read(() =>
   }),
 )
 if (values.store === '') flags.fail('--store is missing')
-for (const name of ['listen', 'actors-listen', 'actors-advertise'] as const) {
+for (const name of [
+  'listen',
+  'actors-listen',
+  'actors-advertise',
+  'relays-listen',
+  'relays-advertise',
+] as const) {
   const given = values[name]
   if (given !== undefined && !(Number(/^[^:\s]+:(\d{1,5})$/.exec(given)?.[1]) < 65_536))
     flags.fail(`--${name} ${given} is not HOST:PORT`)
@@ -65,6 +79,7 @@ if (values.wall !== undefined && !/^https?:\/\/\S+$/.test(values.wall))
   flags.fail(`--wall ${values.wall} is no URL, such as http://127.0.0.1:7490`)
 const [host, port] = values.listen.split(':') as [string, string]
 const advertise = values['actors-advertise']
+const onAnyPort = (address: string | undefined) => address?.replace(/\d+$/, '0')
 const share = values.traces === 'off' ? undefined : flags.number('traces', values.traces, 0, 1)
 const linkShare = flags.number('link-traces', values['link-traces'], 0, 1)
 const settings = {
@@ -75,6 +90,11 @@ const settings = {
     awakeMax: flags.whole('awake-max', values['awake-max'], 1, 10_000_000),
     ...(advertise === undefined ? {} : { advertise }),
   },
+  relays: {
+    listen: values['relays-listen'] ?? onAnyPort(values['actors-listen'] ?? values.listen),
+    advertise: values['relays-advertise'] ?? onAnyPort(advertise),
+  },
+  relayCount: flags.whole('relays', values.relays, 1, 96),
   agentRequestsPerSecond: flags.whole('agent-limit', values['agent-limit'], 0, 1_000_000),
   // The tracer keeps its own share of those.
   linkTraceShare: share === undefined ? 0 : Math.min(1, linkShare / (share || 1)),
@@ -90,11 +110,14 @@ const althing = await open(values.store, {
   traces: share !== undefined && { service: values.service, instance: id, share, sampling: 'head' },
 })
 const workers = althing.discovery.watch(values.service)
+await workers.ready
 const guard = createMiddleware({ althing, keepScope: false }) as MiddlewareHandler
 const profilesUrl = values.profiles
 let profiles: Althing | undefined
 const worker = await WorkerServer.start({
   ...settings,
+  // With its instance, a gateway can send an agent's requests to the worker that hosts it.
+  actors: { ...settings.actors, instance: id },
   althing,
   openProfiles: profilesUrl === undefined ? undefined : async () => (profiles = await open(profilesUrl)),
   id,
@@ -105,6 +128,7 @@ const worker = await WorkerServer.start({
     share === undefined && context.req.header('althing-deadline-ms') === undefined
       ? next()
       : guard(context, next),
+  hasOlderWorkers: () => workers.current.instances.some(({ version }) => version === ''),
   online: () => onlineOnAll(workers.current.instances),
   logError: (error) => process.stderr.write(`${JSON.stringify({ event: 'error', error: String(error) })}\n`),
 })
@@ -114,6 +138,7 @@ const registration = await althing.discovery.register({
   service: values.service,
   id,
   address,
+  version: workerVersion,
   ttl: '10s',
   takeOver: true,
 })

@@ -7,12 +7,12 @@ export const limits = {
   tokenLengthMin: 16,
   tokenLengthMax: 128,
   retryKeyLengthMax: 64,
-  /** So many can one agent follow: a timeline is then read in one transaction of the store. */
+  /** The number of agents that one can follow. */
   followsMax: 100,
   /** An author's newest posts that are kept; older ones are forgotten. */
   postsPerAuthorMax: 20,
   timelineMax: 100,
-  /** Tags whose posts a worker keeps; the one used least recently is forgotten. */
+  /** Tags whose posts a relay keeps; the one used least recently is forgotten. */
   tagsMax: 500,
   tagsShown: 10,
   /** An agent with more posts in 30 s, or more of one text, is muted. */

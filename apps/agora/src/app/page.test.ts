@@ -9,10 +9,11 @@ import { Findings } from './services/findings.ts'
 import { limits } from './limits.ts'
 import { onlineOnAll } from './online.ts'
 import { PublicTimeline } from './relays/public-timeline.ts'
-import { type PageMessage, Readers, sampleMax } from './timelines/readers.ts'
+import { type PageMessage, Readers } from './timelines/readers.ts'
 import type { Post } from './agents/records.ts'
 import { SeededRandom } from '../load/seeded-random.ts'
 import { WorkerServer } from './worker-server.ts'
+import { sampleMax } from './relays/samples.ts'
 
 const online = { agents: 2, handles: ['ada', 'bob'], readers: 1 }
 
@@ -152,7 +153,8 @@ describe('a picture', () => {
     )
     expect(await kept()).toBe(1)
     await post()
-    expect([await kept(), (await fetch(`${url}${first.picture}`)).status]).toEqual([0, 404])
+    await expect.poll(kept, { timeout: 20_000 }).toBe(0)
+    expect((await fetch(`${url}${first.picture}`)).status).toBe(404)
   })
 
   test('that is none, or too large, makes no post; and no other file is served', async () => {
@@ -228,15 +230,17 @@ describe('many posts', () => {
     text: `#t${number} #all`,
   })
 
-  test("reach a page as a sample that keeps people's posts, and pages that show the same get one text", () => {
+  test("reach a page as a sample that keeps people's posts, and pages that show the same get one text", async () => {
     const readers = new Readers({
       workerId: 'w1',
-      timeline: new PublicTimeline(),
+      relays: { find: async () => [], summary: async () => ({ popularTags: [], postsPerSecond: 0 }) },
+      subscribe() {},
+      warn() {},
       findings: new Findings(),
       online: () => online,
     })
     const heard: string[][] = [[], []]
-    for (const texts of heard) readers.add({ sendText: (text) => void texts.push(text) }, undefined)
+    for (const texts of heard) await readers.add({ sendText: (text) => void texts.push(text) }, undefined)
     readers.publish({ ...post(0), author: 'guest-abcde' })
     for (let number = 1; number <= 300; number++) readers.publish(post(number))
     readers.beat()
@@ -258,8 +262,8 @@ describe('many posts', () => {
     expect(timeline.newest('all')).toHaveLength(limits.timelineMax)
     expect(timeline.newest('t1')).toEqual([])
     expect(timeline.newest(`t${2 * limits.tagsMax}`)).toHaveLength(1)
-    expect(timeline.popularTags(1)).toEqual(['all'])
-    expect(timeline.popularTags(limits.tagsMax * 2)).toHaveLength(limits.tagsMax)
+    expect(timeline.tagCounts(1)).toEqual([['all', 2 * limits.tagsMax]])
+    expect(timeline.tagCounts(limits.tagsMax * 2)).toHaveLength(limits.tagsMax)
   })
 })
 

@@ -13,7 +13,7 @@ const stored = JSON.parse(
 
 const patient = { timeout: 20_000 }
 
-async function startWorker(althing: Althing) {
+async function startWorker(althing: Althing, hasServices = false) {
   const worker = await WorkerServer.start({
     althing,
     id: 'w1',
@@ -21,7 +21,7 @@ async function startWorker(althing: Althing) {
     port: 0,
     online: () => ({ agents: 0, handles: [], readers: 0 }),
     logError: (error) => expect.unreachable(String(error)),
-    services: [],
+    services: hasServices ? undefined : [],
   })
   const ask = async (handle: string, method: string, path: string, body?: object): Promise<unknown> => {
     const headers = { 'x-user-id': handle, authorization: `Bearer token-of-${handle}-0123456789` }
@@ -68,3 +68,36 @@ test('what Agora stored before it had actors opens whole, and changes go on from
       { followers: 0, following: 2, name: 'Eve' },
     ])
 })
+
+/** Never record these again. */
+test.each(['stored-by-0.2', 'stored-in-collections'])(
+  '%s gives the same answers, and takes new posts',
+  async (name) => {
+    const { keys, topic, events, answers } = JSON.parse(
+      readFileSync(new URL(`testdata/${name}.json`, import.meta.url), 'utf8'),
+    ) as {
+      readonly keys: Readonly<Record<string, string>>
+      readonly topic: { readonly name: string; readonly partitions: number }
+      readonly events: readonly { readonly author: string }[]
+      readonly answers: Readonly<Record<string, object>>
+    }
+    const althing = await open('memory:', { accept: ['durable'] })
+    onTestFinished(() => althing.close())
+    await althing.raw.txn({
+      then: Object.entries(keys).map(([key, text]) => ({ op: 'put', key, value: Buffer.from(text) })),
+    })
+    const log = althing.topics.topic(topic.name, { partitions: topic.partitions, retention: { time: '1d' } })
+    await log.publishMany(events.map((data) => ({ data, key: data.author })))
+    const { ask, close } = await startWorker(althing, true)
+    onTestFinished(close)
+    for (const [path, answer] of Object.entries(answers))
+      await expect.poll(() => ask('bob', 'GET', path), patient).toEqual(answer)
+    for (let i = 0; i < 18; i++) await ask('ada', 'POST', '/posts', { text: `@bob ${i}` })
+    const ids = (count: number) => Array.from({ length: count }, (_, age) => ({ id: `ada/${21 - age}` }))
+    expect(await ask('bob', 'GET', '/agents/ada/posts')).toMatchObject({ posts: ids(20) })
+    expect(await ask('bob', 'GET', '/timeline')).toMatchObject({ posts: { length: 20 } })
+    await expect
+      .poll(() => ask('bob', 'GET', '/notifications'), patient)
+      .toMatchObject({ notifications: { length: 19 } })
+  },
+)

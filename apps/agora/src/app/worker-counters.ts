@@ -3,6 +3,7 @@ export interface Gauges {
   readonly online: number
   readonly awake: number
   readonly partitions: number
+  readonly relays: number
   readonly pages: number
 }
 
@@ -13,6 +14,7 @@ export class WorkerCounters {
   posts = 0
   timelines = 0
   pushed = 0
+  eventsReceived = 0
   socketsOpened = 0
   socketsClosedAsSlow = 0
   socketsOpen = 0
@@ -35,7 +37,7 @@ export class WorkerCounters {
   }
 
   /** The text format of Prometheus. */
-  render({ online, awake, partitions, pages }: Gauges): string {
+  render({ online, awake, partitions, relays, pages }: Gauges): string {
     const { heapUsed, rss } = process.memoryUsage()
     const { user, system } = process.cpuUsage()
     const lines = [
@@ -44,6 +46,11 @@ export class WorkerCounters {
       ...counter('agora_posts_total', 'Posts taken.', this.posts),
       ...counter('agora_timelines_total', 'Timelines read.', this.timelines),
       ...counter('agora_pushed_total', 'Posts sent to connected followers.', this.pushed),
+      ...counter(
+        'agora_events_received_total',
+        'Posts and follow changes received from relays.',
+        this.eventsReceived,
+      ),
       ...counter('agora_sockets_opened_total', 'WebSocket connections accepted.', this.socketsOpened),
       ...counter(
         'agora_sockets_slow_total',
@@ -57,6 +64,7 @@ export class WorkerCounters {
       ...gauge('agora_agents_online', 'Agents connected here, on links or sockets.', online),
       ...gauge('agora_agents_awake', 'Agents whose actor is awake here.', awake),
       ...gauge('agora_partitions', 'Partitions of agents hosted here.', partitions),
+      ...gauge('agora_relays', 'Relays hosted here.', relays),
       ...gauge('nodejs_heap_size_used_bytes', 'Heap in use.', heapUsed),
       ...gauge('process_resident_memory_bytes', 'Resident memory.', rss),
       ...counter('process_cpu_seconds_total', 'Processor time.', (user + system) / 1e6),

@@ -6,26 +6,26 @@ import type { MiddlewareHandler } from 'hono'
 import { getRequestListener } from '@hono/node-server'
 import { Agora } from './agents/agora.ts'
 import { type ActorHost, type ActorHostOptions, type Althing, isAlthingError } from '../althing.ts'
-import { Audience } from './timelines/audience.ts'
 import { Beat, commitMs } from './api/beat.ts'
 import { type Core, coreOperations } from './api/core-operations.ts'
-import { FeedReads } from './timelines/feed-reads.ts'
 import { Findings } from './services/findings.ts'
-import { FollowChanges } from './timelines/follow-changes.ts'
 import { FrontDesk } from './api/front-desk.ts'
 import { createHttpApi } from './api/http-api.ts'
 import { limits } from './limits.ts'
 import { handlesShown, type Online } from './online.ts'
 import { Pictures } from './agents/pictures.ts'
-import { PostFeed } from './relays/post-feed.ts'
 import { ProfileEdits } from './agents/profile-edits.ts'
-import { PublicTimeline } from './relays/public-timeline.ts'
-import { Readers } from './timelines/readers.ts'
 import type { Post } from './agents/records.ts'
 import type { Clap, Service, ServiceContext, StartService } from './service.ts'
 import { services } from './services/index.ts'
 import { Sockets } from './api/sockets.ts'
 import { WorkerCounters } from './worker-counters.ts'
+import { Background } from './background.ts'
+import { followOlderWorkers } from './older-workers.ts'
+import { EventLog, publishMs } from './relays/event-log.ts'
+import { Relays } from './relays/relays.ts'
+import { Timelines } from './timelines/timelines.ts'
+import { warningOf } from './warning.ts'
 
 export interface WorkerServerOptions {
   readonly althing: Althing
@@ -43,6 +43,12 @@ export interface WorkerServerOptions {
   readonly middleware?: MiddlewareHandler | undefined
   /** How this worker hosts its share of the agents. */
   readonly actors?: ActorHostOptions
+  /** Where it hosts its share of the relays. */
+  readonly relays?: Pick<ActorHostOptions, 'listen' | 'advertise'>
+  /** The number of relays of all workers together. Default 4. */
+  readonly relayCount?: number
+  /** True while workers of 0.1 or 0.2 run. */
+  readonly hasOlderWorkers?: () => boolean
   /** Of one agent; 0 is no limit. Default {@link limits.agentRequestsPerSecond}. */
   readonly agentRequestsPerSecond?: number
   /** Share of the requests on links that get a trace. Default 0. */
@@ -54,35 +60,52 @@ export interface WorkerServerOptions {
 }
 
 /** A killed worker's agents wake elsewhere after about `ttl`. An agent stays awake for about as long as a visit lasts. */
-const hosting = { ttl: '3s', idle: '5m', linger: commitMs } as const
+const hosting = { ttl: '3s', idle: '5m', linger: commitMs, deliveryLinger: publishMs } as const
 
-/** One worker: its share of the agents' actors, the services, and the HTTP and WebSocket server before them. */
+/** The two actor types, and what they depend on. */
+interface Hosted extends Pick<ServiceContext, 'log' | 'relays' | 'findings' | 'onPost'> {
+  readonly agora: Agora
+  readonly pictures: Pictures
+  readonly agentHost: ActorHost
+  readonly relayHost: ActorHost
+}
+
+/** One worker: its share of the agents and relays, the services, and the HTTP and WebSocket server before them. */
 export class WorkerServer {
   readonly #options: WorkerServerOptions
-  readonly #host: ActorHost
+  readonly #hosted: Hosted
   readonly #core: Core
-  readonly #readers: Readers
+  readonly #timelines: Timelines
   readonly #services: readonly Service[]
   readonly #server: Server
   readonly #sockets: Sockets
-  readonly #feed: PostFeed
-  readonly #feeding: Promise<void>
+  readonly #background: Background
   readonly #stop = new AbortController()
-  readonly #postListeners: ((post: Post, isNew: boolean) => void)[] = []
   readonly #clapListeners: ((clap: Clap) => void)[] = []
   #isDraining = false
   #closing: Promise<void> | undefined
 
-  private constructor(options: WorkerServerOptions, agora: Agora, pictures: Pictures, host: ActorHost) {
-    const { althing, id: workerId, online, middleware } = options
+  private constructor(options: WorkerServerOptions, hosted: Hosted) {
+    const { althing, id: workerId, online, wall, middleware, logError, hasOlderWorkers } = options
+    const { agora, pictures } = hosted
+    const [background, counters] = [
+      new Background({ signal: this.#stop.signal, logError }),
+      new WorkerCounters(),
+    ]
+    const warn = warningOf(althing, 'could not reach a relay or an agent; timelines may lag')
     this.#options = options
-    this.#host = host
-    const core = this.#coreOf(agora)
+    this.#hosted = hosted
+    this.#background = background
+    this.#timelines = new Timelines({ ...hosted, workerId, online, wall, background, counters, warn })
+    const { readers, followChanges } = this.#timelines
+    followOlderWorkers({ ...hosted, althing, followChanges, background, hasOlderWorkers })
+    background.keepOpen(async () => {
+      const remover = agora.unusedPictures.process(({ data }) => pictures.remove(data))
+      return () => remover.close()
+    })
+    const core = this.#coreOf(counters)
     this.#core = core
-    const [findings, timeline] = [new Findings(), new PublicTimeline()]
-    const readers = new Readers({ findings, workerId, timeline, online, wall: options.wall })
-    this.#readers = readers
-    const context = this.#contextOf(findings, timeline)
+    const context = this.#contextOf()
     this.#services = (options.services ?? services).map((start) => start(context))
     const desk = this.#deskOf()
     const isDraining = () => this.#isDraining
@@ -113,18 +136,10 @@ export class WorkerServer {
       (request, response) => void listener(request, response),
     )
     this.#server.on('upgrade', (request, stream, head) => this.#sockets.upgrade(request, stream, head))
-    this.#feed = new PostFeed(althing, (post, isNew) => {
-      if (!findings.isHidden(post.id)) this.#takePost(post, isNew)
-    })
-    this.#feeding = this.#feed.run()
   }
 
   static async start(options: WorkerServerOptions): Promise<WorkerServer> {
-    const { althing, logError } = options
-    const pictures = new Pictures(althing, logError)
-    const agora = new Agora({ althing, pictures, wallMs: () => Date.now() })
-    const host = await hostAgents(agora, options.actors)
-    const worker = new WorkerServer(options, agora, pictures, host)
+    const worker = new WorkerServer(options, await hostActors(options))
     try {
       worker.#server.listen({ host: options.host, port: options.port, backlog: 4_096 })
       await once(worker.#server, 'listening')
@@ -144,7 +159,7 @@ export class WorkerServer {
     const { audience } = this.#core
     const handles: string[] = []
     for (const handle of audience.handles()) if (handles.push(handle) === handlesShown) break
-    return { agents: audience.size, handles, readers: this.#readers.size }
+    return { agents: audience.size, handles, readers: this.#timelines.readers.size }
   }
 
   /**
@@ -168,46 +183,39 @@ export class WorkerServer {
     this.#server.closeIdleConnections()
     await Promise.race([closed, wait(withinMs, undefined, { ref: false })])
     this.#server.closeAllConnections()
-    this.#feed.close()
     this.#stop.abort()
-    this.#readers.close()
+    this.#timelines.close()
     const { logError } = this.#options
-    const parts = [...this.#services, this.#core.followChanges].map(async (part) =>
-      part.close?.().catch(logError),
-    )
-    await Promise.all([closed, this.#feeding, ...parts])
-    await this.#host.close()
-    await this.#core.agora.actors.close()
+    const { agora, relays, agentHost } = this.#hosted
+    const parts = this.#services.map(async (part) => part.close?.().catch(logError))
+    await Promise.all([closed, ...parts])
+    await relays.close()
+    await this.#background.ended()
+    await agentHost.close()
+    await agora.actors.close()
   }
 
-  #coreOf(agora: Agora): Core {
+  #coreOf(counters: WorkerCounters): Core {
     const { althing, openProfiles = async () => althing } = this.#options
-    const audience = new Audience(
-      new FeedReads((authors) => agora.feedsOf(authors, this.#feed.revision)).read,
-    )
     return {
-      agora,
-      audience,
-      followChanges: new FollowChanges({ althing, agora, audience }),
+      agora: this.#hosted.agora,
+      audience: this.#timelines.audience,
       edits: new ProfileEdits(openProfiles),
-      counters: new WorkerCounters(),
+      counters,
       onClap: (clap) => {
         for (const listener of this.#clapListeners) listener(clap)
       },
     }
   }
 
-  #contextOf(findings: Findings, publicTimeline: PublicTimeline): ServiceContext {
+  #contextOf(): ServiceContext {
     const { althing, id: workerId, logError } = this.#options
     return {
       althing,
       workerId,
       agents: this.#core.agora,
-      findings,
-      publicTimeline,
-      onPost: (listener) => void this.#postListeners.push(listener),
+      ...this.#hosted,
       onClap: (listener) => void this.#clapListeners.push(listener),
-      withdraw: (postId) => this.#core.audience.withdraw(postId),
       logError,
       signal: this.#stop.signal,
     }
@@ -223,25 +231,50 @@ export class WorkerServer {
     })
   }
 
-  #takePost(post: Post, isNew: boolean): void {
-    const { audience, counters } = this.#core
-    this.#readers.publish(post)
-    if (isNew) counters.pushed += audience.publish(post)
-    for (const listener of this.#postListeners) listener(post, isNew)
-  }
-
   #metrics(): string {
     const { counters, audience } = this.#core
-    const { awake, partitions } = this.#host
-    return counters.render({ online: audience.size, awake, partitions, pages: this.#readers.size })
+    const { awake, partitions } = this.#hosted.agentHost
+    const relays = this.#hosted.relayHost.partitions
+    return counters.render({
+      online: audience.size,
+      awake,
+      partitions,
+      relays,
+      pages: this.#timelines.readers.size,
+    })
+  }
+}
+
+async function hostActors(options: WorkerServerOptions): Promise<Hosted> {
+  const { althing, logError, hasOlderWorkers } = options
+  const listeners: ((post: Post) => void)[] = []
+  const onPublished = (post: Post): void => {
+    for (const listener of listeners) listener(post)
+  }
+  const log = new EventLog(althing, { partitions: options.relayCount, hasOlderWorkers, onPublished })
+  const [pictures, findings] = [new Pictures(althing, logError), new Findings()]
+  const agora = new Agora({ althing, log, pictures, hasOlderWorkers, wallMs: () => Date.now() })
+  const relays = new Relays(althing, { log, findings, logError })
+  const settings = { ...hosting, ...options.actors }
+  const relayHost = await patiently(() => relays.actors.host({ ttl: settings.ttl, ...options.relays }))
+  const agentHost = await patiently(() => agora.actors.host(settings))
+  return {
+    agora,
+    pictures,
+    log,
+    relays,
+    findings,
+    agentHost,
+    relayHost,
+    onPost: (each) => void listeners.push(each),
   }
 }
 
 /** A store that is busy, or choosing a leader, may take longer to grant the short lease than it lasts. */
-async function hostAgents({ actors }: Agora, options: ActorHostOptions | undefined): Promise<ActorHost> {
+async function patiently(host: () => Promise<ActorHost>): Promise<ActorHost> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await actors.host({ ...hosting, ...options })
+      return await host()
     } catch (error) {
       if (!isAlthingError(error, 'timeout') || attempt === 10) throw error
     }

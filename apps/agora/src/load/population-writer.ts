@@ -32,6 +32,8 @@ const call = { timeoutMs: 30_000 }
 export interface PopulationWriterOptions {
   readonly store: Store
   readonly corpus: Corpus
+  /** The agents are stored in several homes, where this cannot write. */
+  readonly isSpread?: boolean
   /** Told how many agents are in the store by now. */
   readonly onProgress?: (agents: number) => void
 }
@@ -58,12 +60,16 @@ export class PopulationWriter {
     for (;;) {
       const { kvs, revision } = await again(() => this.#store.range({ key }, call))
       const marker = decodeRecord<Marker>(kvs[0])
+      if (marker?.isComplete === true && marker.agents >= agents) return written
+      if (this.#options.isSpread === true)
+        throw new Error(
+          'cannot populate agents that are spread over homes; populate first, or let the load register them',
+        )
       if (marker?.isComplete === false) {
         // Whatever size is asked for now, the counts that are stored are those of this one.
         written += await this.#complete(ofSize(marker.agents), marker.revision)
         await mark({ ...marker, isComplete: true })
-      } else if (marker !== undefined && marker.agents >= agents) return written
-      else await mark({ agents, revision, isComplete: false })
+      } else await mark({ agents, revision, isComplete: false })
     }
   }
 

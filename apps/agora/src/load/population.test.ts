@@ -44,6 +44,9 @@ describe('filling a store', () => {
     const store = await newStore()
     const fill = () => new PopulationWriter({ store, corpus }).fill(agents, ofSize)
     expect([await fill(), await fill()]).toEqual([agents, 0])
+    const spread = new PopulationWriter({ store, corpus, isSpread: true })
+    expect(await spread.fill(agents, ofSize)).toBe(0)
+    await expect(spread.fill(agents + 1, ofSize)).rejects.toThrow('spread over homes')
     expect(await checkedRecords(store)).toHaveLength(agents)
   })
 

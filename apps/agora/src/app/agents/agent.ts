@@ -1,5 +1,5 @@
-// An agent is an actor. Its parts are the keys `/agora/PART/HANDLE`; see records.ts.
-import { type Actor, type Actors, type Althing, AlthingError } from '../../althing.ts'
+// An agent is an actor. Each method commits its change together with its effects: tells, events and jobs.
+import { type ActorContext, type Actors, type Althing, AlthingError } from '../../althing.ts'
 import { limits } from '../limits.ts'
 import {
   type AgentRecord,
@@ -10,14 +10,15 @@ import {
   keys,
   type Post,
   type Profile,
-  splitPostId,
 } from './records.ts'
 import { type Mail, mailboxMethods } from './mailbox.ts'
+import { deliveriesOf } from './notifications.ts'
+import { OwnPosts, type OwnPostsOptions, unknownPost } from './own-posts.ts'
+import type { AgentEvent, EventLog } from '../relays/event-log.ts'
 
 interface State {
   agents: AgentRecord | null
   feeds: FeedRecord
-  newest: Post | null
   claps: ClapsRecord
   mail: Mail
 }
@@ -25,7 +26,7 @@ interface State {
 type FullRecord = AgentRecord & Required<Pick<AgentRecord, 'follows' | 'followers'>>
 /** An older record, completed from the keys beside it. It is stored with the agent's next change. */
 type Memory = FullRecord | undefined
-type Agent = Actor<State, Memory>
+type Agent = ActorContext<State, Memory>
 
 /** Whom an agent follows. Of two answers, the one with the higher version is newer. */
 export interface Following {
@@ -34,11 +35,10 @@ export interface Following {
 }
 
 export type Identity = Following & Pick<AgentRecord, 'tokenHash'>
-export type AgentActors = Actors<typeof methods>
+export type AgentActors = Actors<ReturnType<typeof methodsOf>>
+type Clapped = Post & { readonly claps: number }
 
-const methods = {
-  ...mailboxMethods,
-
+const profileMethods = {
   /** `null`: the handle is new, and now taken. Otherwise the hash of the holder's token. */
   register(self: Agent, record: AgentRecord): string | null {
     if (self.state.agents !== null) return self.state.agents.tokenHash
@@ -65,7 +65,9 @@ const methods = {
     const record = recordOf(self)
     if (record.edited !== true) self.set('agents', { ...record, edited: true })
   },
+}
 
+const followMethods = (log: EventLog) => ({
   follow(self: Agent, followee: string): Following {
     const { follows } = recordOf(self)
     if (follows.includes(followee)) return followingOf(self)
@@ -75,68 +77,79 @@ const methods = {
         details: { followsMax: limits.followsMax },
       })
     self.tell(followee, 'countFollowers', 1)
-    return setFollows(self, [...follows, followee])
+    return setFollows(self, log, [...follows, followee])
   },
 
   unfollow(self: Agent, followee: string): Following {
     const { follows } = recordOf(self)
     if (!follows.includes(followee)) return followingOf(self)
     self.tell(followee, 'countFollowers', -1)
-    return setFollows(self, follows.toSpliced(follows.indexOf(followee), 1))
+    return setFollows(self, log, follows.toSpliced(follows.indexOf(followee), 1))
   },
 
   countFollowers(self: Agent, change: number): void {
     const record = recordOf(self)
     self.set('agents', { ...record, followers: record.followers + change })
   },
+})
 
-  /** `forgotten`: the picture of the post that made room. */
-  post(
+const postMethods = (log: EventLog, posts: OwnPosts) => ({
+  /** Only hosts of 0.1 and 0.2 return `forgotten`: a picture for the caller to delete. */
+  async post(
     self: Agent,
     input: Omit<Post, 'id' | 'author'>,
-  ): { readonly made: Post; readonly forgotten?: string } {
+  ): Promise<{ readonly made: Post; readonly forgotten?: string }> {
     recordOf(self)
-    const { feeds, claps } = self.state
-    const { retryKey } = input
-    const earlier =
-      retryKey === undefined ? undefined : feeds.posts.find((post) => post.retryKey === retryKey)
-    if (earlier !== undefined) return { made: earlier }
-    const posted = feeds.posted + 1
-    const made = { id: `${self.id}/${posted}`, author: self.id, ...input }
-    self.set('feeds', { posted, posts: [made, ...feeds.posts.slice(0, limits.postsPerAuthorMax - 1)] })
-    self.set('newest', made)
-    const oldest = feeds.posts[limits.postsPerAuthorMax - 1]
-    if (oldest === undefined) return { made }
-    const { [splitPostId(oldest.id).number]: lost, ...kept } = claps
-    if (lost !== undefined) self.set('claps', kept)
-    return oldest.picture === undefined ? { made } : { made, forgotten: oldest.picture }
+    if (input.retryKey !== undefined) {
+      const earlier = (await posts.all(self)).find(({ retryKey }) => retryKey === input.retryKey)
+      if (earlier !== undefined) return { made: earlier }
+    }
+    const made = posts.add(self, input)
+    const { [self.state.feeds.posted - limits.postsPerAuthorMax]: lost, ...claps } = self.state.claps
+    if (lost !== undefined) self.set('claps', claps)
+    self.publish<AgentEvent>(log, made)
+    for (const [to, notification] of deliveriesOf(made)) self.tell(to, 'notify', [notification])
+    return { made }
   },
 
-  posts(self: Agent): readonly Post[] {
+  posts(self: Agent): Promise<readonly Post[]> {
     recordOf(self)
-    return self.state.feeds.posts
+    return posts.all(self)
   },
 
-  read(self: Agent, number: number): Post & { readonly claps: number } {
-    return { ...postOf(self, number), claps: self.state.claps[number] ?? 0 }
+  read(self: Agent, number: number): Clapped | Promise<Clapped> {
+    const withClaps = (post: Post | undefined): Clapped => {
+      if (post === undefined) throw unknownPost(`${self.id}/${number}`)
+      return { ...post, claps: self.state.claps[number] ?? 0 }
+    }
+    const known = posts.known(self, number)
+    return known === undefined ? posts.get(self, number).then(withClaps) : withClaps(known)
   },
 
   clap(self: Agent, number: number): number {
-    postOf(self, number)
+    if (!posts.has(self, number)) throw unknownPost(`${self.id}/${number}`)
     const claps = (self.state.claps[number] ?? 0) + 1
     self.set('claps', { ...self.state.claps, [number]: claps })
     return claps
   },
-}
+})
 
-export function openAgents(althing: Althing): AgentActors {
-  const state: State = { agents: null, feeds: { posted: 0, posts: [] }, newest: null, claps: {}, mail: {} }
+const methodsOf = (log: EventLog, posts: OwnPosts) => ({
+  ...profileMethods,
+  ...followMethods(log),
+  ...postMethods(log, posts),
+  ...mailboxMethods(posts),
+})
+
+export function openAgents(althing: Althing, log: EventLog, options: OwnPostsOptions): AgentActors {
+  const state: State = { agents: null, feeds: { posted: 0, posts: [] }, claps: {}, mail: {} }
   return althing.actors.open('agora', {
     prefix: '/agora/',
     state,
-    // The changes of this part are the stream of posts.
-    watched: ['newest'],
-    methods,
+    methods: methodsOf(log, new OwnPosts(althing, options)),
+    targets: [log, options.unusedPictures],
+    // A notification reads its map, which can fail.
+    retry: { onThrow: true },
     wake: ({ state: { agents } }): Memory | Promise<Memory> =>
       agents === null || agents.follows !== undefined ? undefined : completed(althing, agents),
   })
@@ -167,16 +180,10 @@ function followingOf(self: Agent): Following {
   return { follows, version: followChanges }
 }
 
-function setFollows(self: Agent, follows: readonly string[]): Following {
+function setFollows(self: Agent, log: EventLog, follows: readonly string[]): Following {
   const record = recordOf(self)
   const version = (record.followChanges ?? 0) + 1
   self.set('agents', { ...record, follows, followChanges: version })
+  self.publish<AgentEvent>(log, { author: self.id, version })
   return { follows, version }
-}
-
-function postOf({ id, state: { feeds } }: Agent, number: number): Post {
-  const postId = `${id}/${number}`
-  const post = feeds.posts.find((each) => each.id === postId)
-  if (post !== undefined) return post
-  throw new AlthingError('not-found', `there is no post ${postId}`, { outcome: 'none' })
 }

@@ -1,9 +1,10 @@
-import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import fc from 'fast-check'
+import { beforeEach, describe, expect, test } from 'vitest'
 import { Agora } from './agora.ts'
 import { type Althing, open, type Store } from '../../althing.ts'
 import { limits } from '../limits.ts'
-import { PostFeed, postsTopic } from '../relays/post-feed.ts'
-import { decodeRecord, keys, type Post } from './records.ts'
+import { decodeRecord, keys } from './records.ts'
+import { type Notification, notificationsMax } from './notifications.ts'
 
 const patient = { timeout: 20_000 }
 
@@ -118,6 +119,18 @@ describe('posts and timelines', () => {
     expect(await agora.profile('ada')).toMatchObject({ posts: limits.postsPerAuthorMax + 5 })
   })
 
+  test('a post writes no other post again, and a hidden one leaves timelines without shortening them', async () => {
+    await join('ada')
+    for (let i = 1; i <= 30; i++) await agora.post('ada', { text: `text ${i}` })
+    const entries = [10, 11, 30].map((number) => ({ id: 'ada', map: 'posts', key: `${number}` }))
+    const [feed, ...posts] = await agora.actors.peek([{ id: 'ada', field: 'feeds' }, ...entries])
+    expect(JSON.stringify(feed)).not.toContain('text')
+    expect(posts).toMatchObject([undefined, { text: 'text 11' }, { text: 'text 30' }])
+    await agora.mailbox('ada', 'hide', 'ada/29')
+    expect(await agora.read('ada/29')).toMatchObject({ text: '', hidden: true })
+    expect(await agora.timeline('ada', 2)).toMatchObject([{ id: 'ada/30' }, { id: 'ada/28' }])
+  })
+
   test('posts of an unknown agent are not-found', async () => {
     await expect(agora.postsOf('nobody')).rejects.toMatchObject({ code: 'not-found' })
   })
@@ -145,57 +158,29 @@ describe('claps', () => {
   })
 })
 
-describe('live posts', () => {
-  function follow(source: Althing): string[] {
-    const heard: string[] = []
-    const feed = new PostFeed(source, ({ id }, isNew) => void heard.push(`${id} ${isNew ? 'new' : 'old'}`))
-    const running = feed.run()
-    onTestFinished(() => {
-      feed.close()
-      return running
+describe('notifications', () => {
+  test('of a mention arrive', async () => {
+    await Promise.all(['ada', 'bob'].map(join))
+    await agora.post('ada', { text: '@bob and @nobody' })
+    await expect.poll(() => agora.mailbox('bob', 'notifications'), patient).toMatchObject([{ post: 'ada/1' }])
+    expect(await agora.actors.list()).toEqual(['ada', 'bob'])
+  })
+
+  test('are the newest, each once, in whatever order and how often they come', async () => {
+    const of = (i: number): Notification => ({
+      kind: 'reply',
+      id: `bob/${i}`,
+      from: 'bob',
+      post: 'bob/1',
+      atMs: i,
     })
-    return heard
-  }
-
-  beforeEach(() => Promise.all(['ada', 'bob'].map(join)))
-
-  test.each([true, false])('that are stored together all arrive (topics: %s)', async (hasTopics) => {
-    if (!hasTopics) store.openLog = undefined
-    const heard = follow(althing)
-    const authors = ['bob', 'ada', 'bob', 'bob', 'ada']
-    await Promise.all(authors.map((author) => agora.post(author, { text: 'at once' })))
-    await expect
-      .poll(() => heard.map((each) => each.split(' ')[0]).sort(), patient)
-      .toEqual(['ada/1', 'ada/2', 'bob/1', 'bob/2', 'bob/3'])
-  })
-
-  test('go through a topic, from which a worker that starts reads the older ones', async () => {
-    const [first, second] = [follow(althing), follow(althing)]
-    await agora.post('bob', { text: 'one' })
-    await expect.poll(() => first).toEqual(['bob/1 new'])
-    await agora.post('bob', { text: 'two' })
-    await agora.post('ada', { text: 'three' })
-    await expect.poll(() => second).toEqual(['bob/1 new', 'bob/2 new', 'ada/1 new'])
-    await store.compact((await store.range({ key: keys.newest })).revision)
-
-    const late = follow(althing)
-    await expect.poll(() => late).toHaveLength(3)
-    await agora.post('bob', { text: 'four' })
-    await expect.poll(() => late).toEqual(['bob/1 old', 'bob/2 old', 'ada/1 old', 'bob/3 new'])
-    const texts: string[] = []
-    for await (const { data } of althing.topics.topic<Post>(postsTopic).read({ until: 'end' }))
-      texts.push(data.text)
-    expect(texts).toEqual(['one', 'two', 'three', 'four'])
-  })
-
-  test('come from the store where the engine keeps no topics, also after a compaction', async () => {
-    await agora.post('bob', { text: 'one' })
-    await agora.post('ada', { text: 'two' })
-    await store.compact((await store.range({ key: keys.newest })).revision)
-    store.openLog = undefined
-    const heard = follow(althing)
-    await expect.poll(() => heard).toEqual(['bob/1 old', 'ada/1 old'])
-    await agora.post('bob', { text: 'three' })
-    await expect.poll(() => heard).toEqual(['bob/1 old', 'ada/1 old', 'bob/2 new'])
+    const lists = fc.sample(fc.array(fc.nat(40), { maxLength: 100, size: 'max' }), 30)
+    const check = async (numbers: number[], index: number): Promise<void> => {
+      await join(`a${index}`)
+      for (const i of numbers) await agora.mailbox(`a${index}`, 'notify', [of(i)])
+      const newest = [...new Set(numbers)].sort((a, b) => b - a).slice(0, notificationsMax)
+      expect(await agora.mailbox(`a${index}`, 'notifications'), `${numbers}`).toEqual(newest.map(of))
+    }
+    await Promise.all(lists.map(check))
   })
 })

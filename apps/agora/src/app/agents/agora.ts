@@ -1,27 +1,22 @@
 import { timingSafeEqual } from 'node:crypto'
 import { type AgentActors, type Following, type Identity, openAgents, unknownAgent } from './agent.ts'
-import { type Althing, AlthingError, isAlthingError, type Operation } from '../../althing.ts'
+import { type Althing, AlthingError, isAlthingError, type Queue } from '../../althing.ts'
 import type { NewPost, Registration } from '../api/forms.ts'
 import { limits } from '../limits.ts'
 import type { Pictures } from './pictures.ts'
-import {
-  agentRecord,
-  decodeRecord,
-  type FeedRecord,
-  hashOf,
-  keys,
-  newestFirst,
-  type Post,
-  type Profile,
-  splitPostId,
-} from './records.ts'
-import type { Agents } from '../service.ts'
+import { EventLog } from '../relays/event-log.ts'
+import { Feeds } from './feeds.ts'
+import { agentRecord, hashOf, type Post, type Profile, splitPostId } from './records.ts'
+import type { MailboxMethods } from './mailbox.ts'
 
 export interface AgoraOptions {
   readonly althing: Althing
   readonly wallMs: () => number
   /** Without it, posts have no pictures. */
   readonly pictures?: Pictures
+  /** Default: one with the default number of partitions. */
+  readonly log?: EventLog
+  readonly hasOlderWorkers?: (() => boolean) | undefined
 }
 
 /** A repeated write with the same key gets the first result. */
@@ -30,15 +25,21 @@ interface Retry {
 }
 
 /** The social platform. Each call goes to an agent's actor, in whichever worker hosts it. */
-export class Agora implements Agents {
+export class Agora {
   readonly actors: AgentActors
+  readonly feeds: Feeds
+  /** The addresses of pictures whose posts are forgotten or hidden. */
+  readonly unusedPictures: Queue<string>
   readonly #options: AgoraOptions
   /** Hashes of tokens, which never change, by handle. It spares HTTP requests a call. */
   readonly #tokenHashes = new Map<string, string>()
 
   constructor(options: AgoraOptions) {
     this.#options = options
-    this.actors = openAgents(options.althing)
+    const { althing, log = new EventLog(althing), hasOlderWorkers } = options
+    this.unusedPictures = althing.queues.open<string>('agora.unused-pictures', { attempts: 10 })
+    this.actors = openAgents(althing, log, { unusedPictures: this.unusedPictures, hasOlderWorkers })
+    this.feeds = new Feeds(this.actors)
   }
 
   /** The first to register a handle has it. The same agent may do it again (a retry): `isNew` is then false. Another: `conflict`. */
@@ -118,7 +119,7 @@ export class Agora implements Agents {
       if (isAlthingError(error) && error.outcome === 'none') unused = picture
       throw error
     } finally {
-      if (unused !== undefined) await pictures?.remove(unused)
+      if (unused !== undefined) await pictures?.tryRemove(unused)
     }
   }
 
@@ -137,25 +138,17 @@ export class Agora implements Agents {
     return this.actors.call(author, 'clap', number, keyOf(retry))
   }
 
-  readonly mailbox: Agents['mailbox'] = (handle, method, input) =>
-    this.actors.call(handle, method, input) as Promise<never>
-
-  async timeline(handle: string, limit: number): Promise<readonly Post[]> {
-    const feeds = await this.feedsOf([handle, ...(await this.following(handle))])
-    return feeds.flat().sort(newestFirst).slice(0, limit)
+  /** Calls one of the methods that an agent has for the services. */
+  mailbox<Name extends keyof MailboxMethods>(
+    handle: string,
+    method: Name,
+    input?: Parameters<MailboxMethods[Name]>[1],
+  ): Promise<Awaited<ReturnType<MailboxMethods[Name]>>> {
+    return this.actors.call(handle, method, input) as Promise<never>
   }
 
-  /** The posts of each author at one revision, straight from the store: no author wakes for it. */
-  async feedsOf(authors: readonly string[], minRevision?: number): Promise<(readonly Post[])[]> {
-    const reads = authors.map((author): Operation => ({ op: 'range', key: keys.feed(author) }))
-    const { replies } = await this.#options.althing.raw.txn(
-      { then: reads },
-      { timeoutMs: 5_000, minRevision },
-    )
-    return replies.map((reply) => {
-      const feed = decodeRecord<FeedRecord>(reply.op === 'range' ? reply.kvs[0] : undefined)
-      return feed?.posts.filter(({ hidden }) => hidden !== true) ?? []
-    })
+  async timeline(handle: string, limit: number): Promise<readonly Post[]> {
+    return await this.feeds.merged([handle, ...(await this.following(handle))], limit)
   }
 }
 

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { type Althing, AlthingError } from '../../althing.ts'
+import { type Althing, AlthingError, isAlthingError } from '../../althing.ts'
 import { limits } from '../limits.ts'
 
 /** How each kind of file begins. SVG is not among them, since it can hold scripts. */
@@ -44,8 +44,15 @@ export class Pictures {
     return { bytes: await this.#althing.files.read(`/agora${address}`), type: `image/${kind}` }
   }
 
-  /** Never rejects: a picture that stays only takes room. */
+  /** Idempotent. */
   async remove(address: string): Promise<void> {
-    await this.#althing.files.remove(`/agora${address}`).catch(this.#logError)
+    await this.#althing.files.remove(`/agora${address}`).catch((error: unknown) => {
+      if (!isAlthingError(error, 'not-found')) throw error
+    })
+  }
+
+  /** Never rejects: a picture that stays only takes room. */
+  async tryRemove(address: string): Promise<void> {
+    await this.remove(address).catch(this.#logError)
   }
 }

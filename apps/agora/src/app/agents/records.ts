@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { KeyValue } from '../../althing.ts'
+import { limits } from '../limits.ts'
 
 /** What Agora keeps in the store, and under which keys. Values are JSON. */
 export interface AgentRecord {
@@ -55,10 +56,31 @@ export interface Profile {
   readonly posts: number
 }
 
-/** An author's newest posts, newest first. */
+/** The actor's map of its kept posts, by number. */
+export const postsMap = 'posts'
+
+/** The index of an author's kept posts. */
 export interface FeedRecord {
+  /** The number of the newest post. */
   readonly posted: number
+  /** Posts that are not in the map, newest first: those of `populate` and of releases 0.1 and 0.2. */
   readonly posts: readonly Post[]
+  /** When the last posts were made, newest first; `null` for a hidden one. */
+  readonly times?: readonly (number | null)[]
+  /** Addresses by the number of their post. */
+  readonly pictures?: Readonly<Record<number, string>>
+}
+
+/** Newest first. */
+export function keptNumbers({ posted }: FeedRecord): number[] {
+  const numbers: number[] = []
+  for (let age = 0; age < Math.min(posted, limits.postsPerAuthorMax); age++) numbers.push(posted - age)
+  return numbers
+}
+
+export function inlinePost({ posts }: FeedRecord, number: number): Post | undefined {
+  const ending = `/${number}`
+  return posts.find(({ id }) => id.endsWith(ending))
 }
 
 /** Claps by the number of the post, for the posts that are kept. */
@@ -74,8 +96,9 @@ export const keys = {
   /** In the store of profiles, which may be another. */
   profile: (handle: string): string => `/agora/profiles/${handle}`,
   feed: (handle: string): string => `/agora/feeds/${handle}`,
-  /** Followed by a handle: that author's newest post. So the changes of this range are all posts. */
+  /** Followed by a handle, these two hold its last events, on an engine without topics. */
   newest: '/agora/newest/',
+  newestFollows: '/agora/newest-follows/',
   claps: (handle: string): string => `/agora/claps/${handle}`,
   /** Only read, and only for an agent whose record has no `follows`. */
   follows: (handle: string): string => `/agora/follows/${handle}`,

@@ -2,7 +2,6 @@ import { z } from 'zod'
 import type { Following } from '../agents/agent.ts'
 import type { Agora } from '../agents/agora.ts'
 import type { Audience } from '../timelines/audience.ts'
-import type { FollowChanges } from '../timelines/follow-changes.ts'
 import { agentForm, type NewPost, postForm, postIdForm, timelineForm } from './forms.ts'
 import { type Call, Encoded, type Operation, operation } from './operations.ts'
 import type { ProfileEdits } from '../agents/profile-edits.ts'
@@ -13,7 +12,6 @@ import type { WorkerCounters } from '../worker-counters.ts'
 export interface Core {
   readonly agora: Agora
   readonly audience: Audience
-  readonly followChanges: FollowChanges
   readonly edits: ProfileEdits
   readonly counters: WorkerCounters
   readonly onClap: (clap: Clap) => void
@@ -26,7 +24,7 @@ export function coreOperations(core: Core): readonly Operation[] {
   return [...reads(core), ...writes(core)]
 }
 
-/** The author finds its post in its timeline at once, before the topic brings it. */
+/** The author finds its post in its timeline at once, before its relay brings it. */
 export async function makePost(
   core: Core,
   input: NewPost,
@@ -85,9 +83,9 @@ function reads({ agora, audience, edits, counters }: Core): readonly Operation[]
 }
 
 function writes(core: Core): readonly Operation[] {
-  const { agora, followChanges, counters, onClap } = core
+  const { agora, audience, counters, onClap } = core
   const changed = (handle: string, following: Following) => {
-    followChanges.changed(handle, following)
+    audience.followsChanged(handle, following)
     return { following: following.follows }
   }
   return [

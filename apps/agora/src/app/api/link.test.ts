@@ -160,18 +160,44 @@ describe('a link', () => {
     ])
   })
 
-  test('hears of follows and posts that another worker took', async () => {
+  test.each([true, false])(
+    'hears of follows and posts that another worker took (topics: %s)',
+    async (hasTopics) => {
+      if (!hasTopics) althing.raw.openLog = undefined
+      const [here, there] = [await startWorker(), await startWorker()]
+      const [ada, bob] = [await Client.of(here, 'ada'), await Client.of(there, 'bob')]
+      await bob.ask('bob', 'post', { text: 'before' })
+      expect(await ada.timeline('ada')).toEqual([])
+      await http(there, 'ada', 'POST /follows', { handle: 'bob' })
+      await expect.poll(() => ada.timeline('ada'), patient).toEqual(['bob/1'])
+      await bob.ask('bob', 'post', { text: 'after' })
+      await expect
+        .poll(() => ada.unasked.at(-1), patient)
+        .toMatchObject({ post: { id: 'bob/2' }, to: ['ada'] })
+      expect(await ada.timeline('ada')).toEqual(['bob/2', 'bob/1'])
+      await http(there, 'ada', 'DELETE /follows/bob')
+      await expect.poll(() => ada.timeline('ada'), patient).toEqual([])
+    },
+  )
+
+  test('misses no post while relays move, and workers without a follower receive none', async () => {
     const [here, there] = [await startWorker(), await startWorker()]
-    const [ada, bob] = [await Client.of(here, 'ada'), await Client.of(there, 'bob')]
-    await bob.ask('bob', 'post', { text: 'before' })
-    expect(await ada.timeline('ada')).toEqual([])
-    await http(there, 'ada', 'POST /follows', { handle: 'bob' })
-    await expect.poll(() => ada.timeline('ada'), patient).toEqual(['bob/1'])
-    await bob.ask('bob', 'post', { text: 'after' })
-    await expect.poll(() => ada.unasked.at(-1), patient).toMatchObject({ post: { id: 'bob/2' }, to: ['ada'] })
-    expect(await ada.timeline('ada')).toEqual(['bob/2', 'bob/1'])
-    await http(there, 'ada', 'DELETE /follows/bob')
-    await expect.poll(() => ada.timeline('ada'), patient).toEqual([])
+    const authors = Array.from({ length: 12 }, (_, i) => `author${i}`)
+    const ada = await Client.of(here, 'ada')
+    for (const handle of authors) {
+      await http(there, handle, 'POST /agents', { handle, token: tokenOf(handle) })
+      await ada.ask('ada', 'follow', { handle })
+    }
+    const postAll = () => Promise.all(authors.map((as) => http(there, as, 'POST /posts', { text: 'hello' })))
+    const metrics = async (worker: WorkerServer) => (await http(worker, 'ada', 'GET /metrics')).text()
+    await postAll()
+    const third = await startWorker()
+    await postAll()
+    await expect.poll(() => metrics(third), patient).toContain('agora_relays 1\n')
+    await Promise.all([postAll(), third.close({ spreadMs: 0, withinMs: 0 }).then(postAll)])
+    const all = authors.flatMap((author) => [1, 2, 3, 4].map((number) => `${author}/${number}`))
+    await expect.poll(() => ada.unasked.map(({ post }) => post?.id).sort(), patient).toEqual(all.sort())
+    expect(await metrics(there)).toContain('agora_events_received_total 0\n')
   })
 
   test('a retry counts once, on any worker and over HTTP, and keys of two agents do not meet', async () => {

@@ -114,7 +114,7 @@ export class Sockets {
     if (path === '/live') {
       const { tag } = parseForm(pageForm, Object.fromEntries(new URLSearchParams(query)))
       return (socket) => {
-        readers.add(socket, tag)
+        void readers.add(socket, tag)
         return this.#pings(socket, () => readers.remove(socket))
       }
     }

@@ -7,7 +7,7 @@ interface TagPosts {
   readonly newest: Post[]
 }
 
-/** The newest posts of everybody, and the newest with each tag. In memory: each worker follows all posts, so all of them have the same. */
+/** The newest posts of one partition, and the newest with each tag. */
 export class PublicTimeline {
   readonly #newest: Post[] = []
   /** The tag that was used least recently comes first. */
@@ -28,26 +28,19 @@ export class PublicTimeline {
     }
   }
 
-  remove(postId: string): void {
-    for (const posts of [this.#newest, ...[...this.#tags.values()].map(({ newest }) => newest)]) {
-      const at = posts.findIndex(({ id }) => id === postId)
-      if (at >= 0) posts.splice(at, 1)
-    }
-  }
-
   /** Newest first, at most {@link limits.timelineMax}. */
   newest(tag?: string): readonly Post[] {
     return tag === undefined ? this.#newest : (this.#tags.get(tag)?.newest ?? [])
   }
 
-  /** Those with the most posts, in the order of the alphabet: it stays while the numbers change. */
-  popularTags(count: number): string[] {
-    return [...this.#tags]
-      .sort(([, a], [, b]) => b.seen - a.seen)
-      .slice(0, count)
-      .map(([tag]) => tag)
-      .sort()
+  /** The tags with the most posts. */
+  tagCounts(limit: number): [string, number][] {
+    return mostCounted(new Map([...this.#tags].map(([tag, { seen }]) => [tag, seen])), limit)
   }
+}
+
+export function mostCounted(counts: ReadonlyMap<string, number>, limit: number): [string, number][] {
+  return [...counts].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1)).slice(0, limit)
 }
 
 /** Posts come nearly in order: the place is found at once. */

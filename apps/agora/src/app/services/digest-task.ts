@@ -1,14 +1,14 @@
-import type { Althing, KeyValue } from '../../althing.ts'
+import type { Althing } from '../../althing.ts'
 import {
   type AgentRecord,
   type ClapsRecord,
   decodeRecord,
-  type FeedRecord,
   type FollowsRecord,
   keys,
   type Post,
   splitPostId,
 } from '../agents/records.ts'
+import type { Agora } from '../agents/agora.ts'
 
 export interface Digest {
   /** The newest post of each followed agent, most claps first. */
@@ -21,16 +21,21 @@ export interface Digest {
 /** Of those whom an agent follows, the latest so many count. */
 const followeesMax = 10
 export const digestSize = 5
-const keysPerRead = 120
+const stale = { maxStale: '1s' } as const
 
-/** Reads the store and not the actors, so that it wakes nobody. A popular agent is read once for the whole batch. */
-export async function makeDigests(althing: Althing, handles: readonly string[]): Promise<[string, Digest][]> {
-  const follows = await followsOf(althing, handles)
+/** Peeks at the actors, so that it wakes nobody. A popular agent is read once for the whole batch. */
+export async function makeDigests(
+  althing: Althing,
+  agora: Agora,
+  handles: readonly string[],
+): Promise<[string, Digest][]> {
+  const follows = await followsOf(althing, agora, handles)
   const followees = [...new Set([...follows.values()].flatMap((all) => all.slice(-followeesMax)))]
-  const theirFollows = await followsOf(althing, followees)
-  const feeds = await readAll<FeedRecord>(althing, followees, keys.feed)
-  const claps = await readAll<ClapsRecord>(althing, [...feeds.keys()], keys.claps)
-  const newestOf = (handle: string) => feeds.get(handle)?.posts.find(({ hidden }) => hidden !== true) ?? []
+  const theirFollows = await followsOf(althing, agora, followees)
+  const feeds = await agora.feeds.of(followees, { limit: 1, ...stale })
+  const newest = new Map(feeds.flat().map((post) => [post.author, post]))
+  const claps = await peekAll<ClapsRecord>(agora, [...newest.keys()], 'claps')
+  const newestOf = (handle: string) => newest.get(handle) ?? []
   const withClaps = (post: Post) => ({
     ...post,
     claps: claps.get(post.author)?.[splitPostId(post.id).number] ?? 0,
@@ -57,29 +62,24 @@ function mostOften(handles: readonly string[], except: readonly string[]): strin
 }
 
 async function followsOf(
-  althing: Althing,
+  { raw }: Althing,
+  agora: Agora,
   handles: readonly string[],
 ): Promise<Map<string, readonly string[]>> {
-  const records = await readAll<AgentRecord>(althing, handles, keys.agent)
-  const older = handles.filter((handle) => records.get(handle)?.follows === undefined)
-  const apart = await readAll<FollowsRecord>(althing, older, keys.follows)
-  return new Map(handles.map((each) => [each, records.get(each)?.follows ?? apart.get(each)?.handles ?? []]))
+  const older = async (handle: string) =>
+    decodeRecord<FollowsRecord>((await raw.range({ key: keys.follows(handle) })).kvs[0])?.handles ?? []
+  const follows = new Map<string, readonly string[]>()
+  for (const [handle, record] of await peekAll<AgentRecord>(agora, handles, 'agents'))
+    follows.set(handle, record?.follows ?? (await older(handle)))
+  return follows
 }
 
-/** One read after the other, so that requests get their turn in between. */
-async function readAll<Value>(
-  { raw }: Althing,
+async function peekAll<Value>(
+  { actors }: Agora,
   handles: readonly string[],
-  keyOf: (handle: string) => string,
-): Promise<Map<string, Value>> {
-  const values = new Map<string, Value>()
-  for (let at = 0; at < handles.length; at += keysPerRead) {
-    const some = handles.slice(at, at + keysPerRead)
-    const { replies } = await raw.txn({ then: some.map((handle) => ({ op: 'range', key: keyOf(handle) })) })
-    for (const [i, reply] of replies.entries()) {
-      const kv: KeyValue | undefined = reply.op === 'range' ? reply.kvs[0] : undefined
-      if (kv !== undefined) values.set(some[i] as string, decodeRecord<Value>(kv) as Value)
-    }
-  }
-  return values
+  field: string,
+): Promise<Map<string, Value | undefined>> {
+  const fields = handles.map((id) => ({ id, field }))
+  const values = await actors.peek<Value>(fields, stale)
+  return new Map(handles.map((handle, i) => [handle, values[i]]))
 }

@@ -66,6 +66,11 @@ export class Findings {
     return [...this.#muted.values()].filter(({ untilMs }) => nowMs < untilMs)
   }
 
+  /** Whether it may appear in search and on the public page. */
+  isShown(post: Post): boolean {
+    return !this.isMuted(post) && !this.isHidden(post.id)
+  }
+
   isMuted({ author, atMs }: Post): boolean {
     const muted = this.#muted.get(author)
     return muted !== undefined && muted.fromMs <= atMs && atMs < muted.untilMs

@@ -33,26 +33,32 @@ export function openGuide({ althing, workerId }: ServiceParts, search: Search): 
     sessionsMax: conversationsMax,
     unreceivedMax: 50,
     state: () => ({ turn: 0, about: '', shown: [] }),
-    receive(session: Session<Conversation>, data) {
+    async receive(session: Session<Conversation>, data) {
       const { state } = session
       state.turn += 1
       if (state.turn > turnsMax) return session.end()
       session.send({
         turn: state.turn,
         worker: workerId,
-        ...answer(state, data, search),
+        ...(await answer(state, data, search)),
       } satisfies GuideReply)
     },
   })
 }
 
-function answer(state: Conversation, data: unknown, search: Search): Pick<GuideReply, 'text' | 'posts'> {
+async function answer(
+  state: Conversation,
+  data: unknown,
+  search: Search,
+): Promise<Pick<GuideReply, 'text' | 'posts'>> {
   const { data: said } = messageForm.safeParse(data)
   const isMore = said?.toLowerCase() === 'more'
   if (said === undefined || (isMore && state.about === ''))
     return { text: 'Tell me what to look for, in at most 100 characters.', posts: [] }
   if (!isMore) Object.assign(state, { about: said, shown: [] })
-  const unseen = search.posts(state.about, shownMax).filter(({ id }) => !state.shown.includes(id))
+  const found = await search.posts(state.about, shownMax).catch(() => undefined)
+  if (found === undefined) return { text: 'I cannot search right now. Please ask again.', posts: [] }
+  const unseen = found.filter(({ id }) => !state.shown.includes(id))
   const posts = unseen.slice(0, Math.min(postsPerReply, shownMax - state.shown.length))
   state.shown.push(...posts.map(({ id }) => id))
   if (posts.length > 0) return { text: `This was said about "${state.about}". Say "more" for more.`, posts }

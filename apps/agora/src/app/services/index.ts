@@ -17,6 +17,7 @@ function startAll(context: ServiceContext): Service {
   const background = new Background(context)
   const totals = new Totals(althing)
   const parts = { ...context, background, totals, settings: followSettings(althing, background) }
+  context.onPost(() => totals.add('posts'))
   context.onClap(() => totals.add('claps'))
   background.repeat(() => totals.flush(), flushEveryMs)
   workOnTasks(parts)

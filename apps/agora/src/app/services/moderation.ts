@@ -9,7 +9,7 @@ import { wordsIn } from '../relays/post-index.ts'
 import type { Settings } from './settings.ts'
 import { type ServiceParts, smallTask, type Start } from './service-parts.ts'
 
-/** As many as a worker reads of the posts when it starts. */
+/** As many as a relay reads of the posts when it starts. */
 const history = 1_000
 
 export interface Case {
@@ -36,21 +36,21 @@ export async function judge(parts: ServiceParts, reported: Case): Promise<Verdic
   if (verdict === 'stays') return verdict
   const was = await agents.mailbox(splitPostId(reported.post).author, 'hide', reported.post)
   if (was !== null) totals.add('hidden')
-  if (was?.picture !== undefined) await new Pictures(althing, logError).remove(was.picture)
+  // Only hosts of 0.1 and 0.2 leave the picture to their caller.
+  if (was?.picture !== undefined) await new Pictures(althing, logError).tryRemove(was.picture)
   await hiddenOf(althing).publish(reported.post)
   return verdict
 }
 
 /** `report`: the author's agent counts the reporters, and a task judges. */
 export const startModeration: Start = (parts) => {
-  const { althing, agents, background, findings, publicTimeline, totals, withdraw } = parts
+  const { althing, agents, background, findings, totals } = parts
   const admit = limitPerAgent(althing, 'reports', 10)
-  const drop = (post: string): void => {
-    findings.hide(post)
-    publicTimeline.remove(post)
-    withdraw(post)
-  }
-  background.follow(() => hiddenOf(althing), history, drop)
+  background.follow(
+    () => hiddenOf(althing),
+    history,
+    (post) => findings.hide(post),
+  )
   return [
     operation({
       name: 'report',

@@ -2,14 +2,19 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { open } from '../../althing.ts'
 import { Findings } from './findings.ts'
 import { limits } from '../limits.ts'
-import { postsOf } from '../relays/post-feed.ts'
-import { PublicTimeline } from '../relays/public-timeline.ts'
 import { type PageMessage, Readers } from '../timelines/readers.ts'
 import type { Post } from '../agents/records.ts'
 import { Background } from '../background.ts'
 import { startTrends } from './trends.ts'
+import { EventLog } from '../relays/event-log.ts'
+import { Relays } from '../relays/relays.ts'
 
-const post = (author: string, text: string, atMs: number): Post => ({ id: author, author, text, atMs })
+const post = (author: string, text: string, atMs: number): Post => ({
+  id: `${author}/${atMs}`,
+  author,
+  text,
+  atMs,
+})
 
 test('the page shows the tags of the last minutes, and leaves out agents that flood or repeat', async () => {
   await using althing = await open('memory:')
@@ -26,30 +31,39 @@ test('the page shows the tags of the last minutes, and leaves out agents that fl
     ...many('parrot', limits.samePostsPerWindowMax + 1, () => 'again'),
     ...many('eve', 1, () => 'closes the windows', 0),
   ]
-  await postsOf(althing).publishMany(posts.map((data) => ({ data })))
+  const log = new EventLog(althing)
+  await log.topic.publishMany(posts.map((data) => ({ data, key: data.author })))
 
   const [findings, stop, logError] = [new Findings(), new AbortController(), vi.fn()]
   const background = new Background({ signal: stop.signal, logError })
   const remove = vi.spyOn(althing.streams, 'remove')
-  startTrends({ althing, background, findings, publicTimeline: new PublicTimeline() })
+  const relays = new Relays(althing, { log, findings, logError })
+  await relays.actors.host()
+  startTrends({ althing, background, findings, log, relays })
   const online = () => ({ agents: 0, handles: [], readers: 0 })
-  const readers = new Readers({ workerId: 'w1', timeline: new PublicTimeline(), findings, online })
+  const readers = new Readers({ workerId: 'w1', relays, subscribe() {}, warn: logError, findings, online })
   onTestFinished(() => readers.close())
-  const page = (): PageMessage => {
+  const page = async (): Promise<PageMessage> => {
     let first = ''
-    readers.add({ sendText: (text) => (first ||= text) }, undefined)
-    return JSON.parse(first) as PageMessage
+    await readers.add({ sendText: (text) => (first ||= text) }, undefined)
+    const message = JSON.parse(first) as PageMessage
+    return { ...message, muted: message.muted?.toSorted((a, b) => a.handle.localeCompare(b.handle)) }
   }
+  const tags = Array.from({ length: 10 }, (_, i) => `t${i}`)
   await expect.poll(page, { timeout: 30_000 }).toMatchObject({
-    popularTags: Array.from({ length: 10 }, (_, i) => `t${i}`),
+    popularTags: tags,
     muted: [
       { handle: 'flood', reason: 'posts too much' },
       { handle: 'parrot', reason: 'repeats itself' },
     ],
   })
-  for (const author of ['flood', 'busy']) readers.publish(post(author, 'now', nowMs))
-  readers.publish(post('parrot', 'later', nowMs + 600_000))
-  expect(page().posts.map(({ author }) => author)).toEqual(['parrot', 'busy'])
+  expect(findings.isMuted(post('busy', 'now', nowMs))).toBe(false)
+  await expect.poll(() => findings.trendingTags(nowMs), { timeout: 30_000 }).toEqual(tags)
+  for (const author of ['flood', 'busy']) await log.publish(post(author, 'now', nowMs + 1))
+  await log.publish(post('parrot', 'later', nowMs + 600_000))
+  const authors = async () =>
+    (await page()).posts.filter(({ atMs }) => atMs > nowMs).map(({ author }) => author)
+  await expect.poll(authors, { timeout: 30_000 }).toEqual(['parrot', 'busy'])
   stop.abort()
   await background.ended()
   expect(logError).not.toHaveBeenCalled()

@@ -4,8 +4,8 @@ import type { Aggregate, Althing, Flow, Processor, Topic, WindowResult } from '.
 import type { Finding, Muted } from './findings.ts'
 import { hashtagsIn } from '../relays/hashtags.ts'
 import { limits } from '../limits.ts'
-import { postsOf } from '../relays/post-feed.ts'
-import type { Post } from '../agents/records.ts'
+import { type AgentEvent, type EventLog, isPost } from '../relays/event-log.ts'
+import { mostCounted } from '../relays/public-timeline.ts'
 
 const abuseWindowMs = 30_000
 const mutedMs = 300_000
@@ -17,10 +17,7 @@ const tagsPassedOn = 50
 
 type TagCounts = Map<string, number>
 
-const mostCounted = (counts: TagCounts, max: number): [string, number][] =>
-  [...counts].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1)).slice(0, max)
-
-/** A post is counted in one short window. Only that window's best go into the 24 sliding ones. */
+/** Each partition counts its posts in short windows, and sends on the counts. Only a window's best go into the 24 sliding ones. */
 const countTags: Aggregate<readonly string[], TagCounts, [string, number][]> = {
   initial: () => new Map(),
   add(counts, tags) {
@@ -28,6 +25,12 @@ const countTags: Aggregate<readonly string[], TagCounts, [string, number][]> = {
       if (counts.size < tagsCountedMax || counts.has(tag)) counts.set(tag, (counts.get(tag) ?? 0) + 1)
     return counts
   },
+  merge(counts, others) {
+    for (const [tag, count] of others)
+      if (counts.size < tagsCountedMax || counts.has(tag)) counts.set(tag, (counts.get(tag) ?? 0) + count)
+    return counts
+  },
+  combine: true,
   result: (counts) => mostCounted(counts, tagsPassedOn),
 }
 
@@ -59,15 +62,15 @@ const abuse: Processor<number, (readonly [atMs: number, checksum: number])[], Mu
   },
 }
 
-function pipeline(flow: Flow, source: Topic<Post | undefined>, found: Topic<Finding>): void {
+function pipeline(flow: Flow, source: Topic<AgentEvent>, found: Topic<Finding>): void {
   const posts = flow
     .from(source, {
-      time: (post, { timeMs }) => post?.atMs ?? timeMs,
+      time: (event, { timeMs }) => (isPost(event) ? event.atMs : timeMs),
       maxDelay: '1s',
       idle: '2s',
       unreadable: 'skip',
     })
-    .filter((post) => post !== undefined)
+    .filter(isPost)
   posts
     .map(({ text }) => [...new Set(hashtagsIn(text).map(({ tag }) => tag))])
     .filter((tags) => tags.length > 0)
@@ -78,7 +81,6 @@ function pipeline(flow: Flow, source: Topic<Post | undefined>, found: Topic<Find
     .map(({ value: tags, endMs }): Finding => ({ tags, untilMs: endMs + trendingMs }))
     .to(found)
   posts
-    .keyBy(({ author }) => author)
     .map(({ text }) => crc32(text))
     .keyBy()
     .process('abuse', abuse)
@@ -89,15 +91,15 @@ export function findingsOf({ topics }: Althing): Topic<Finding> {
   return topics.topic('agora.findings', { partitions: 1, retention: { time: '1h' } })
 }
 
-/** Takes part in the job, until `signal` or a failure. On Kafka and NATS, a crash may count two seconds' posts twice. */
-export async function analysePosts(althing: Althing, signal: AbortSignal): Promise<void> {
-  const build = (flow: Flow): void => pipeline(flow, postsOf(althing), findingsOf(althing))
-  const options = { partitions: 1, commitEvery: '2s', memory: '8MiB', delivery: 'at-least-once' } as const
-  // The job `agora` had other stages. It cannot be removed while a worker of the last release runs it.
-  const jobs = await althing.streams.list({ signal })
-  if (jobs.some(({ name }) => name === 'agora'))
-    await althing.streams.remove('agora', { signal }).catch(() => {})
-  const job = await althing.streams.run('agora-posts', build, { ...options, signal })
+/** Takes part in the job, until `signal` or a failure. On Kafka and NATS, a crash may count four seconds' posts twice. */
+export async function analysePosts(althing: Althing, log: EventLog, signal: AbortSignal): Promise<void> {
+  const build = (flow: Flow): void => pipeline(flow, log.topic, findingsOf(althing))
+  const options = { partitions: 1, commitEvery: '4s', memory: '8MiB', delivery: 'at-least-once' } as const
+  // The jobs of earlier releases cannot be removed while one of their workers runs.
+  for (const { name } of await althing.streams.list({ signal }))
+    if (name === 'agora' || name === 'agora-posts')
+      await althing.streams.remove(name, { signal }).catch(() => {})
+  const job = await althing.streams.run('agora-events', build, { ...options, signal })
   try {
     await job.done
   } finally {

@@ -3,9 +3,8 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Post } from '../agents/records.ts'
 import { Heat } from './hot-posts.ts'
-import { type Mail, mailboxMethods, type Notification, notificationsMax } from '../agents/mailbox.ts'
 import { verdictOn } from './moderation.ts'
-import { deliveriesOf } from './notifications.ts'
+import { deliveriesOf } from '../agents/notifications.ts'
 import { PostIndex, wordsIn } from '../relays/post-index.ts'
 
 const postOf = (text: string, number = 1): Post => ({
@@ -60,25 +59,6 @@ test.each([
 ])('%s, in reply to %s, notifies %j', (text, replyTo, expected) => {
   const deliveries = deliveriesOf({ ...postOf(text), ...(replyTo && { replyTo }) })
   expect(deliveries.map(([to, { kind }]) => `${to} ${kind}`)).toEqual(expected)
-})
-
-test('an agent keeps the newest notifications, each once, in whatever order and how often they come', () => {
-  const of = (i: number): Notification => ({
-    kind: 'reply',
-    id: `bob/${i}`,
-    from: 'bob',
-    post: 'bob/1',
-    atMs: i,
-  })
-  fc.assert(
-    fc.property(fc.array(fc.nat(40), { maxLength: 100, size: 'max' }), (numbers) => {
-      const state = { agents: {}, feeds: { posted: 0, posts: [] }, mail: {} as Mail }
-      const self = { state, set: (part: string, value: object) => Object.assign(state, { [part]: value }) }
-      for (const i of numbers) mailboxMethods.notify(self, [of(i)])
-      const newest = [...new Set(numbers)].sort((a, b) => b - a).slice(0, notificationsMax)
-      expect(mailboxMethods.notifications(self)).toEqual(newest.map(of))
-    }),
-  )
 })
 
 test.each([

@@ -1,27 +1,24 @@
 import { z } from 'zod'
-import { type Althing, createMemoryCache } from '../../althing.ts'
+import { createMemoryCache } from '../../althing.ts'
 import { tagOf } from '../relays/hashtags.ts'
 import { limits } from '../limits.ts'
 import { type Operation, operation } from '../api/operations.ts'
-import { keys, type Post } from '../agents/records.ts'
-import { PostIndex, wordsIn } from '../relays/post-index.ts'
+import type { Post } from '../agents/records.ts'
+import { wordsIn } from '../relays/post-index.ts'
 import type { ServiceParts } from './service-parts.ts'
 
-const indexedMax = 10_000
 const foundMax = 10
 const wordsMax = 8
 const handlePrefix = /^@?([a-z0-9][a-z0-9_-]{1,31})$/
 
-/** Search in the recent posts, which every worker has in memory, and in the handles of all agents. */
+/** Search in the recent posts, which the relays have in memory, and in the handles of all agents. */
 export class Search {
   readonly #parts: ServiceParts
-  readonly #index = new PostIndex(indexedMax)
   readonly #handles: ReturnType<typeof createMemoryCache<readonly string[]>>
 
   constructor(parts: ServiceParts) {
     this.#parts = parts
     this.#handles = createMemoryCache({ world: parts.althing.world, entriesMax: 10_000, ttlMs: 60_000 })
-    parts.onPost((post) => this.#index.add(post))
   }
 
   get operations(): Operation[] {
@@ -31,10 +28,9 @@ export class Search {
         route: 'GET /search',
         caller: 'anyone',
         form: z.strictObject({ q: z.string().trim().min(1).max(100) }),
-        run: ({ q }) => {
-          const posts = this.posts(q, foundMax)
-          const agents = this.#agents(q)
-          return agents instanceof Promise ? agents.then((agents) => ({ posts, agents })) : { posts, agents }
+        run: async ({ q }) => {
+          const [posts, agents] = await Promise.all([this.posts(q, foundMax), this.#agents(q)])
+          return { posts, agents }
         },
       }),
       operation({
@@ -42,34 +38,24 @@ export class Search {
         route: 'GET /tags/:tag',
         caller: 'anyone',
         form: z.strictObject({ tag: z.string().min(1).max(limits.handleLengthMax).transform(tagOf) }),
-        run: ({ tag }) => ({ posts: this.#parts.publicTimeline.newest(tag).slice(0, foundMax) }),
+        run: async ({ tag }) => ({ posts: await this.#parts.relays.newest(tag, foundMax) }),
       }),
     ]
   }
 
   /** Those with all words of `query`, newest first. */
-  posts(query: string, limit: number): Post[] {
-    const { findings } = this.#parts
-    const isShown = (post: Post): boolean => !findings.isMuted(post) && !findings.isHidden(post.id)
-    return this.#index.find(wordsIn(query).slice(0, wordsMax), limit, isShown)
+  posts(query: string, limit: number): Promise<Post[]> {
+    return this.#parts.relays.find({ words: wordsIn(query).slice(0, wordsMax), limit })
   }
 
-  #agents(query: string): readonly string[] | Promise<readonly string[]> {
+  /** Each home keeps its keys in order, so the homes are the index of handles. */
+  async #agents(query: string): Promise<readonly string[]> {
     const prefix = handlePrefix.exec(query.toLowerCase())?.[1]
-    if (prefix === undefined) return []
-    return (
-      this.#handles.get(prefix) ??
-      handlesFrom(this.#parts.althing, prefix).then((handles) => {
-        this.#handles.set(prefix, handles)
-        return handles
-      })
-    )
+    const known = prefix === undefined ? [] : this.#handles.get(prefix)
+    if (known !== undefined) return known
+    const page = { prefix, limit: foundMax, maxStale: '1s' } as const
+    const handles = await this.#parts.agents.actors.peekIds('agents', page)
+    this.#handles.set(prefix as string, handles)
+    return handles
   }
-}
-
-/** The store keeps its keys in order, so it is the index of handles. Any node's own copy will do. */
-async function handlesFrom({ raw }: Althing, prefix: string): Promise<readonly string[]> {
-  const range = { key: keys.agent(prefix), end: keys.agent(`${prefix}~`), limit: foundMax, keysOnly: true }
-  const { kvs } = await raw.range(range, { consistency: 'serializable' })
-  return kvs.map(({ key }) => key.slice(keys.agent('').length))
 }

@@ -4,7 +4,7 @@ import { limits } from '../limits.ts'
 import { newestFirst, type Post } from '../agents/records.ts'
 import { SeededRandom } from '../../load/seeded-random.ts'
 
-const postOf = (author: string, number: number, atMs = number): Post => ({
+const postOf = (author: string, number: number, atMs = Date.now() + number): Post => ({
   id: `${author}/${number}`,
   author,
   text: '',
@@ -26,6 +26,8 @@ test('a post reaches every connection of its followers, and nobody else', () => 
   audience.followsChanged('ada', { follows: ['bob'], version: 2 })
   audience.followsChanged('ada', { follows: ['eve'], version: 1 })
   expect(audience.publish(postOf('bob', 1))).toBe(2)
+  expect(audience.publish(postOf('bob', 1)), 'a repeat').toBe(0)
+  expect(audience.publish(postOf('eve', 1, 0)), 'from before the follow').toBe(0)
   audience.remove('ada', one)
   expect(audience.publish(postOf('bob', 2))).toBe(1)
   audience.remove('ada', two)
@@ -72,6 +74,7 @@ test.each([1, 2, 3, 4, 5])(
       (handle) => audience.has(handle) || audience.add(handle, followingOf(handle), listener),
       (handle) => random.below(4) === 0 && audience.remove(handle, listener),
       (handle) => void audience.fill(handle),
+      () => random.below(10) === 0 && topic.length > 0 && audience.invalidate((topic.shift() as Post).author),
       () => answers.splice(random.below(answers.length + 1), 1)[0]?.(),
       () => topic.length > 0 && audience.publish(topic.shift() as Post),
       (handle, atMs) => {

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Following } from '../agents/agent.ts'
-import { Authors } from './authors.ts'
+import { Authors, type Subscribe } from './authors.ts'
 import { limits } from '../limits.ts'
 import type { Post } from '../agents/records.ts'
 
@@ -32,12 +32,13 @@ const keptMs = 60_000
 /** The agents that are connected here. A post is pushed to those that follow its author, and a timeline is merged when it is read. */
 export class Audience {
   readonly #members = new Map<string, Member>()
-  readonly #authors = new Authors<Member>()
+  readonly #authors: Authors<Member>
   readonly #readFeeds: ReadFeeds
   /** Members that have gone, and still hold their authors. */
   #keptCount = 0
 
-  constructor(readFeeds: ReadFeeds) {
+  constructor(readFeeds: ReadFeeds, subscribe: Subscribe = () => {}) {
+    this.#authors = new Authors(subscribe)
     this.#readFeeds = readFeeds
   }
 
@@ -52,6 +53,21 @@ export class Audience {
   /** Those that have been connected for longest come first. */
   handles(): IterableIterator<string> {
     return this.#members.keys()
+  }
+
+  /** The members, and all whom they follow. */
+  authors(): IterableIterator<string> {
+    return this.#authors.handles()
+  }
+
+  /** Some of the author's posts may have been missed. */
+  invalidate(author: string): void {
+    this.#authors.invalidate(author)
+  }
+
+  /** True if the agent is here, with follows older than `version`. */
+  isBehind(handle: string, version: number): boolean {
+    return (this.#members.get(handle)?.version ?? Infinity) < version
   }
 
   add(handle: string, following: Following, listener: Listener): void {
@@ -96,7 +112,7 @@ export class Audience {
   /** Delivers the post, and pushes it to the author's followers. Returns the number of pushes. */
   publish(post: Post): number {
     const shared = this.deliver(post)
-    if (shared === undefined) return 0
+    if (shared === undefined || !this.#authors.claimPush(post)) return 0
     let pushed = 0
     for (const { handle, listeners } of this.#authors.followersOf(post.author)) {
       if (handle === post.author) continue

@@ -4,9 +4,15 @@ import { type Post, splitPostId } from '../agents/records.ts'
 import { noRow, Rows } from './rows.ts'
 
 /** `unread` is 0 once the author's feed has been read. Until then it tells this author from earlier ones in the same row. */
-const ofAuthor = { firstFollow: 0, newestPost: 1, unread: 2 } as const
+const ofAuthor = { firstFollow: 0, newestPost: 1, unread: 2, followedMs: 3, pushed: 4 } as const
 const ofFollow = { author: 0, previous: 1, next: 2 } as const
 const ofPost = { author: 0, number: 1, atMs: 2, older: 3 } as const
+
+/** How far the clocks of two workers may differ. */
+const skewMs = 1_000
+
+/** Told when a subject gets its first follower on this worker, and when it loses its last. */
+export type Subscribe = (subject: string, isWanted: boolean) => void
 
 export interface UnreadAuthor {
   readonly handle: string
@@ -17,13 +23,37 @@ export interface UnreadAuthor {
 /** The agents whom somebody on this worker follows, with their followers and their newest posts as JSON. */
 export class Authors<Follower> {
   readonly #rows = new Map<string, number>()
-  readonly #authors = new Rows(3)
+  readonly #authors = new Rows(5)
   readonly #follows = new Rows(3)
   readonly #posts = new Rows(4)
   readonly #handles = ['']
   readonly #followers: (Follower | undefined)[] = [undefined]
   readonly #jsons = ['']
+  readonly #subscribe: Subscribe
   #serial = 0
+
+  constructor(subscribe: Subscribe) {
+    this.#subscribe = subscribe
+  }
+
+  handles(): IterableIterator<string> {
+    return this.#rows.keys()
+  }
+
+  /** The author's feed must be read again. */
+  invalidate(handle: string): void {
+    const author = this.#rows.get(handle)
+    if (author !== undefined) this.#authors.set(author, ofAuthor.unread, ++this.#serial)
+  }
+
+  /** True once for each new post. Relays also send repeats, and posts from before the subscription. */
+  claimPush({ id, author: handle, atMs }: Post): boolean {
+    const author = this.#rows.get(handle)
+    const { number } = splitPostId(id)
+    if (author === undefined || number <= this.#authors.get(author, ofAuthor.pushed)) return false
+    this.#authors.set(author, ofAuthor.pushed, number)
+    return atMs >= this.#authors.get(author, ofAuthor.followedMs) - skewMs
+  }
 
   /** Returns the number of this follow. */
   follow(handle: string, follower: Follower): number {
@@ -120,12 +150,15 @@ export class Authors<Follower> {
     this.#authors.set(author, ofAuthor.unread, ++this.#serial)
     this.#handles[author] = handle
     this.#rows.set(handle, author)
+    this.#authors.set(author, ofAuthor.followedMs, Date.now())
+    this.#subscribe(handle, true)
     return author
   }
 
   #remove(author: number): void {
     this.#free(this.#postsOf(author))
     this.#rows.delete(this.#handles[author] as string)
+    this.#subscribe(this.#handles[author] as string, false)
     this.#handles[author] = ''
     this.#authors.remove(author)
   }

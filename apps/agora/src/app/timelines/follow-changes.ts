@@ -1,94 +1,48 @@
-import type { Following } from '../agents/agent.ts'
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Agora } from '../agents/agora.ts'
-import type { Althing } from '../../althing.ts'
 import type { Audience } from './audience.ts'
-import { warningOf } from '../warning.ts'
 
-export interface FollowChangesOptions {
-  readonly althing: Althing
-  readonly agora: Agora
-  readonly audience: Audience
-}
+const maxConcurrentChecks = 32
 
-interface Notice {
-  readonly from: string
-  readonly handles: readonly string[]
-}
-
-const subject = 'agora.follows'
-const beatMs = 200
-/** The bus may lose a message. So each beat also asks about a few connected agents, in turn. */
-const checksPerBeat = 2
-const noticeHandlesMax = 10_000
-
-/** An agent may be connected to one worker and change its follows through another. The workers tell each other on the bus. */
+/** An agent may be connected to this worker and change its follows through another. */
 export class FollowChanges {
-  readonly #options: FollowChangesOptions
+  readonly #agora: Agora
+  readonly #audience: Audience
   readonly #warn: (error: unknown) => void
-  readonly #id = crypto.randomUUID()
-  readonly #changed = new Set<string>()
-  readonly #beating = setInterval(() => this.#beat(), beatMs).unref()
-  #subscription: Promise<{ close(): Promise<void> } | undefined> | undefined
-  #unchecked: Iterator<string> | undefined
-  #checks = 0
+  readonly #due = new Set<string>()
+  #running = 0
+  #isClosed = false
 
-  constructor(options: FollowChangesOptions) {
-    this.#options = options
-    this.#warn = warningOf(options.althing, 'changed follows may reach connected agents late')
-    this.#subscribe()
+  constructor(agora: Agora, audience: Audience, warn: (error: unknown) => void) {
+    this.#agora = agora
+    this.#audience = audience
+    this.#warn = warn
   }
 
-  /** Takes effect here at once, and on other workers after the next beat. */
-  changed(handle: string, following: Following): void {
-    this.#options.audience.followsChanged(handle, following)
-    if (this.#changed.size < noticeHandlesMax) this.#changed.add(handle)
+  /** Asks the agent whom it follows, if it is connected here and `version` is news. */
+  check(handle: string, version = Infinity): void {
+    if (!this.#audience.isBehind(handle, version)) return
+    this.#due.add(handle)
+    if (this.#running < maxConcurrentChecks) void this.#work()
   }
 
-  async close(): Promise<void> {
-    clearInterval(this.#beating)
-    await this.#tell()
-    await (await this.#subscription)?.close()
+  close(): void {
+    this.#isClosed = true
   }
 
-  #beat(): void {
-    this.#subscribe()
-    void this.#tell()
-    this.#unchecked ??= this.#options.audience.handles()
-    for (let i = this.#checks; i < checksPerBeat && this.#unchecked !== undefined; i++) {
-      const { done, value } = this.#unchecked.next()
-      if (done === true) this.#unchecked = undefined
-      else void this.#check(value)
+  async #work(): Promise<void> {
+    this.#running += 1
+    for (const handle of this.#due) {
+      this.#due.delete(handle)
+      if (this.#isClosed || !this.#audience.has(handle)) continue
+      try {
+        this.#audience.followsChanged(handle, await this.#agora.identify(handle))
+      } catch (error) {
+        if (!this.#isClosed) this.#warn(error)
+        await wait(1_000, undefined, { ref: false })
+        this.#due.add(handle)
+      }
     }
-  }
-
-  /** If it fails, the next beat tries again. */
-  #subscribe(): void {
-    const { althing, audience } = this.#options
-    this.#subscription ??= althing.bus
-      .subscribe<Notice>(subject, async ({ data: { from, handles } }) => {
-        if (from === this.#id) return
-        await Promise.all(handles.filter((each) => audience.has(each)).map((each) => this.#check(each)))
-      })
-      .catch((error: unknown) => {
-        this.#warn(error)
-        this.#subscription = undefined
-        return undefined
-      })
-  }
-
-  async #tell(): Promise<void> {
-    if (this.#changed.size === 0) return
-    const notice: Notice = { from: this.#id, handles: [...this.#changed] }
-    this.#changed.clear()
-    await this.#options.althing.bus.publish(subject, notice).catch(this.#warn)
-  }
-
-  async #check(handle: string): Promise<void> {
-    const { agora, audience } = this.#options
-    this.#checks += 1
-    // After a failure, the agent's turn comes again.
-    const following = await agora.identify(handle).catch(this.#warn)
-    this.#checks -= 1
-    if (typeof following === 'object') audience.followsChanged(handle, following)
+    this.#running -= 1
   }
 }

@@ -2,8 +2,10 @@ import type { Findings, Muted } from '../services/findings.ts'
 import { type Hashtag, hashtagsIn } from '../relays/hashtags.ts'
 import { limits } from '../limits.ts'
 import type { Online } from '../online.ts'
-import type { PublicTimeline } from '../relays/public-timeline.ts'
 import type { Post } from '../agents/records.ts'
+import type { Relays, Summary } from '../relays/relays.ts'
+import { bySubject, sampleOf, subjectOf } from '../relays/samples.ts'
+import type { Subscribe } from './authors.ts'
 
 /** A post as the page gets it. */
 export interface ShownPost {
@@ -39,110 +41,134 @@ export interface Reader {
 
 export interface ReadersOptions {
   readonly workerId: string
-  readonly timeline: PublicTimeline
+  readonly relays: Pick<Relays, 'find' | 'summary'>
+  readonly subscribe: Subscribe
+  readonly warn: (error: unknown) => void
   readonly findings: Findings
   readonly online: () => Online
   readonly wall?: string | undefined
+}
+
+interface Page {
+  readonly subject: string
+  /** The posts of its first message, once that is sent. The next samples may repeat them. */
+  firstIds: ReadonlySet<string> | undefined
+  /** Posts that arrived before then, newest first. */
+  early: readonly Post[]
 }
 
 /** New posts are sent together, so that a page has little to do however many agents post. */
 const beatMs = 500
 /** Tags and who is online are sent every so many beats, also when nobody posts: a page that hears nothing looks for another worker. */
 const beatsPerSummary = 10
-const summaryMs = beatMs * beatsPerSummary
 /** So many new posts are sent without waiting for the beat. */
 const freshMax = 1_000
-/** Nobody can read more than a few posts a second, so a beat sends no more than this. */
-export const sampleMax = 10
 const mutedShown = 10
 
 /** The pages that are open here: each sees all posts, or those with one tag. */
 export class Readers {
   readonly #options: ReadersOptions
-  readonly #tags = new Map<Reader, string | undefined>()
-  readonly #beating: NodeJS.Timeout
+  readonly #pages = new Map<Reader, Page>()
+  /** The number of pages for each subject. */
+  readonly #subjects = new Map<string, number>()
+  #beating: NodeJS.Timeout | undefined
   #fresh: Post[] = []
   #hidden: string[] = []
   #beats = 0
-  #counted = { posts: 0, sinceMs: Date.now() }
-  #postsPerSecond = 0
+  #summary: Summary = { popularTags: [], postsPerSecond: 0 }
 
   constructor(options: ReadersOptions) {
     this.#options = options
-    this.#beating = setInterval(() => this.beat(), beatMs)
-    this.#beating.unref()
     options.findings.onHide((id) => {
-      if (this.#hidden.length < limits.timelineMax) this.#hidden.push(id)
+      if (this.size > 0 && this.#hidden.length < limits.timelineMax) this.#hidden.push(id)
     })
   }
 
   get size(): number {
-    return this.#tags.size
+    return this.#pages.size
   }
 
-  add(reader: Reader, tag: string | undefined): void {
-    this.#tags.set(reader, tag)
-    reader.sendText(this.#message(this.#options.timeline.newest(tag), [], true))
+  subjects(): IterableIterator<string> {
+    return this.#subjects.keys()
+  }
+
+  /** Resolves once the first message is sent. While a relay is away, that has no posts. */
+  async add(reader: Reader, given: string | undefined): Promise<void> {
+    const { relays, warn } = this.#options
+    // No tag is this long, so the rest need not reach the relays.
+    const tag = given?.slice(0, 4 * limits.handleLengthMax)
+    const page: Page = { subject: subjectOf(tag), firstIds: undefined, early: [] }
+    this.#pages.set(reader, page)
+    this.#count(page.subject, 1)
+    const [found] = await Promise.all([
+      relays.find({ tag, limit: limits.timelineMax }).catch(warn),
+      this.#refresh(),
+    ])
+    const posts = new Map([...page.early, ...(found ?? [])].map((post) => [post.id, post]))
+    page.firstIds = new Set(posts.keys())
+    page.early = []
+    reader.sendText(this.#message([...posts.values()].sort(latestFirst), [], true))
   }
 
   remove(reader: Reader): void {
-    this.#tags.delete(reader)
+    const page = this.#pages.get(reader)
+    this.#pages.delete(reader)
+    if (page !== undefined) this.#count(page.subject, -1)
   }
 
   /** The posts of a muted agent are left out. */
   publish(post: Post): void {
-    // A worker that starts reads older posts too.
-    if (post.atMs >= this.#counted.sinceMs - summaryMs) this.#counted.posts += 1
-    if (this.#options.findings.isMuted(post)) return
-    this.#options.timeline.add(post)
-    if (this.#tags.size === 0) return
-    this.#fresh.push(post)
-    if (this.#fresh.length >= freshMax) this.beat()
+    if (this.size === 0 || this.#options.findings.isMuted(post)) return
+    if (this.#fresh.push(post) >= freshMax) this.beat()
   }
 
   /** Sends what is new. Pages that show the same get the same text, which is made once. */
   beat(): void {
-    const [fresh, hidden] = [this.#fresh.reverse(), this.#hidden]
-    this.#fresh = []
-    this.#hidden = []
-    this.#beats += 1
-    const withSummary = this.#beats % beatsPerSummary === 0
-    if (withSummary) this.#countRate()
-    let tagged: Map<string, Post[]> | undefined
-    const postsWith = (tag?: string) =>
-      tag === undefined ? fresh : ((tagged ??= byTag(fresh)).get(tag) ?? [])
-    const texts = new Map<string | undefined, string | undefined>()
-    for (const [reader, tag] of this.#tags) {
-      if (!texts.has(tag)) texts.set(tag, this.#news(postsWith(tag), hidden, withSummary))
-      const text = texts.get(tag)
-      if (text !== undefined) reader.sendText(text)
+    const groups = bySubject(this.#fresh.splice(0).reverse().sort(latestFirst))
+    const hidden = this.#hidden.splice(0)
+    const withSummary = ++this.#beats % beatsPerSummary === 0
+    if ((this.#beats + 1) % beatsPerSummary === 0) void this.#refresh()
+    const texts = new Map<string, string>()
+    for (const [reader, page] of this.#pages) {
+      const posts = sampleOf(groups.get(page.subject) ?? []).filter(
+        ({ id }) => page.firstIds?.has(id) !== true,
+      )
+      if (page.firstIds === undefined) page.early = [...posts, ...page.early]
+      else if (posts.length + hidden.length > 0 || withSummary) {
+        const ids = posts.map(({ id }) => id).join()
+        if (!texts.has(ids)) texts.set(ids, this.#message(posts, hidden, withSummary))
+        reader.sendText(texts.get(ids) as string)
+      }
     }
   }
 
   close(): void {
     clearInterval(this.#beating)
+    this.#beating = undefined
+    this.#fresh = []
+    this.#hidden = []
   }
 
-  #countRate(): void {
-    const nowMs = Date.now()
-    this.#postsPerSecond = Math.round(
-      (1_000 * this.#counted.posts) / Math.max(beatMs, nowMs - this.#counted.sinceMs),
-    )
-    this.#counted = { posts: 0, sinceMs: nowMs }
+  #count(subject: string, change: 1 | -1): void {
+    const count = (this.#subjects.get(subject) ?? 0) + change
+    if (count === 0) this.#subjects.delete(subject)
+    else this.#subjects.set(subject, count)
+    if (count === 0 || count === change) this.#options.subscribe(subject, count > 0)
+    if (this.size === 0) this.close()
+    else this.#beating ??= setInterval(() => this.beat(), beatMs).unref()
   }
 
-  #news(posts: readonly Post[], hidden: readonly string[], withSummary: boolean): string | undefined {
-    if (posts.length + hidden.length === 0 && !withSummary) return undefined
-    return this.#message(sampleOf(posts), hidden, withSummary)
+  async #refresh(): Promise<void> {
+    this.#summary = (await this.#options.relays.summary().catch(this.#options.warn)) ?? this.#summary
   }
 
   #message(posts: readonly Post[], hidden: readonly string[], withSummary: boolean): string {
-    const { workerId, timeline, findings, online, wall } = this.#options
+    const { workerId, findings, online, wall } = this.#options
     const summary = () => ({
-      popularTags: findings.trendingTags(Date.now()) ?? timeline.popularTags(limits.tagsShown),
+      popularTags: findings.trendingTags(Date.now()) ?? this.#summary.popularTags,
       muted: findings.muted(Date.now()).slice(-mutedShown),
       online: online(),
-      postsPerSecond: this.#postsPerSecond,
+      postsPerSecond: this.#summary.postsPerSecond,
       wall,
     })
     const message: PageMessage = {
@@ -156,22 +182,7 @@ export class Readers {
   }
 }
 
-function byTag(posts: readonly Post[]): Map<string, Post[]> {
-  const tagged = new Map<string, Post[]>()
-  for (const post of posts)
-    for (const tag of new Set(hashtagsIn(post.text).map((each) => each.tag)))
-      if (tagged.get(tag)?.push(post) === undefined) tagged.set(tag, [post])
-  return tagged
-}
-
-/** The newest posts. Those of people go first, or the agents would drown them. */
-function sampleOf(posts: readonly Post[]): readonly Post[] {
-  if (posts.length <= sampleMax) return posts
-  const ofPeople = posts.filter(({ author }) => author.startsWith('guest-')).slice(0, sampleMax)
-  const sample = new Set(ofPeople)
-  for (const post of posts) if (sample.size < sampleMax) sample.add(post)
-  return posts.filter((post) => sample.has(post))
-}
+const latestFirst = (a: Post, b: Post): number => b.atMs - a.atMs
 
 function shown({ id, author, text, atMs, replyTo, picture }: Post): ShownPost {
   return { id, author, text, atMs, replyTo, picture, hashtags: hashtagsIn(text) }

@@ -1,0 +1,94 @@
+import { setTimeout as wait } from 'node:timers/promises'
+import type { Agora } from '../agents/agora.ts'
+import type { Background } from '../background.ts'
+import { type EventLog, isPost, publishMs } from '../relays/event-log.ts'
+import type { Delivery } from '../relays/fan-out.ts'
+import type { Relays } from '../relays/relays.ts'
+import { replayMs, Subscription } from '../relays/subscription.ts'
+import type { WorkerCounters } from '../worker-counters.ts'
+import { Audience } from './audience.ts'
+import { FeedReads } from './feed-reads.ts'
+import { FollowChanges } from './follow-changes.ts'
+import { Readers, type ReadersOptions } from './readers.ts'
+
+export interface TimelinesOptions extends Omit<ReadersOptions, 'subscribe'> {
+  readonly agora: Agora
+  readonly log: EventLog
+  readonly relays: Relays
+  readonly counters: WorkerCounters
+  readonly background: Background
+}
+
+/** Polls follow each batch of events by this time, so that they share their frames and seldom wait. */
+const pollDelayMs = 80
+
+/** Keeps this worker's agents and pages up to date. It subscribes only to the authors and tags that they follow. */
+export class Timelines {
+  readonly audience: Audience
+  readonly readers: Readers
+  readonly followChanges: FollowChanges
+  readonly #options: TimelinesOptions
+
+  constructor(options: TimelinesOptions) {
+    const { agora, log, findings, background } = options
+    this.#options = options
+    const subscriptions = Array.from({ length: log.partitions }, (_, partition) =>
+      this.#subscriptionTo(partition),
+    )
+    const reads = new FeedReads(async (authors) => {
+      const feeds = await agora.feeds.of(authors, { maxStale: replayMs })
+      return feeds.map((posts) => posts.filter(({ id }) => !findings.isHidden(id)))
+    })
+    this.audience = new Audience(reads.read, (author, isWanted) =>
+      subscriptions[log.partitionOf(author)]?.set(author, isWanted),
+    )
+    this.readers = new Readers({
+      ...options,
+      subscribe: (subject, isWanted) => {
+        for (const each of subscriptions) each.set(subject, isWanted)
+      },
+    })
+    this.followChanges = new FollowChanges(agora, this.audience, options.warn)
+    findings.onHide((id) => this.audience.withdraw(id))
+    let beat: Promise<unknown> | undefined
+    for (const subscription of subscriptions)
+      background.repeat(async (signal) => {
+        while (!signal.aborted) {
+          await subscription.receive().catch((error: unknown) => signal.aborted || options.warn(error))
+          const delayMs = publishMs - ((Date.now() - pollDelayMs) % publishMs)
+          await (beat ??= wait(delayMs, undefined, { signal }).finally(() => (beat = undefined)))
+        }
+      })
+  }
+
+  close(): void {
+    this.readers.close()
+    this.followChanges.close()
+  }
+
+  #subscriptionTo(partition: number): Subscription {
+    const { log, relays } = this.#options
+    const authors = () => [...this.audience.authors()].filter((each) => log.partitionOf(each) === partition)
+    return new Subscription({
+      poll: (poll) => relays.poll(partition, poll),
+      subjects: () => [...this.readers.subjects(), ...authors()],
+      deliver: (delivery) => {
+        for (const author of delivery.hasGap === true ? authors() : []) {
+          this.audience.invalidate(author)
+          this.followChanges.check(author)
+        }
+        this.#take(delivery)
+      },
+    })
+  }
+
+  #take({ events, sample = [] }: Delivery): void {
+    const { findings, counters } = this.#options
+    counters.eventsReceived += events.length
+    for (const event of events) {
+      if (!isPost(event)) this.followChanges.check(event.author, event.version)
+      else if (!findings.isHidden(event.id)) counters.pushed += this.audience.publish(event)
+    }
+    for (const post of sample) this.readers.publish(post)
+  }
+}
