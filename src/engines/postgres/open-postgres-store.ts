@@ -116,18 +116,24 @@ async function openOn(
       borrowed: 'pool' in source ? { connection: pool, closers: ['end'] } : undefined,
       ...renewal,
     })
-    // Later, the application's transactions may hold every connection while they wait for these tables. Their first use reports any failure.
     if ('pool' in source || isPooled)
-      for (const open of [openJobs, () => postgresLog?.({ ...shared, store, needsTables: true })])
-        await open()?.then(
-          (block) => block.close(),
-          () => {},
-        )
+      await prepareBlocks([openJobs, () => postgresLog?.({ ...shared, store, needsTables: true })])
     return store
   } catch (error) {
     await release()
     throw error
   }
+}
+
+/** Later, the application's transactions may hold every connection while they wait for these tables. Their first use reports any failure. */
+async function prepareBlocks(
+  openers: readonly (() => Promise<{ close(): Promise<void> }> | undefined)[],
+): Promise<void> {
+  for (const open of openers)
+    await open()?.then(
+      (block) => block.close(),
+      () => {},
+    )
 }
 
 /** Concurrent callers share one migration, and the next caller retries a failed one. */
