@@ -86,7 +86,7 @@ export type QueueOperation = (typeof queueOperations)[number]
 export const actorOperations = ['redis', 'http', 'release', 'history', 'awake', 'timers'] as const
 export type ActorOperation = (typeof actorOperations)[number]
 
-export const scaleOutParts = ['balance', 'directory', 'capped'] as const
+export const scaleOutParts = ['balance', 'directory', 'capped', 'workers'] as const
 
 interface ActorWork {
   readonly operations: readonly ActorOperation[]

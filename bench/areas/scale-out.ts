@@ -1,5 +1,6 @@
 import { postgresUnavailable } from '../../test/engines/servers/postgres-server.ts'
 import { sum } from '../agora/process-meter.ts'
+import { workerBytes } from '../agora/worker-bytes.ts'
 import { type Figure, headlineOf, ratioOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
 import { type BenchOptions, scaleOutParts } from '../options.ts'
 import { type AreaResult, formatNumber, formatTable } from '../report.ts'
@@ -32,6 +33,7 @@ export async function benchScaleOut(options: BenchOptions, print: Run['print']):
     const counts = {
       balance: parts.includes('balance') ? await measureBalance(run) : [],
       directory: parts.includes('directory') ? await measureDirectory(run) : [],
+      workers: parts.includes('workers') ? await measureWorkers(run) : [],
     }
     const figures = parts.includes('capped') ? await measureCapped(run) : []
     for (const goal of run.notMet) print(`NOT MET: ${goal}`)
@@ -120,6 +122,17 @@ async function measureDirectory(run: Run) {
     run.notMet.push("the directory's traffic does not grow with the load")
   printRows(run, 'The directory of four homes', ['calls/s', 'rows/s', 'bytes/s, both ways'], results)
   return results
+}
+
+async function measureWorkers(run: Run) {
+  const measure = async (workers: number) => ({
+    workers,
+    bytes: Math.round(await workerBytes(workers, 2 * run.options.seconds)),
+  })
+  const [few, many] = [await measure(2), await measure(8)]
+  if (many.bytes > 1.5 * few.bytes) run.notMet.push("a worker's received bytes grow by at most half")
+  printRows(run, 'Agora, at the same load per worker', ['workers', 'bytes per interaction'], [few, many])
+  return [few, many]
 }
 
 async function measureCapped(run: Run): Promise<Figure[]> {

@@ -1,4 +1,3 @@
-import { capacityFor, leaderLimit } from '../../agora/capacity-model.ts'
 import { layoutText } from '../../agora/field.ts'
 import type { RunFigures } from '../../agora/figures.ts'
 import { sum } from '../../agora/process-meter.ts'
@@ -66,18 +65,9 @@ export function agoraComparison(options: AgoraOptions, { figures, faults }: Agor
       `${layoutText(options.isSingle)} share the machine. The load offers at least ${count(rate)} interactions per second, at random times, ${isHttpOnly ? 'all as plain HTTP' : 'mostly over multiplexed connections'}. After ramp-up, ${length} are measured.`,
       'An interaction is a request that is answered through a gateway. Latency runs from the time a request was due, and includes retries and reconnects. A second is good if at least 99 % of its requests succeed.',
       ...(kills.length === 0 ? [] : [kills.join(' ')]),
-      ...(options.isSingle ? [] : [modelText(figures)]),
+      'For more than one machine, see the [capacity model](operations/scaling.md#capacity-model).',
     ],
   }
-}
-
-function modelText({ cpuMicroseconds: costs }: RunFigures): string {
-  const sizes = [100_000, 1_000_000].map((rate) => {
-    const { machines, shards } = capacityFor(rate, costs)
-    return `${count(rate)} would take ${count(machines)} machines and ${count(shards)} shards.`
-  })
-  const limit = count(Number(leaderLimit(costs).toPrecision(2)))
-  return `[A model](internals/agora.md#beyond-one-machine), not a measurement: at these costs, one leader carries ${limit} interactions per second. ${sizes.join(' ')}`
 }
 
 const ms = (value: number): string => `${Number.isInteger(value) ? count(value) : formatNumber(value)} ms`
