@@ -73,9 +73,9 @@ async function checkEffects(handle: string, pushed: readonly string[]): Promise<
   return true
 }
 
-for (const handle of ['listener', ...handles])
-  await ask(handle, 'POST', '/agents', { handle, token: tokenOf(handle) })
-for (const handle of handles) await ask('listener', 'POST', '/follows', { handle })
+const register = (handle: string) => ask(handle, 'POST', '/agents', { handle, token: tokenOf(handle) })
+await Promise.all(['listener', ...handles].map(register))
+await Promise.all(handles.map((handle) => ask('listener', 'POST', '/follows', { handle })))
 const socket = new WebSocket(`${urls[0]?.replace('http', 'ws')}/connect`, { headers: headersOf('listener') })
 await once(socket, 'message')
 const pushed: string[] = []
@@ -92,6 +92,9 @@ while (!stop.signal.aborted) {
   )
   process.stdout.write(`${JSON.stringify({ round })}\n`)
 }
-for (const handle of handles)
-  await eventually(`the effects of ${handle}`, () => checkEffects(handle, pushed), timeoutMs)
+await Promise.all(
+  handles.map((handle) =>
+    eventually(`the effects of ${handle}`, () => checkEffects(handle, pushed), timeoutMs),
+  ),
+)
 process.stdout.write(`${JSON.stringify({ isChecked: true, ...counts })}\n`, () => process.exit(0))

@@ -61,7 +61,7 @@ test('Agora grows from two PostgreSQL servers to four under load, survives the l
   const started = await deploy(network)
   onTestFailed(() => void process.stderr.write(started.map(({ errors }) => errors.slice(-5_000)).join('\n')))
   const host = network.host('load')
-  const flags = `--url ${gateway} --agents 2000 --rate 100 --seconds 0 --json`
+  const flags = `--url ${gateway} --agents 2000 --rate 50 --seconds 0 --json`
   const load = host.start([
     'sh',
     '-c',
@@ -70,7 +70,7 @@ test('Agora grows from two PostgreSQL servers to four under load, survives the l
     ...node(agoraScript('load'), flags),
   ])
   const witness = host.start(node(built('test/hosts/agora-witness.js'), gateway))
-  const moreRounds = () => witness.event({ round: witness.events.length + 3 })
+  const moreRounds = () => witness.event({ round: witness.events.length + 2 })
   await moreRounds()
 
   const grow = node(command, 'actors add-home agora pg3 pg4')

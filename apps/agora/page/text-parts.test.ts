@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { hashtagsIn } from '../src/app/relays/hashtags.ts'
-import { deliveriesOf } from '../src/app/services/notifications.ts'
+import { deliveriesOf } from '../src/app/agents/notifications.ts'
 import { textParts } from './text-parts.js'
 
 const pieces = [

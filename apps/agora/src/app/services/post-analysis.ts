@@ -66,7 +66,7 @@ function pipeline(flow: Flow, source: Topic<AgentEvent>, found: Topic<Finding>):
   const posts = flow
     .from(source, {
       time: (event, { timeMs }) => (isPost(event) ? event.atMs : timeMs),
-      maxDelay: '1s',
+      maxDelay: '2s',
       idle: '2s',
       unreadable: 'skip',
     })
