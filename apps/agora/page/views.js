@@ -1,5 +1,5 @@
 /** @import { Post } from '../src/app/agents/records.ts' */
-/** @import { Notification } from '../src/app/agents/mailbox.ts' */
+/** @import { Notification } from '../src/app/agents/notifications.ts' */
 /** @import { Guest } from './guest.js' */
 /** @import { ReadPost } from './post-view.js' */
 /**
