@@ -111,7 +111,7 @@ export const actorMutations: readonly Mutation[] = [
     replace: '',
     source: 'actors keep writing during the scan',
     test: 'blocks/actors/homes/homes.test.ts',
-    title: 'survives a kill',
+    title: 'follow its scan',
   },
   {
     name: 'actor-forgets-the-receipt-of-a-waiting-write',

@@ -271,6 +271,22 @@ test('a move survives a kill before any of its writes', async () => {
   expect(nth).toBeGreaterThan(20)
 })
 
+test('a move carries the writes and deletions that follow its scan', async () => {
+  await withHomes(async (plain, { connect }) => {
+    const app = connect(plain)
+    const counters = openCounters(app, { partitions: 1 })
+    const lastMoment = intercepting(async ({ then = [] }, send) => {
+      if (then.some(({ op, key }) => op === 'delete' && key === keys.fence(0)))
+        await Promise.all([counters.call('x', 'add', 1), counters.destroy('y')])
+      return await send()
+    })
+    await counters.host()
+    for (const id of ['x', 'y']) await counters.call(id, 'add', 1)
+    await openCounters(connect(plain, lastMoment), { partitions: 1 }).setHomes(['a'])
+    expect([await storedCount(await app.openHome('a'), 'x'), await counters.list()]).toEqual([2, ['x']])
+  })
+})
+
 test('a move whose target dies is rolled back, and does not block the next', async () => {
   await withHomes(async (plain, { connect, servers }) => {
     const strike = intercepting((request, send, home) => {
