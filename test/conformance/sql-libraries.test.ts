@@ -11,6 +11,7 @@ import {
   type SqlTransaction,
 } from '../../src/blocks/transactions/index.ts'
 import { opened } from '../../src/blocks/transactions/sql/sql-cases.test-support.ts'
+import { open } from '../../src/index.ts'
 import { bouncerUnavailable, PgBouncer } from '../engines/servers/pg-bouncer.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { type Connect, type Library, poolOn, tenantOn, testJoining, testSteps } from './sql/library-cases.ts'
@@ -151,5 +152,49 @@ describe.skipIf(isAbsent)('on a pg pool', () => {
       Array.from({ length: 30 }, (_, i) => transfer.run(i % 2 ? { a: 1, b: 1 } : { b: 1, a: 1 })),
     )
     expect([await east.balance(), await west.balance()]).toEqual([30, 30])
+  })
+})
+
+describe.skipIf(isAbsent)('on the PostgreSQL engine', () => {
+  test("steps and jobs can return Kysely's write results", async () => {
+    const { name, pool, balance } = await tenantOn(server)
+    await using althing = await open(server.url, { timeout: '1m' })
+    const db = new Kysely<{ account: { balance: number } }>({ dialect: new PostgresDialect({ pool }) })
+    const add = (on: typeof db) =>
+      on.withSchema(name).updateTable('account').set({ balance: sql`balance + 1` }).execute()
+    const pay = althing.workflows.saga(name, (saga) => saga.transaction('add', postgres(db), add))
+    expect(await pay.run(null)).toEqual([{ numUpdatedRows: 1n }])
+    const queue = althing.queues.open(name)
+    queue.process(() => add(db))
+    expect(await queue.result((await queue.add(null)).id)).toEqual([{ numUpdatedRows: 1n }])
+    expect(await balance()).toBe(2)
+  })
+
+  test('a workflow started in a transaction exists from the commit on, without a worker', async () => {
+    const { name, pool } = await tenantOn(server)
+    await using althing = await open(server.url, { timeout: '1m' })
+    const order = althing.workflows.saga(name)
+    const large = 'x'.repeat(200_000)
+    await postgres(pool).transaction(async (transaction) => {
+      for (const id of ['a', 'b', 'c']) await order.start(id, { id, transaction })
+      await order.start(large, { id: 'd', transaction })
+      await expect(order.status('a')).rejects.toMatchObject({ code: 'not-found' })
+      await expect(order.run(0, { transaction } as never)).rejects.toThrow('result after the commit')
+      await expect(order.start(large.repeat(10), { transaction })).rejects.toMatchObject({
+        code: 'too-large',
+      })
+      await expect((await opened()).workflows.saga(name).start(0, { transaction })).rejects.toThrow(
+        'on PostgreSQL',
+      )
+    })
+    expect(await order.sendSignal('a', 'go')).toBe('accepted')
+    expect(await order.signalWithStart('b', 'go', 0, { input: 'other' })).toMatchObject({ isNew: false })
+    expect(await order.cancel('c')).toBe(true)
+    for (const { state } of await Promise.all([order.status('d'), order.status('d')]))
+      expect(state).toBe('running')
+    await order.signal('d', 'go')
+    althing.workflows.saga(name, (saga, input) => saga.waitFor('go').then(() => input))
+    expect(await Promise.all(['a', 'b', 'd'].map((id) => order.result(id)))).toEqual(['a', 'b', large])
+    await expect(order.result('c')).rejects.toThrow('cancelled')
   })
 })

@@ -102,7 +102,7 @@ describe('a task', () => {
     }))
 
   test.each<[string, (context: TaskContext) => unknown]>([
-    ['result cannot be written as JSON', () => 1n],
+    ['result cannot be written as JSON', () => 2n ** 1024n],
     ['may have at most', () => 'x'.repeat(600_000)],
     ['the store refused its result', (context) => context.atEnd([putJson('/a', 1), putJson('/a', 2)])],
   ])('fails with "%s"', (message, work) =>

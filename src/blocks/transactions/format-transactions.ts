@@ -1,3 +1,4 @@
+import { exactJson } from '../../core/base/exact-json.ts'
 import { formatDurationMs } from '../../core/base/duration.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { formatTime } from '../../core/base/format-time.ts'
@@ -47,9 +48,9 @@ export function formatStatus(shown: SagaStatus): string {
 export function formatHistory(shown: SagaHistory): string {
   const { parent, run, patches, steps } = shown
   const head = headOf(shown, {
-    input: JSON.stringify(shown.input),
-    result: JSON.stringify(shown.result),
-    state: JSON.stringify(shown.published),
+    input: shownJson(shown.input),
+    result: shownJson(shown.result),
+    state: shownJson(shown.published),
     parent: parent && `${parent.name} ${parent.id}`,
     run: run === 1 ? undefined : String(run),
     patches: patches.join(', ') || undefined,
@@ -61,7 +62,7 @@ export function formatHistory(shown: SagaHistory): string {
     step.state,
     step.attempts,
     step.endMs === undefined ? '' : formatDurationMs(Math.max(0, step.endMs - step.atMs)),
-    step.error ?? shortened(JSON.stringify(step.result ?? step.progress) ?? ''),
+    step.error ?? shortened(shownJson(step.result ?? step.progress) ?? ''),
   ])
   const table = formatTable([
     ['STARTED', 'STEP', 'KIND', 'STATE', 'ATTEMPTS', 'TOOK', 'RESULT OR ERROR'],
@@ -105,4 +106,8 @@ function headOf(shown: SagaStatus, more: Readonly<Record<string, string | undefi
     `${name} ${id} (${kind}) is ${stateText(shown)}`,
     ...Object.entries(facts).flatMap(([label, value]) => (value === undefined ? [] : [`${label}: ${value}`])),
   ])
+}
+
+function shownJson(value: unknown): string | undefined {
+  return exactJson(value, 'store') || undefined
 }

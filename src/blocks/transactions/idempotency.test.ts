@@ -25,7 +25,7 @@ test('the key of a process that is cut off passes on, and both get the first sto
 test('work whose answer cannot be kept does not run again until its key expires', () =>
   simulate(async (app) => {
     const service = new TransactionService(app)
-    for (const answer of [1n, 1])
+    for (const answer of [2n ** 1024n, 1])
       await expect(service.once('pay', { key: 'k', keepFor: '1m' }, () => answer)).rejects.toThrow(
         'the work is done',
       )

@@ -12,8 +12,8 @@ import { insist } from '../../core/block/insist.ts'
 import { deleteKey, isAbsent, putJson, recordIn } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
-import { checkedName } from '../../core/block/names.ts'
 import { digestOf } from './digest.ts'
+import { checkedKey } from './idempotency-key.ts'
 import { jsonText } from './json-text.ts'
 import { transactionsPrefix, valueIn } from './sagas/saga-record.ts'
 
@@ -75,7 +75,7 @@ export class IdempotentCall {
     { key, caller = '', request, keepFor = '1d', waitTimeout = '30s' }: OnceOptions,
   ) {
     this.#parts = parts
-    this.#id = digestOf([scope, caller, checkedName('key', key)])
+    this.#id = digestOf([scope, caller, checkedKey('key', key)])
     this.#request = digestOf(request)
     this.#keepMs = durationArgument('keepFor', keepFor, 1_000)
     this.#waitMs = durationArgument('waitTimeout', waitTimeout)

@@ -28,6 +28,7 @@ export type {
 export type { SagaOptions } from './sagas/saga-driver.ts'
 export type { TypedSaga, TypedSagaHandle } from './sagas/typed-signals.ts'
 export type { SagaHandle, SignalOptions, StartOptions } from './sagas/saga-handle.ts'
+export type { SignalOutcome } from './sagas/signals.ts'
 export type { UnresolvedEffect } from './sagas/saga-record.ts'
 export type { SagaStatus, StepStatus } from './sagas/saga-status.ts'
 export type { SagaPage, SagaQuery } from './sagas/search.ts'

@@ -31,3 +31,15 @@ test.each([
   expect(exactJson([1e18, 10n ** 18n], dialect)).toBe(text)
   expect(parseExactJson(text, dialect)).toEqual([1e18, 10n ** 18n])
 })
+
+test('internal records keep bigints of any size apart from numbers', () => {
+  const part = fc.oneof(fc.bigInt(), fc.bigInt(-9n, 9n), fc.integer(), fc.string(), fc.constant('1\t'))
+  fc.assert(
+    fc.property(fc.oneof(part, fc.array(part)), (value) => {
+      expect(parseExactJson(exactJson(value))).toEqual(value)
+    }),
+    { seed: 3 },
+  )
+  expect(parseExactJson('[1\t,1,1.5\t]')).toEqual([1n, 1, 1.5])
+  expect(parseExactJson('[1\t,1e300]', 'shared')).toEqual([1, 1e300])
+})

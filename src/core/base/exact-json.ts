@@ -11,8 +11,11 @@ export type JsonDialect = 'internal' | 'shared' | 'store'
 
 /** A part of a value that would not come back as it is. */
 export interface Misfit {
-  /** `converted`: the content survives (`Date`). `lost`: it does not (`Map`, `NaN`). `unwritable`: there is no JSON for it. */
-  readonly kind: 'converted' | 'lost' | 'unwritable'
+  /**
+   * `converted`: the content survives (`Date`). `lost`: it does not (`Map`, `NaN`). `unwritable`: there is no JSON for it.
+   * `small-bigint`: only the `internal` dialect keeps its type, and earlier versions read a number even there.
+   */
+  readonly kind: 'converted' | 'lost' | 'unwritable' | 'small-bigint'
   /** `.orders[3].at` */
   readonly place: string
   readonly part: unknown
@@ -103,7 +106,7 @@ class JsonWriter {
   #bigint(value: bigint): string {
     if (Number.isSafeInteger(Number(value)))
       this.#report(
-        'unwritable',
+        'small-bigint',
         value,
         `${value}n`,
         `the plain number ${value}, because a bigint this small would be read back as a number`,
@@ -202,7 +205,7 @@ function withBigints(text: string, dialect: JsonDialect): unknown {
     if (part.startsWith('"')) return part.startsWith('"\\u0000') ? `"\\u0000${part.slice(1)}` : part
     if (!Number.isFinite(Number(part)))
       throw new RangeError(`${part} in the JSON text is too large for a JavaScript number`)
-    if (!isLongInteger(part)) return part
+    if (!(dialect === 'internal' ? /^-?\d+$/.test(part) : isLongInteger(part))) return part
     const hasTab = text[at + part.length] === '\t'
     const isNumber = dialect === 'internal' ? !hasTab : hasTab && String(Number(part)) === part
     return isNumber ? part : `"\\u0000${part}"`

@@ -21,6 +21,8 @@ export interface SqlJobs {
   end(transaction: SqlTransaction, queue: string, change: SqlJobEnd): Promise<StagedEnd>
   /** Reads a key of the store through the transaction's connection. */
   readKey(transaction: SqlTransaction, key: string): Promise<Uint8Array | undefined>
+  /** Returns false if the engine cannot join SQL transactions. If this member is absent, it can. */
+  isSupported?(): Promise<boolean>
 }
 
 export type SqlJobEnd = Omit<JobChange, 'ifVersion' | 'ifState'> & { readonly ifDelivery: number }

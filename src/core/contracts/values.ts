@@ -15,7 +15,7 @@ export function storedJson(field: string, value: unknown): string {
 export function valueJson(field: string, value: unknown, dialect: JsonDialect = 'internal'): string {
   return checkedJson(field, value, dialect, (misfit) => {
     if (misfit.kind === 'lost') warnOfLoss(field, misfit)
-    return misfit.kind !== 'unwritable'
+    return misfit.kind === 'converted' || misfit.kind === 'lost'
   })
 }
 
@@ -29,7 +29,10 @@ export function unchangedJson(field: string, value: unknown, dialect: JsonDialec
   return checkedJson(field, value, dialect, () => false)
 }
 
-/** For what a handler returns. Handlers often return an object by accident, so only lost entries and numbers get a warning. */
+/**
+ * For what a handler returns. Handlers often return an object by accident, so only lost entries and numbers get a warning.
+ * A small `bigint`, such as an ORM's row count, is kept: a refusal would fail work that is already done.
+ */
 export function resultJson(field: string, value: unknown): string {
   return checkedJson(field, value, 'internal', (misfit) => {
     const { kind, part } = misfit

@@ -19,6 +19,24 @@ export type Exception = {
 export const exceptions: readonly Exception[] = [
   {
     releases: ['9de544b', 'e6541b5'],
+    file: 'transactions/idempotency.test.ts',
+    tests: ['work whose answer cannot be kept'],
+    accepts: 'A small bigint in a result.',
+  },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'compute-timing.test.ts',
+    tests: ['result cannot be written as JSON'],
+    accepts: 'A small bigint in a result.',
+  },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'sessions/sessions.test.ts',
+    tests: ['no JSON'],
+    accepts: 'A small bigint in session state.',
+  },
+  {
+    releases: ['9de544b', 'e6541b5'],
     file: 'cache/peer-reports.test.ts',
     tests: ['a load that never ends does not block later callers'],
     corrects: 'A live load counted as hung after five seconds, so slow loads were repeated many times.',

@@ -73,6 +73,26 @@ export function testJoining<T extends SqlTransaction>(server: () => PostgresServ
     expect(() => joinTransaction(s.root)).toThrow('not the pool')
   })
 
+  test("a workflow starts with the commit, under a tenant's role and search_path", async () => {
+    const s = await scene(server(), connect)
+    await using althing = await open(server().url, { timeout: '1m' })
+    const seen: unknown[] = []
+    const order = althing.workflows.saga(s.name, (saga, input) => saga.step('see', () => seen.push(input)))
+    await althing.queues.open(s.name).drained()
+    await s.pool.query(`grant usage on schema althing to ${s.name};
+      grant select, insert, update on all tables in schema althing to ${s.name}`)
+    const start = (transaction: T, input: string) =>
+      s.become(transaction).then(() => order.start(input, { id: '1', transaction }))
+    await expect(s.transact((each) => start(each, 'never').then(rollBack))).rejects.toThrow('rolled back')
+    await expect(order.status('1')).rejects.toMatchObject({ code: 'not-found' })
+    await s.transact((each) => start(each, awkward))
+    await expect.poll(() => seen).toEqual([awkward])
+    await order.result('1')
+    await s.transact((each) => start(each, 'duplicate'))
+    await althing.queues.open(`transactions/${s.name}`).drained()
+    expect(seen).toEqual([awkward])
+  })
+
   test("jobs, outbox and inbox follow the commit, under a tenant's role and search_path", async () => {
     const s = await scene(server(), connect)
     await using althing = await open(server().url, { timeout: '1m' })

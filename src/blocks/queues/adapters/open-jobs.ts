@@ -43,6 +43,7 @@ class LateJobs implements SqlJobStore {
     add: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).add(...given)),
     readKey: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).readKey(...given)),
     end: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).end(...given)),
+    isSupported: () => this.#use({}, (jobs) => Promise.resolve('sql' in jobs)),
   }
 
   async *events(...given: Parameters<JobStore['events']>): ReturnType<JobStore['events']> {

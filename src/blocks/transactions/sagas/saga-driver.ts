@@ -26,6 +26,7 @@ import type { SagaParts } from './saga-parts.ts'
 import { keys, mayBeCancelled, queueOf, type SagaRecord, placeOf } from './saga-record.ts'
 import { type SagaDefinition, SagaRun } from './saga-run.ts'
 import { recordWrite, startWrite } from './saga-start.ts'
+import { storeStagedStart } from './staged-start.ts'
 
 /** Options for a saga's worker. */
 export interface SagaOptions {
@@ -99,7 +100,7 @@ export class SagaDriver {
       isChecked,
       parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
     }
-    this.parts.jobs.work(queue, concurrency, async (job) => {
+    const handle = async (job: SagaJob): Promise<void> => {
       // The saga `a/b` shares its queue with the step `b` of the choreography `a`.
       if (!job.data.startsWith(ownPaths))
         throw new Error(
@@ -108,7 +109,8 @@ export class SagaDriver {
       const fresh = this.#fresh.get(job.id)
       if (fresh === undefined) await this.#resume(job, queue, definition)
       else await this.#begin(job, fresh, definition)
-    })
+    }
+    this.parts.jobs.work(queue, concurrency, handle, (start) => storeStagedStart(this.parts, start))
     this.#queues.add(queue)
   }
 

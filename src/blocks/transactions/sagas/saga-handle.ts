@@ -1,10 +1,12 @@
 import type { Duration } from '../../../core/base/duration.ts'
 import { readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import { checkedName, shortText } from '../../../core/block/names.ts'
-import { AlthingError } from '../../../core/contracts/errors.ts'
+import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions, warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
+import type { SqlTransaction } from '../../../core/contracts/sql-jobs.ts'
 import type { CallOptions, WriteOptions } from '../../../core/contracts/store.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
+import { checkedKey } from '../idempotency-key.ts'
 import { inputText } from '../json-text.ts'
 import { endText } from './ending.ts'
 import { readResult, readSaga } from './history.ts'
@@ -12,7 +14,8 @@ import { restart } from './restart.ts'
 import { keys, pathOf, type SagaRecord, unknownSaga, valueBytesMax, valueIn } from './saga-record.ts'
 import { newRecord, type SagaForm, sagaForms } from './saga-start.ts'
 import { type SagaStatus, statusOf } from './saga-status.ts'
-import { sendSignal, type Signal } from './signals.ts'
+import { sendSignal, type Signal, type SignalOutcome } from './signals.ts'
+import { takeStagedStart } from './staged-start.ts'
 import { cancel, retry, skip, terminate } from './steering.ts'
 import { revivedError } from './stored-error.ts'
 import { historyOf, type SagaHistory } from './timeline.ts'
@@ -70,6 +73,16 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   }
 
   /**
+   * Starts a saga if your open SQL transaction commits, and the id does not exist by then. The store must be
+   * on the same PostgreSQL database. The result has no `isNew`, since that is decided after the commit.
+   * @throws `invalid-argument` for a pool, or another engine or database; `too-large` if the input does not
+   * fit in a job.
+   */
+  start(
+    input: Input,
+    options: StartOptions & { readonly transaction: SqlTransaction },
+  ): Promise<{ readonly id: string }>
+  /**
    * Starts a saga without waiting for its result. Once this resolves, the saga is stored and survives a
    * crash. `isNew` is false if the id already exists.
    *
@@ -79,17 +92,27 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    * await orders.start({ sku: 'book' }, { id: 'order-42' })
    * ```
    */
+  start(input: Input, options?: StartOptions): Promise<{ readonly id: string; readonly isNew: boolean }>
   async start(
     input: Input,
-    options: StartOptions = {},
-  ): Promise<{ readonly id: string; readonly isNew: boolean }> {
-    assertKnownOptions(options, ['id', 'timeout', 'keepFor', 'signal'])
-    const { signal } = options
+    options: StartOptions & { readonly transaction?: SqlTransaction } = {},
+  ): Promise<{ readonly id: string; readonly isNew?: boolean }> {
+    assertKnownOptions(options, ['id', 'timeout', 'keepFor', 'signal', 'transaction'])
+    const { signal, transaction } = options
     this.#parts.assertOpen()
     if (signal?.aborted === true) throw abortedError(signal)
     const record = newRecord(this.#parts.world, this.#form, input, options)
     const { id = record.nonce } = options
-    return { id, isNew: await this.#parts.start(this.#pathOf(id), record) }
+    const [path, { jobs }] = [this.#pathOf(id), this.#parts]
+    if (transaction === undefined) return { id, isNew: await this.#parts.start(path, record) }
+    if (jobs.stage === undefined || (await jobs.canStage?.(record.queue)) !== true)
+      throw refusal(
+        'invalid-argument',
+        'a workflow can start in an SQL transaction only if the store is on PostgreSQL; use an outbox',
+        { field: 'transaction' },
+      )
+    await jobs.stage(transaction, { path, record }, { signal })
+    return { id }
   }
 
   /**
@@ -103,6 +126,12 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    * ```
    */
   async run(input: Input, options: StartOptions = {}): Promise<Result> {
+    if ((options as { readonly transaction?: unknown } | null)?.transaction !== undefined)
+      throw refusal(
+        'invalid-argument',
+        'run cannot join a transaction; call start in it, and result after the commit',
+        { field: 'transaction' },
+      )
     return await this.result((await this.start(input, options)).id, options)
   }
 
@@ -113,8 +142,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    */
   async result(id: string, { signal }: Pick<CallOptions, 'signal'> = {}): Promise<Result> {
     const path = this.#pathOf(id)
-    const record = await this.#parts.ended(path, signal)
-    if (record === undefined) throw unknownSaga(path)
+    const record = await this.#find(id, { signal }, () => this.#parts.ended(path, signal))
     if (record.state === 'completed')
       return valueIn(await readResult(this.#parts.store, path, record, { signal })) as Result
     throw new AlthingError('failed', `${this.name} ${id} ${endText(record)}`, {
@@ -141,19 +169,16 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    * saga ends.
    */
   async state<State = unknown>(id: string, options?: CallOptions): Promise<State | undefined> {
-    const path = this.#pathOf(id)
-    const [open, kv = open] = await readKeys(
-      this.#parts.store,
-      [keys.open + path, keys.ended + path],
-      options,
-    )
-    if (kv === undefined) throw unknownSaga(path)
+    const kv = await this.#find(id, options, async (path) => {
+      const [open, ended] = await readKeys(this.#parts.store, [keys.open + path, keys.ended + path], options)
+      return ended ?? open
+    })
     return valueIn(recordIn<SagaRecord>(kv).shared) as State | undefined
   }
 
   /**
    * Sends a signal, which is stored until the saga calls `waitFor(name)`. Returns false if the saga has ended
-   * or is rolling back, or if `key` was already used.
+   * or is rolling back, or if `key` was already used. {@link sendSignal} tells these apart.
    *
    * @example
    * ```ts
@@ -162,8 +187,29 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    */
   async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
     warnOfUnknownOptions(options, ['key', ...callOptionNames])
-    const signal = signalOf(name, value, options.key)
-    return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) !== 'dropped'
+    const signal = signalOf(this.#form, name, value, options.key)
+    return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'accepted'
+  }
+
+  /**
+   * Sends a signal like {@link signal}, but returns `accepted`, `duplicate` or `ended`. Use it in a webhook
+   * handler, to tell a redelivery from an event that came too late.
+   *
+   * @example
+   * ```ts
+   * const outcome = await althing.workflows.saga('order').sendSignal('order-42', 'paid', 30, { key: 'event-7' })
+   * if (outcome === 'ended') console.log('refund the payment')
+   * ```
+   */
+  async sendSignal(
+    id: string,
+    name: string,
+    value?: unknown,
+    options: SignalOptions = {},
+  ): Promise<SignalOutcome> {
+    assertKnownOptions(options, ['key', ...callOptionNames])
+    const signal = signalOf(this.#form, name, value, options.key)
+    return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) as SignalOutcome
   }
 
   /**
@@ -179,7 +225,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   ): Promise<{ readonly id: string; readonly isNew: boolean }> {
     assertKnownOptions(options, ['input', 'key', 'timeout', 'keepFor', ...callOptionNames])
     const start = newRecord(this.#parts.world, this.#form, options.input, options)
-    const signal = { ...signalOf(name, value, options.key), start }
+    const signal = { ...signalOf(this.#form, name, value, options.key), start }
     return {
       id,
       isNew: (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'started',
@@ -208,7 +254,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     return (await sendUpdate(
       this.#parts,
       this.#pathOf(id),
-      signalOf(name, value, options.key),
+      signalOf(this.#form, name, value, options.key),
       callOf(options),
     )) as Reply
   }
@@ -224,7 +270,9 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    */
   async cancel(id: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<boolean> {
     warnOfUnknownOptions(options, ['force', ...callOptionNames])
-    return await cancel(this.#parts, this.#pathOf(id), options.force === true, callOf(options))
+    return await this.#withSaga(id, options, (path) =>
+      cancel(this.#parts, path, options.force === true, callOf(options)),
+    )
   }
 
   /**
@@ -232,7 +280,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    * there is nothing to retry.
    */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
-    return await retry(this.#parts, this.#pathOf(id), options)
+    return await this.#withSaga(id, options, (path) => retry(this.#parts, path, options))
   }
 
   /**
@@ -246,7 +294,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   ): Promise<boolean> {
     warnOfUnknownOptions(options, ['step', 'result', ...callOptionNames])
     const what = { name: options.step, result: inputText('result', options.result, valueBytesMax) }
-    return await skip(this.#parts, this.#pathOf(id), what, callOf(options))
+    return await this.#withSaga(id, options, (path) => skip(this.#parts, path, what, callOf(options)))
   }
 
   /**
@@ -255,7 +303,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    */
   async restart(id: string, options: CallOptions & { readonly step?: string } = {}): Promise<void> {
     assertKnownOptions(options, ['step', ...callOptionNames])
-    await restart(this.#parts, this.#pathOf(id), options.step, callOf(options))
+    await this.#withSaga(id, options, (path) => restart(this.#parts, path, options.step, callOf(options)))
   }
 
   /**
@@ -265,14 +313,40 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   async terminate(id: string, options: CallOptions & { readonly reason?: string } = {}): Promise<boolean> {
     assertKnownOptions(options, ['reason', ...callOptionNames])
     const reason = shortText('reason', options.reason, 300) ?? 'an operator ended it'
-    return await terminate(this.#parts, this.#pathOf(id), reason, callOf(options))
+    return await this.#withSaga(id, options, (path) => terminate(this.#parts, path, reason, callOf(options)))
   }
 
   async #read(id: string, options: CallOptions | undefined): Promise<SagaRecord> {
+    return (await this.#find(id, options, (path) => readSaga(this.#parts.store, path, options))).history
+      .record
+  }
+
+  #find<T>(
+    id: string,
+    options: CallOptions | undefined,
+    read: (path: string) => Promise<T | undefined>,
+  ): Promise<T> {
+    return this.#withSaga(id, options, async (path) => {
+      const found = await read(path)
+      if (found === undefined) throw unknownSaga(path)
+      return found
+    })
+  }
+
+  /** Also reaches a saga that a SQL transaction has started, and that no worker has seen yet. */
+  async #withSaga<T>(
+    id: string,
+    options: CallOptions | undefined,
+    call: (path: string) => Promise<T>,
+  ): Promise<T> {
     const path = this.#pathOf(id)
-    const found = await readSaga(this.#parts.store, path, options)
-    if (found === undefined) throw unknownSaga(path)
-    return found.history.record
+    try {
+      return await call(path)
+    } catch (error) {
+      if (!isAlthingError(error, 'not-found')) throw error
+      if (!(await takeStagedStart(this.#parts, this.#form.queue, path, options))) throw error
+      return await call(path)
+    }
   }
 
   #pathOf(id: string): string {
@@ -281,11 +355,12 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   }
 }
 
-function signalOf(name: string, value: unknown, key: string | undefined): Signal {
+function signalOf({ queue }: SagaForm, name: string, value: unknown, key: string | undefined): Signal {
   return {
+    queue,
     name: checkedName('signal', name),
     value: inputText('value', value, valueBytesMax),
-    key: key === undefined ? undefined : checkedName('key', key),
+    key: key === undefined ? undefined : checkedKey('key', key),
   }
 }
 

@@ -3,8 +3,10 @@ import { Batcher } from '../../../core/base/batcher.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { SqlTransaction } from '../../../core/contracts/sql-jobs.ts'
 import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import {
+  type CallOptions,
   type Compare,
   type Fence,
   limitsOf,
@@ -17,13 +19,13 @@ import { type Addition, additionOf } from '../../queues/job-addition.ts'
 import { retryAfter } from '../../queues/job-errors.ts'
 import { JobIntake } from '../../queues/job-intake.ts'
 import { headerFrom } from '../../queues/job-options.ts'
-import { jobBody } from '../../queues/job-record.ts'
+import { assertFits, dataTextIn, jobBody } from '../../queues/job-record.ts'
 import type { Queue } from '../../queues/queue.ts'
 import type { QueueLink } from '../../queues/queue-link.ts'
 import { QueueService, type QueueServiceOptions } from '../../queues/queue-service.ts'
 import type { JobWorker } from '../../queues/worker.ts'
 import { digestOf } from '../digest.ts'
-import { keys } from './saga-record.ts'
+import { keys, type SagaRecord } from './saga-record.ts'
 
 /** A job that tells a worker to advance a saga. Only one job per saga is active at a time. */
 export interface SagaJob {
@@ -39,6 +41,14 @@ export interface SagaJob {
    */
   mustCount?: boolean
 }
+
+/** The data of a job that starts a saga. It is not a string, so workers of version 0.2 put the job back. */
+export interface StagedStart {
+  readonly path: string
+  readonly record: SagaRecord
+}
+
+export const stagedJobOf = (path: string): string => `start-${digestOf(path)}`
 
 export interface Wake {
   readonly queue: string
@@ -60,12 +70,23 @@ export interface SagaJobs {
   newId(): string
   /** Commits the write atomically with a wake-up job. Returns false if a condition fails. */
   write(write: Write, wake: Wake, options?: WriteOptions): Promise<boolean>
+  /** Whether a saga can start in a SQL transaction on this engine. */
+  canStage?(queue: string): Promise<boolean>
+  /** Adds the job that starts a saga, using only the connection of the user's transaction. */
+  stage?(transaction: SqlTransaction, start: StagedStart, options: CallOptions): Promise<void>
+  /** Reads such a job, if it has committed and no worker has finished it. */
+  staged?(queue: string, path: string, options: CallOptions): Promise<StagedStart | undefined>
   /** Removes a job that has not begun. */
   remove(queue: string, id: string): Promise<unknown>
   /** Interrupts an active job, which is redelivered shortly afterwards. */
   interrupt(queue: string, id: string): Promise<unknown>
   /** Starts a worker. A job is redelivered if its handler rejects. */
-  work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void
+  work(
+    queue: string,
+    concurrency: number,
+    handle: (job: SagaJob) => Promise<void>,
+    start?: (staged: StagedStart) => Promise<void>,
+  ): void
   /** Whether this process's worker for the queue has stopped taking jobs. */
   isDraining?(queue: string): boolean
   /** The paths of the sagas that this process is running. */
@@ -126,17 +147,11 @@ export class QueuedSagaJobs implements SagaJobs {
   }
 
   async write(write: Write, wake: Wake, options: WriteOptions = {}): Promise<boolean> {
-    const { store, world } = this.#options
-    const { path, delayMs } = wake
+    const { store } = this.#options
     const link = this.#link(wake.queue)
     link.excludesOldWorkers = true
     JobIntake.of(link).interop.used()
-    const atMs = world.clock.wallMs()
-    const header = headerFrom(
-      { key: path.length > 256 ? digestOf(path) : path, delay: delayMs || undefined },
-      atMs,
-    )
-    const addition = additionOf(link.keys, wake.id, jobBody(header, JSON.stringify(path)), atMs, true, header)
+    const addition = jobOf(link, wake, JSON.stringify(wake.path))
     try {
       if ((options.signal ?? options.timeoutMs ?? options.fence) !== undefined)
         return await commit(link, [{ ...write, addition }], options)
@@ -151,6 +166,24 @@ export class QueuedSagaJobs implements SagaJobs {
     return (await store.txn({ compare: write.compare, then }, options)).succeeded
   }
 
+  async canStage(queue: string): Promise<boolean> {
+    return (await this.#link(queue).jobs.sql.isSupported?.()) !== false
+  }
+
+  async stage(transaction: SqlTransaction, start: StagedStart, options: CallOptions): Promise<void> {
+    const { path, record } = start
+    const link = this.#link(record.queue)
+    const data = JSON.stringify(start)
+    assertFits('data', Buffer.byteLength(data), limitsOf(link.store.capabilities))
+    link.excludesOldWorkers = true
+    await JobIntake.of(link).addIn(transaction, [jobOf(link, { path, id: stagedJobOf(path) }, data)], options)
+  }
+
+  async staged(queue: string, path: string, options: CallOptions): Promise<StagedStart | undefined> {
+    const job = await this.#link(queue).get(stagedJobOf(path), options)
+    return job?.body ? (JSON.parse(dataTextIn(job.body)) as StagedStart) : undefined
+  }
+
   remove(queue: string, id: string): Promise<unknown> {
     return this.#link(queue).batcher.change({ id, ifState: ['delayed', 'waiting'], state: 'removed' })
   }
@@ -159,11 +192,17 @@ export class QueuedSagaJobs implements SagaJobs {
     return this.#link(queue).batcher.change({ id, ifState: ['active'], state: 'delayed', delayMs: againMs })
   }
 
-  work(queue: string, concurrency: number, handle: (job: SagaJob) => Promise<void>): void {
+  work(
+    queue: string,
+    concurrency: number,
+    handle: (job: SagaJob) => Promise<void>,
+    start: (staged: StagedStart) => Promise<void>,
+  ): void {
     const { world } = this.#options
     const handler = (job: SagaJob): Promise<void> => {
-      this.#running.add(job)
-      return handle(job)
+      const data = job.data as string | StagedStart
+      if (typeof data === 'string') this.#running.add(job)
+      return (typeof data === 'string' ? handle(job) : start(data))
         .finally(() => this.#running.delete(job))
         .catch((error: unknown) => {
           // The job must come again however long this lasts.
@@ -211,6 +250,13 @@ export class QueuedSagaJobs implements SagaJobs {
     this.#batchers.set(link, batcher)
     return batcher
   }
+}
+
+function jobOf(link: QueueLink, { id, path, delayMs }: Omit<Wake, 'queue'>, data: string): Addition {
+  const atMs = link.world.clock.wallMs()
+  const key = path.length > 256 ? digestOf(path) : path
+  const header = headerFrom({ key, delay: delayMs || undefined }, atMs)
+  return additionOf(link.keys, id, jobBody(header, data), atMs, true, header)
 }
 
 /** None of a group writes a key that another reads or writes. Mails to one saga may share the write of its mailbox. */

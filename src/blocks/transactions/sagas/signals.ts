@@ -10,8 +10,11 @@ import type { Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { keys, placeOf, type SagaRecord, sentSignals, signalsIn, unknownSaga } from './saga-record.ts'
 import { recordWrite, replacing } from './saga-start.ts'
+import { takeStagedStart } from './staged-start.ts'
 
 export interface Signal {
+  /** The queue in which the saga starts. */
+  readonly queue: string
   readonly name: string
   /** JSON text. */
   readonly value: string
@@ -25,26 +28,41 @@ const waitingMax = 1_000
 const countedFrom = 16
 const oldBytesMax = 256 * 1024
 
-/** `dropped`: it is a repeat, or the saga takes no more signals. */
+/**
+ * The outcome of `sendSignal`.
+ *
+ * - `accepted`: the signal is stored for the workflow.
+ * - `duplicate`: an earlier signal with this name and `key` was accepted, even if the workflow has ended since.
+ * - `ended`: the workflow has ended or is rolling back, so the signal was dropped.
+ */
+export type SignalOutcome = 'accepted' | 'duplicate' | 'ended'
+
 export async function sendSignal(
   parts: SagaParts,
   path: string,
   signal: Signal,
   options?: CallOptions,
-): Promise<'sent' | 'started' | 'dropped'> {
+): Promise<SignalOutcome | 'started'> {
   const { store, jobs, world } = parts
   const { name, key, start } = signal
   const sentId = key === undefined ? undefined : sentIdOf(path, name, key)
   const isOncePerName = (key ?? start) === undefined && keeps(world, 'repeated-signal')
   const wanted = [keys.open, keys.ended, keys.signals, keys.mailboxes].map((prefix) => prefix + path)
   if (sentId !== undefined) wanted.push(keys.sent + sentId)
-  for (;;) {
+  for (let isFirst = true; ; isFirst = false) {
     const [open, ended, old, mailbox, sent] = await readKeys(store, wanted, options)
     const record = open === undefined ? start : recordIn<SagaRecord>(open)
-    if (sent === undefined && record === undefined && ended === undefined) throw unknownSaga(path)
-    if (sent !== undefined || record === undefined) return 'dropped'
+    if (sent !== undefined) return 'duplicate'
+    if (
+      (open ?? ended) === undefined &&
+      isFirst &&
+      (await takeStagedStart(parts, signal.queue, path, options))
+    )
+      continue
+    if (record === undefined && ended === undefined) throw unknownSaga(path)
+    if (record === undefined) return 'ended'
     if (record.state !== 'running') {
-      if (start === undefined) return 'dropped'
+      if (start === undefined) return 'ended'
       const { name: saga, id } = placeOf(path)
       throw new AlthingError('conflict', `${saga} ${id} is being rolled back`, {
         outcome: 'none',
@@ -55,12 +73,12 @@ export async function sendSignal(
     const wake = { queue: record.queue, path, id, isNewWork: open === undefined }
     if (isOncePerName && open !== undefined) {
       const step = (await History.read(store, open, options))?.get(name)
-      if (signalsIn(old).has(name) || (step !== undefined && step.state !== 'open')) return 'dropped'
+      if (signalsIn(old).has(name) || (step !== undefined && step.state !== 'open')) return 'duplicate'
     }
     const mayBeOld = isOncePerName || (mailbox ?? key ?? start ?? record.checkedFrom) === undefined
     const oldForm = open !== undefined && mayBeOld && oldWrite(path, open, old, signal)
     if (oldForm) {
-      if (await jobs.write(oldForm, wake, options)) return 'sent'
+      if (await jobs.write(oldForm, wake, options)) return 'accepted'
       continue
     }
     if ((mailbox?.version ?? 0) >= countedFrom) await assertRoom(parts, path, options)
@@ -74,7 +92,7 @@ export async function sendSignal(
       ],
     }
     if (await jobs.write(write, open === undefined ? wake : { ...wake, id: jobOfMail(mail, id) }, options))
-      return open === undefined ? 'started' : 'sent'
+      return open === undefined ? 'started' : 'accepted'
   }
 }
 
@@ -94,7 +112,12 @@ async function mailWrite(
     const { compare, then } = replacing(path, await recordWrite(parts, path, target))
     return { compare, then: [...then, ...putMail(path, id, { signal, value, hasStarted: true })] }
   }
-  const { mail, compare } = await packMail(parts, path, { signal, value, start })
+  const { mail, compare } = await packMail(parts, path, {
+    signal,
+    value,
+    start,
+    atMs: parts.world.clock.wallMs(),
+  })
   // Its steps may go on meanwhile: a busy saga must not starve its senders.
   const isOpen = { target: 'createRevision', key: target.key, op: '=', value: target.createRevision } as const
   return { compare: [isOpen, ...compare], then: putMail(path, id, mail) }

@@ -1,5 +1,5 @@
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import { inputText } from '../json-text.ts'
+import { jsonText } from '../json-text.ts'
 import {
   type Effort,
   placeOf,
@@ -91,7 +91,7 @@ export function recordOf(history: SagaHistory): SagaRecord {
     const ending = {
       state,
       isLost: outcome === 'lost',
-      result: inputText('result', step.result, Infinity),
+      result: jsonText('result', step.result, Infinity),
       error: step.failure,
       cause: step.cause,
     }
@@ -109,7 +109,7 @@ export function recordOf(history: SagaHistory): SagaRecord {
       steps,
     },
     isFinal,
-    input: inputText('input', history.input, Infinity),
+    input: jsonText('input', history.input, Infinity),
     patches: history.patches.map((name) => [name, 0]),
   }
 }

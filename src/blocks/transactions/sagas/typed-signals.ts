@@ -1,5 +1,6 @@
 import type { Saga } from './saga.ts'
 import type { SagaHandle, SignalOptions } from './saga-handle.ts'
+import type { SignalOutcome } from './signals.ts'
 
 /** A {@link Saga} with typed signals. `Signals` maps each signal's name to its payload. */
 export interface TypedSaga<Signals> extends Omit<Saga, 'waitFor'> {
@@ -12,7 +13,7 @@ export interface TypedSaga<Signals> extends Omit<Saga, 'waitFor'> {
 
 /** A {@link SagaHandle} with typed signals. Payloads are not validated at run time. */
 export interface TypedSagaHandle<Input, Result, Signals>
-  extends Omit<SagaHandle<Input, Result>, 'signal' | 'signalWithStart'> {
+  extends Omit<SagaHandle<Input, Result>, 'signal' | 'sendSignal' | 'signalWithStart'> {
   /** Sends a signal to a running saga. See {@link SagaHandle.signal}. */
   signal<Name extends keyof Signals & string>(
     id: string,
@@ -21,6 +22,14 @@ export interface TypedSagaHandle<Input, Result, Signals>
       ? [value?: Signals[Name], options?: SignalOptions]
       : [value: Signals[Name], options?: SignalOptions]
   ): Promise<boolean>
+  /** Sends a signal, and returns its outcome. See {@link SagaHandle.sendSignal}. */
+  sendSignal<Name extends keyof Signals & string>(
+    id: string,
+    name: Name,
+    ...rest: undefined extends Signals[Name]
+      ? [value?: Signals[Name], options?: SignalOptions]
+      : [value: Signals[Name], options?: SignalOptions]
+  ): Promise<SignalOutcome>
   /** Sends a signal, and starts the saga if needed. See {@link SagaHandle.signalWithStart}. */
   signalWithStart<Name extends keyof Signals & string>(
     id: string,

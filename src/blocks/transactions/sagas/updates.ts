@@ -42,7 +42,7 @@ export async function sendUpdate(
   const value = `{"id":"${id}"${update.value === '' ? '' : `,"value":${update.value}`}}`
   const workflow = Object.values(placeOf(path)).join(' ')
   const what = `update "${update.name}"`
-  if ((await sendSignal(parts, path, { name, value, key }, options)) === 'dropped') {
+  if ((await sendSignal(parts, path, { ...update, name, value, key }, options)) === 'ended') {
     const [sent, reply] = await reads.read([keys.sent + id, keys.replies + id])
     if ((sent ?? reply) === undefined)
       throw new AlthingError('conflict', `cannot send ${what}: ${workflow} has ended or is rolling back`, {

@@ -1,9 +1,9 @@
 import type { Duration } from '../../../core/base/duration.ts'
-import { checkedName } from '../../../core/block/names.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { warnOfIgnoredOption, warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { digestOf } from '../digest.ts'
+import { checkedKey } from '../idempotency-key.ts'
 import type { SqlTable, TableOptions } from './sql-table.ts'
 import type { SqlTransactionSettings } from './transaction-options.ts'
 
@@ -57,7 +57,7 @@ export class Inbox<Connection> {
     warnOfUnknownOptions(options, ['transaction', 'isolation', 'signal'])
     const { transaction, ...settings } = options
     const table = transaction === undefined ? this.#table : this.#qualified
-    const row = { id: digestOf([this.#consumer, checkedName('id', id)]), due_ms: table.inMs(this.#keepMs) }
+    const row = { id: digestOf([this.#consumer, checkedKey('id', id)]), due_ms: table.inMs(this.#keepMs) }
     const note = (connection: Connection) => table.addNew(connection, row)
     const work = async (connection: Connection, isNew: boolean): Promise<boolean> => {
       if (isNew) await handle(connection)
