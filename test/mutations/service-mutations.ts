@@ -213,15 +213,6 @@ export const serviceMutations: readonly Mutation[] = [
     title: 'an unread signalWithStart',
   },
   {
-    name: 'late-signal-beats-timer',
-    file: 'blocks/transactions/sagas/mail-waits.ts',
-    find: 'atMs <= dueMs',
-    replace: 'atMs >= 0',
-    source: 'an outage must not extend a deadline',
-    test: 'blocks/transactions/sagas/signals-and-starts.test.ts',
-    title: 'a late signal loses',
-  },
-  {
     name: 'staged-start-repeats',
     file: 'blocks/transactions/sagas/staged-start.ts',
     find: ', isAbsent(keys.sent + receipt)',

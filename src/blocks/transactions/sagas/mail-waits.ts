@@ -3,10 +3,7 @@ import type { Branches } from './branches.ts'
 import type { Journal } from './journal.ts'
 import { type Mail, mailRange } from './mailbox.ts'
 
-interface Waiter {
-  readonly dueMs: number
-  receive(mail: Mail): void
-}
+type Waiter = (mail: Mail) => void
 
 /** The branches of a saga that wait for a signal or for a child. */
 export class MailWaits {
@@ -33,18 +30,15 @@ export class MailWaits {
   }
 
   /** Calls one of the two, unless the returned function is called first. */
-  wait(topic: string, onMail: Waiter['receive'], dueMs?: number, onDue?: () => void): () => void {
+  wait(topic: string, onMail: Waiter, dueMs?: number, onDue?: () => void): () => void {
     const waiters = this.#waiters.get(topic) ?? new Set()
     const end = (): void => {
       endTimer()
       if (waiters.delete(waiter) && waiters.size === 0) this.#waiters.delete(topic)
     }
-    const waiter: Waiter = {
-      dueMs: dueMs ?? Infinity,
-      receive(mail) {
-        end()
-        onMail(mail)
-      },
+    const waiter: Waiter = (mail) => {
+      end()
+      onMail(mail)
     }
     const endTimer = this.#branches.wait(dueMs, () => {
       end()
@@ -69,21 +63,15 @@ export class MailWaits {
   take(): 'taken' | 'none' | 'wait' {
     const { mailbox } = this.#journal
     if (this.#waiters.size === 0) return 'none'
-    // Signals of one name keep their order, even if their senders' clocks differ.
-    const postponed = new Set<string>()
     for (const [id, mail] of mailbox) {
-      const topic = mail.signal === undefined ? id : `signal ${mail.signal}`
-      const waiters = this.#waiters.get(topic) ?? []
-      const [waiter] = waiters
+      const [waiter] = this.#waiters.get(mail.signal === undefined ? id : `signal ${mail.signal}`) ?? []
       if (waiter === undefined && (mail.signal !== undefined || this.#expected.has(id))) continue
-      if (this.#followsTimer(mail, waiters)) postponed.add(topic)
-      if (postponed.has(topic)) continue
       if (mailbox.isFull) {
         void this.#branches.save()
         return 'wait'
       }
       mailbox.take(id, mail)
-      waiter?.receive(mail)
+      waiter?.(mail)
       return 'taken'
     }
     if (!this.#isStale && !this.#isReading) return 'none'
@@ -105,13 +93,6 @@ export class MailWaits {
     }
     // Without the watch, the mail is only later.
     detached(follow).catch(() => {})
-  }
-
-  /** Whether a timer was due before the signal was sent. A wait's own timeout yields to the signal, as `Journal.end` requires. */
-  #followsTimer({ atMs = 0 }: Mail, waiters: Iterable<Waiter>): boolean {
-    const { dueMs } = this.#branches
-    if (atMs <= dueMs || dueMs > this.#journal.parts.world.clock.wallMs()) return false
-    return [...waiters].every((waiter) => waiter.dueMs > dueMs)
   }
 
   async #read(): Promise<void> {

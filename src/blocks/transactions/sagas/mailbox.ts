@@ -12,8 +12,6 @@ export interface Mail {
   readonly signal?: string
   /** JSON text. */
   readonly value?: string
-  /** The wall time at which a signal was sent. Earlier versions omit it. */
-  readonly atMs?: number
   /** The child did not complete. */
   readonly error?: string
   readonly cause?: StoredError | undefined

@@ -22,13 +22,7 @@ const race = async (saga: Saga) =>
 
 test.each<[string, number, (saga: Saga) => Promise<unknown>, unknown]>([
   ['an early signal beats the timer', 0, race, 'paid'],
-  ['a late signal loses to the timer', 30_000, race, 'due'],
-  [
-    'a late signal reaches the next wait',
-    30_000,
-    async (saga) => [await race(saga), await race(saga)],
-    ['due', 'paid'],
-  ],
+  ['a late signal beats the timer too', 30_000, race, 'paid'],
   [
     "a late signal beats its wait's own timeout",
     30_000,

@@ -116,7 +116,6 @@ async function mailWrite(
     signal,
     value,
     start,
-    atMs: parts.world.clock.wallMs(),
   })
   // Its steps may go on meanwhile: a busy saga must not starve its senders.
   const isOpen = { target: 'createRevision', key: target.key, op: '=', value: target.createRevision } as const
