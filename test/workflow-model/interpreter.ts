@@ -67,7 +67,11 @@ export class Interpreter {
           return this.#nodes(node.handler)
         })
       case 'finally':
-        return await this.#nodes(node.body).finally(() => this.#nodes(node.handler))
+        try {
+          return await this.#nodes(node.body)
+        } finally {
+          await this.#nodes(node.handler)
+        }
       case 'patch':
         return release === lastRelease && saga.patched(node.step.name) && (await this.#node(node.step))
       case 'misuse':

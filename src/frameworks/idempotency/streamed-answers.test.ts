@@ -59,7 +59,11 @@ async function repeated(serve: Serve, leaves: string): Promise<string | number> 
   let runs = 0
   const url = await serve(async (response) => {
     runs++
-    const leave = () => Promise.all([once(response, 'close'), client.abort()])
+    const leave = () => {
+      const closed = once(response, 'close')
+      client.abort()
+      return closed
+    }
     if (leaves === 'before') await leave()
     return words(() => leaves === 'midway' && leave())
   })

@@ -24,7 +24,8 @@ export async function migrated(
   { version, former }: OtherVersion,
 ): Promise<Turn> {
   const { kind } = rules
-  const state = await kind.migrate?.(Object.freeze({ ...cell.state, ...former }), version)
+  const stored = Object.freeze({ ...cell.state, ...former })
+  const state = await Promise.resolve(kind.migrate?.(stored, version))
   if (typeof state !== 'object' || state === null)
     throw invalidArgument('the result of migrate', state, 'an object with the fields of the state')
   const turn = new Turn(cell, rules)

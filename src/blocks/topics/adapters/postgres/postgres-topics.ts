@@ -159,7 +159,7 @@ class PostgresTopics implements LogServer {
   }
 
   async applyRetention({ name, compact }: TopicSettings, call: LogCall): Promise<void> {
-    for (let isDone: boolean | null = false; isDone !== true; ) {
+    for (let isDone: boolean | null = false; !isDone; ) {
       isDone = await this.#tables.call<boolean | null>('log_expire', [name], call.signal)
       if (isDone === null) throw noTopic(name)
     }
