@@ -382,7 +382,7 @@ describe('a browser', () => {
 })
 
 describe('an HTTP address that other machines reach', () => {
-  const route = { id: 'listItems' }
+  const route = { id: 'listItems', path: '/' }
   const asked = {
     request: new Request('http://10.0.0.1/api/v1/kv'),
     route,
