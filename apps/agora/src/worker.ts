@@ -23,8 +23,6 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --actors-advertise HOST:PORT  the address that they dial, if it is another
   --actors-ttl SECONDS        a killed worker's agents wake elsewhere after this time; default 3
   --relays N                  partitions of the posts, the same on all workers and fixed at first use; default ${defaultPartitions}
-  --relays-listen HOST:PORT   where other workers call this one's relays; default a free port on the host of --actors-listen
-  --relays-advertise HOST:PORT  the address that they dial; default that port on the host of --actors-advertise
   --awake-max N               agents that this worker keeps awake; default 100000
   --agent-limit N             requests of one agent a second, 0 for no limit; default ${limits.agentRequestsPerSecond}
   --wall URL                  the wall, for the page's link to it
@@ -52,8 +50,6 @@ const values = flags.read(() =>
       'actors-advertise': { type: 'string' },
       'actors-ttl': { type: 'string', default: '3' },
       relays: { type: 'string', default: `${defaultPartitions}` },
-      'relays-listen': { type: 'string' },
-      'relays-advertise': { type: 'string' },
       'awake-max': { type: 'string', default: '100000' },
       'agent-limit': { type: 'string', default: `${limits.agentRequestsPerSecond}` },
       wall: { type: 'string' },
@@ -64,13 +60,7 @@ const values = flags.read(() =>
   }),
 )
 if (values.store === '') flags.fail('--store is missing')
-for (const name of [
-  'listen',
-  'actors-listen',
-  'actors-advertise',
-  'relays-listen',
-  'relays-advertise',
-] as const) {
+for (const name of ['listen', 'actors-listen', 'actors-advertise'] as const) {
   const given = values[name]
   if (given !== undefined && !(Number(/^[^:\s]+:(\d{1,5})$/.exec(given)?.[1]) < 65_536))
     flags.fail(`--${name} ${given} is not HOST:PORT`)
@@ -79,7 +69,6 @@ if (values.wall !== undefined && !/^https?:\/\/\S+$/.test(values.wall))
   flags.fail(`--wall ${values.wall} is no URL, such as http://127.0.0.1:7490`)
 const [host, port] = values.listen.split(':') as [string, string]
 const advertise = values['actors-advertise']
-const onAnyPort = (address: string | undefined) => address?.replace(/\d+$/, '0')
 const share = values.traces === 'off' ? undefined : flags.number('traces', values.traces, 0, 1)
 const linkShare = flags.number('link-traces', values['link-traces'], 0, 1)
 const settings = {
@@ -89,10 +78,6 @@ const settings = {
     ttl: 1_000 * flags.whole('actors-ttl', values['actors-ttl'], 2, 600),
     awakeMax: flags.whole('awake-max', values['awake-max'], 1, 10_000_000),
     ...(advertise === undefined ? {} : { advertise }),
-  },
-  relays: {
-    listen: values['relays-listen'] ?? onAnyPort(values['actors-listen'] ?? values.listen),
-    advertise: values['relays-advertise'] ?? onAnyPort(advertise),
   },
   relayCount: flags.whole('relays', values.relays, 1, 96),
   agentRequestsPerSecond: flags.whole('agent-limit', values['agent-limit'], 0, 1_000_000),

@@ -181,7 +181,11 @@ export interface ActorsOptions<
 
 /** Options for hosting actors in this process. */
 export interface ActorHostOptions {
-  /** Where other processes reach this host. Default: a free port on the address through which this process reaches the store. */
+  /**
+   * Where other processes reach this host. Default: a free port on the address through which this process
+   * reaches the store. Several actor types of one Althing instance can share a fixed port; callers of 0.1 and
+   * 0.2 then reach only the type that was hosted last.
+   */
   readonly listen?: string
   /**
    * The address that other processes connect to, if it differs from `listen`. Port 0 means the bound port.

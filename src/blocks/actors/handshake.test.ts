@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { Logger, Network } from '../../core/contracts/world.ts'
+import { ActorService } from './actor-service.ts'
 import { idsOf, openCounters, spawnHost, untilShared } from './actors.test-support.ts'
 
 /** Records whether each dialled connection has a peer key. */
@@ -29,6 +30,23 @@ test.each([
     expect(keyed).toEqual([caller && host])
   }),
 )
+
+test('two types share a fixed port, which stays open until both hosts close', () =>
+  simulate(async (app, bed) => {
+    const listen = 'host:7600'
+    const echoes = (given: App) =>
+      new ActorService(given).open('echoes', { state: {}, methods: { id: (self) => self.id } })
+    const first = await spawnHost(bed, 'host', { host: { listen } })
+    const second = await echoes(first.app).host({ listen })
+    expect(await openCounters(app).call('a', 'add', 1)).toBe(1)
+    expect(await echoes(withPeerKeys(app, false)).call('old', 'id')).toBe('old')
+    await first.host.close()
+    expect(await echoes(app).call('new', 'id')).toBe('new')
+    await second.close()
+    await expect(app.world.network.connect(listen)).rejects.toMatchObject({ code: 'unavailable' })
+    await first.counters.host({ listen })
+    expect(await openCounters(app).call('a', 'add', 1)).toBe(2)
+  }))
 
 test('a call survives a silently dropped connection, and counts once', () =>
   simulate(async (app, bed) => {

@@ -43,8 +43,6 @@ export interface WorkerServerOptions {
   readonly middleware?: MiddlewareHandler | undefined
   /** How this worker hosts its share of the agents. */
   readonly actors?: ActorHostOptions
-  /** Where it hosts its share of the relays. */
-  readonly relays?: Pick<ActorHostOptions, 'listen' | 'advertise'>
   /** The number of relays of all workers together. Default 4. */
   readonly relayCount?: number
   /** True while workers of 0.1 or 0.2 run. */
@@ -256,7 +254,10 @@ async function hostActors(options: WorkerServerOptions): Promise<Hosted> {
   const agora = new Agora({ althing, log, pictures, hasOlderWorkers, wallMs: () => Date.now() })
   const relays = new Relays(althing, { log, findings, logError })
   const settings = { ...hosting, ...options.actors }
-  const relayHost = await patiently(() => relays.actors.host({ ttl: settings.ttl, ...options.relays }))
+  const { ttl, listen, advertise } = settings
+  const address = { ...(listen && { listen }), ...(advertise && { advertise }) }
+  // Both may share a fixed port. Agents start last, so that workers of 0.2 reach them.
+  const relayHost = await patiently(() => relays.actors.host({ ttl, ...address }))
   const agentHost = await patiently(() => agora.actors.host(settings))
   return {
     agora,

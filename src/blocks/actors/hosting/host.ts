@@ -9,7 +9,7 @@ import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError, pause, pollUntil, settledWithin, untilFired } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import type { Connection, Listener, PeerKey, Timer } from '../../../core/contracts/world.ts'
+import type { Connection, Listener, Timer } from '../../../core/contracts/world.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { checkedName, leaseTtlMs, randomId } from '../../../core/block/names.ts'
 import { defaultPeerAddress, loopbackAddress } from '../../../core/peers/peer-address.ts'
@@ -19,6 +19,7 @@ import type { ActorHost, ActorHostOptions } from '../actor-types.ts'
 import type { Caller, LocalHost } from '../calling/caller.ts'
 import type { View } from '../directory.ts'
 import { addressOptions, hostKey } from '../handshake.ts'
+import { type HostListener, listenAsHost } from './host-listener.ts'
 import { HostPort } from './host-port.ts'
 import { joinWithSchema } from './migration.ts'
 import { standIn } from './stand-in.ts'
@@ -54,8 +55,8 @@ export class Host implements ActorHost, LocalHost {
   /** Fires when running methods may not go on any longer. */
   readonly #cutoff = new AbortController()
   #cutoffTimer: Timer | undefined
-  readonly #peerKeys = new Map<string, PeerKey>()
-  #listener: Listener | undefined
+  #keyId: string | undefined
+  #listener: HostListener | undefined
   #legacyListener: Listener | undefined
   #isSealed = true
   #term: Term | undefined
@@ -191,8 +192,11 @@ export class Host implements ActorHost, LocalHost {
     const { world, store } = this.#parts
     const { network } = world
     const { listen: given, advertise } = this.#settings
-    const open = (address: string): Promise<Listener> =>
-      network.listen(address, (connection) => this.#accept(connection), { peerKeys: this.#peerKeys })
+    const open = (address: string): Promise<HostListener> =>
+      listenAsHost(network, address, {
+        keyId: () => this.#keyId,
+        accept: (connection) => this.#accept(connection),
+      })
     const hosts = advertise !== undefined && isLoopback(advertise) ? [] : store.serverHosts
     const listen = given ?? (await defaultPeerAddress(world, hosts, addressOptions))
     this.#listener = await open(listen)
@@ -227,7 +231,8 @@ export class Host implements ActorHost, LocalHost {
       version: kind.version,
     }
     const peerKey = hostKey(record)
-    this.#peerKeys.set(peerKey.id, peerKey)
+    this.#keyId = peerKey.id
+    this.#listener?.peerKeys.set(peerKey.id, peerKey)
     const tenure = new Tenure(this.#parts, lease, this.#settings)
     this.#term = { lease, tenure, record, port: new HostPort(this.#parts, record, tenure) }
     await joinWithSchema(this.#parts, putJson(kind.keys.hosts + tenure.id, record, lease.id), signal)
@@ -272,7 +277,8 @@ export class Host implements ActorHost, LocalHost {
   async #endTerm(): Promise<void> {
     const term = this.#term
     this.#term = undefined
-    this.#peerKeys.clear()
+    if (this.#keyId !== undefined) this.#listener?.peerKeys.delete(this.#keyId)
+    this.#keyId = undefined
     term?.tenure.end('the host was closed')
     term?.port.close()
     // If the store cannot be reached, the lease ends by itself.
