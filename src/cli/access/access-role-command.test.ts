@@ -19,7 +19,7 @@ describe('access role grant', () => {
     ['--all', /no permissions are given/],
     ['read --block queues', /--block cannot be combined/],
     ['--block queues --prefix a', /--block cannot be combined/],
-    ['--block queue --block locks', /--block.*one of actors, .*queues/],
+    ['--block queue --block locks', /--block.*one of .*actors, .*queues/],
     ['--block constructor', /--block.*one of/],
     ['--block locks,', /--block.*one of/],
     ['--block queues:', /the name after queues:/],
