@@ -67,7 +67,7 @@ export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplan
     const by = requiredText('by', options.by)
     const reason = requiredText('reason', options.reason)
     if (limit !== null) wholeNumber('limit', limit, 1, limitMax)
-    const { kvs } = await readWholeRange(this.store, semaphoreRange(name))
+    const { kvs, revision: readAt } = await readWholeRange(this.store, semaphoreRange(name))
     const { set } = semaphoreState(kvs)
     const record: LimitChange = {
       name,
@@ -77,7 +77,7 @@ export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplan
       reason,
       atMs: this.world.clock.wallMs(),
     }
-    const revision = await this.#writeLimit(record, set?.modRevision ?? 0)
+    const revision = await this.#writeLimit(record, set?.modRevision ?? 0, readAt)
     await this.#markHolders(name, revision - 1)
     this.world.logger.log('warn', 'the limit of a semaphore was changed', {
       semaphore: name,
@@ -88,15 +88,17 @@ export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplan
     return record
   }
 
-  async #writeLimit(record: LimitChange, modRevision: number): Promise<number> {
+  async #writeLimit(record: LimitChange, modRevision: number, readAt: number): Promise<number> {
     const { name, limit, by, atMs } = record
     const key = limitKey(name)
+    // The key orders changes that were made in the same millisecond.
+    const id = `${String(readAt).padStart(16, '0')}-${randomId(this.world)}`
     const audit = await this.store.grantLease({ ttlMs: auditKeptMs })
     const { succeeded, revision } = await this.store.txn({
       compare: [writtenAt(key, modRevision)],
       then: [
         limit === undefined ? deleteKey(key) : putJson(key, { limit, by, atMs }),
-        putJson(limitAuditKey(name, randomId(this.world)), record, audit.lease),
+        putJson(limitAuditKey(name, id), record, audit.lease),
       ],
     })
     if (succeeded) return revision
