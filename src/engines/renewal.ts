@@ -5,8 +5,6 @@ import type { RenewalNotice, RenewalRequest } from '../core/leases/renewal/renew
 import { type LeaseStore, RenewalRunner } from '../core/leases/renewal/renewal-runner.ts'
 import { SharedSlots } from '../core/leases/renewal/shared-slots.ts'
 
-const aliveIntervalMs = 250
-
 /** The renewal thread of an engine, which only says how to connect. The module at `moduleUrl` must export `renewLeases`: the thread loads it by that name. */
 export function renewalThread(
   moduleUrl: string,
@@ -34,7 +32,6 @@ function runRenewals(world: World, channel: Channel, data: RenewalThreadData, st
     notify: (notice: RenewalNotice) => channel.post(notice),
   })
   const watch = new LoopWatch(world, {
-    intervalMs: aliveIntervalMs,
     onTick: (nowMs) => {
       slots.threadAliveMs = nowMs
     },
@@ -43,7 +40,11 @@ function runRenewals(world: World, channel: Channel, data: RenewalThreadData, st
     },
   })
   watch.start()
-  channel.onMessage((message) => runner.request(message as RenewalRequest))
+  channel.onMessage((message) => {
+    const request = message as RenewalRequest
+    if (request.type === 'add') watch.start(request.ttlMs)
+    runner.request(request)
+  })
 }
 
 /** How a store has its leases renewed by a thread; nothing where `engine` has functions in it, such as one that asks for a password: it cannot go to a thread. */

@@ -1,6 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
+import { untilTickMs } from '../../core/contracts/beat.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import {
@@ -44,7 +45,9 @@ export interface ReaderParts<Data> {
 const sharedBytes = 16 * 1024 * 1024
 /** A loop with an end is often left after one page. So its first read is this small, and each next one twice as large. */
 const firstFiniteBytes = 16 * 1024
-const waitMs = 5_000
+/** While messages flow, a short wait soon reveals a server that has stopped answering. */
+const busyWaitMs = 1_000
+const idleWaitMs = 5_000
 /** Behind an open transaction: after so long the reader looks whether its writer has died. */
 const stuckWaitMs = 500
 const emptyPauseMs = 20
@@ -133,13 +136,15 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     const { signal } = this.#stop
     const fullBytes = Math.min(logLimits.readBytesDefault, Math.floor(sharedBytes / partitions))
     let bytesMax = until === Infinity ? fullBytes : firstFiniteBytes
-    let highWatermark = Infinity
+    let waitMs = stuckWaitMs
     while (this.#next < until && !this.#isStopped) {
       const offset = this.#next
       const beganMs = world.clock.monotonicMs()
-      const reply = await this.#read(offset, bytesMax, offset < highWatermark ? stuckWaitMs : waitMs)
+      const reply = await this.#read(offset, bytesMax, waitMs)
       bytesMax = Math.min(2 * bytesMax, fullBytes)
-      highWatermark = reply.highWatermark
+      const { highWatermark } = reply
+      const isBusy = reply.next > offset && world.clock.monotonicMs() - beganMs < busyWaitMs
+      waitMs = reply.next < highWatermark ? stuckWaitMs : isBusy ? busyWaitMs : this.#idleWaitMs()
       const hasReadAll = reply.next >= highWatermark || reply.next === offset
       this.#hasReadAll &&= hasReadAll
       await this.#buffer(reply, until)
@@ -156,6 +161,12 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
         await this.#room.promise
       }
     }
+  }
+
+  /** Idle readers renew their reads together. */
+  #idleWaitMs(): number {
+    const { world, log } = this.#parts
+    return Math.ceil(untilTickMs(world.clock, log.idleWaitMs ?? idleWaitMs))
   }
 
   async #read(offset: number, bytesMax: number, waitMs: number): Promise<ReadReply> {

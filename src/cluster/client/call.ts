@@ -28,6 +28,8 @@ export interface CallRequest<T> {
   decode(body: unknown): T
   readonly options: CallOptions
   readonly timeoutMs: number
+  /** The node may hold the request this long before it answers. Meanwhile, the connection's pings detect a dead node. */
+  readonly holdMs?: number | undefined
   /** Hears of each failure after which the call is made again. */
   noticed?(error: AlthingError): void
 }
@@ -159,7 +161,7 @@ class Call<T> {
   }
 
   #send(connection: RpcConnection): void {
-    const { method, body, isLocal, isFinishing } = this.#request
+    const { method, body, isLocal, isFinishing, holdMs = 0 } = this.#request
     const sentMs = this.#world.clock.monotonicMs()
     const { leader } = this.#pool
     const remainingMs = Math.max(1, this.#deadlineMs - sentMs)
@@ -170,7 +172,7 @@ class Call<T> {
     // One caller's short deadline must not cost all others their connection.
     const isHasty = (): boolean =>
       remainingMs < (connection.framesReceived > framesReceived ? attemptTimeoutMs : silenceMsMin)
-    const waitMs = Math.min(attemptTimeoutMs, remainingMs)
+    const waitMs = Math.min(Math.max(attemptTimeoutMs, holdMs + attemptTimeoutMs / 2), remainingMs)
     let isFirstWait = true
     const unanswered = (): void => {
       // After a pause of this process, timers fire before the answer is read.

@@ -1,4 +1,4 @@
-import { type ByteString, bytesFromText } from '../base/bytes.ts'
+import { type ByteString, bytesFromText, prefixRange } from '../base/bytes.ts'
 import type { Operation, Store, TxnRequest } from '../contracts/store.ts'
 import { deleteKey, putJson } from './key-operations.ts'
 
@@ -35,6 +35,12 @@ export class Expiry {
       for (const entry of entries)
         await store.txn({ ...this.#removal([entry], nowMs), else: [deleteKey(entry)] }, { signal })
     }
+  }
+
+  /** The wall time after which the first record is due, or infinity if there is none. */
+  async firstDueMs(store: Store, signal: AbortSignal): Promise<number> {
+    const [first] = (await store.range({ ...prefixRange(this.#index), limit: 1 }, { signal })).kvs
+    return first === undefined ? Infinity : Number.parseInt(first.key.slice(this.#index.length), 10)
   }
 
   /** A record begins with its end, so the store itself can tell whether it was written again with a later one. */

@@ -4,3 +4,13 @@ import type { Clock } from './world.ts'
 export function untilBeatMs(clock: Clock, periodMs: number, lagMs = 0): number {
   return periodMs === 0 ? 0 : periodMs - ((clock.wallMs() + periodMs - lagMs) % periodMs)
 }
+
+/**
+ * The delay for periodic background work: until the next multiple of its period on the monotonic clock.
+ * All such work on one machine then shares its wake-ups and packets, while different machines stay out of step.
+ */
+export function untilTickMs(clock: Pick<Clock, 'monotonicMs'>, periodMs: number): number {
+  // Rounding must not give the current tick again.
+  const marginMs = 0.5
+  return periodMs + marginMs - ((clock.monotonicMs() + marginMs) % periodMs)
+}

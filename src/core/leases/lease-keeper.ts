@@ -36,9 +36,6 @@ const idleMs = 5_000
 const idleMax = 256
 const revokeTimeoutMs = 1_000
 
-/** How often the loop shows that it is alive, at most. */
-const aliveIntervalMs = 250
-
 type Renewer = Pick<RenewalRunner, 'request' | 'close'>
 
 /**
@@ -78,7 +75,7 @@ export class LeaseKeeper {
     this.#slots = SharedSlots.allocate(slots)
     this.#freeSlots = Array.from({ length: slots }, (_, index) => firstLeaseSlot + slots - 1 - index)
     this.#watch = new LoopWatch(world, {
-      intervalMs: Math.min(aliveIntervalMs, this.#maxStallMs / 4),
+      maxIntervalMs: this.#maxStallMs / 4,
       onTick: (nowMs) => {
         this.#slots.applicationAliveMs = nowMs
       },
@@ -169,7 +166,7 @@ export class LeaseKeeper {
     const renewer = (this.#renewer ??= detached(() => this.#startRenewer()))
     this.#slots.setSentMs(slot, sentMs)
     this.#slotOf.set(lease, slot)
-    this.#watch.start()
+    this.#watch.start(ttlMs)
     const kept = new KeptLeaseHandle(this.#owner, { lease, ttlMs, slot })
     this.#kept.set(lease, kept)
     renewer.request({ type: 'add', lease, slot, ttlMs, sentMs })

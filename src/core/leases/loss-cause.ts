@@ -75,7 +75,7 @@ function lapseCause(circumstances: LapseCircumstances): LossCause {
   return stall.lengthMs > maxStallMs ? 'event-loop-blocked' : 'store-unreachable'
 }
 
-/** A thread that runs shows so at least this often. */
+/** A thread that renews a short lease shows at least this often that it runs. */
 const threadTicksMs = 300
 
 /** The thread's loop is idle in between, so when both loops were silent through the same time, it was the process. */

@@ -34,13 +34,13 @@ export class MachineMeter {
       cpu: Math.round(milliPerCore * Math.min(availableParallelism(), quota / period || Infinity)),
       memory: Math.min(totalmem(), process.constrainedMemory() || Infinity),
       disk: blocks * bsize,
-      network: bytesPerMegabit * (Math.max(0, ...ofInterfaces('speed')) || megabitsDefault),
+      network: bytesPerMegabit * (Math.max(0, ...ofInterfaces(interfaceNames(), 'speed')) || megabitsDefault),
     })
     this.#clock = clock
     this.#folder = folder
     this.#sharesCpu = this.capacity.cpu < milliPerCore * cpus().length
     this.#sharesMemory = this.capacity.memory < totalmem()
-    this.#last = counters(clock)
+    this.#last = counters(clock, this.#sharesCpu)
   }
 
   /** This process counts only while tasks run in it. */
@@ -56,7 +56,7 @@ export class MachineMeter {
   }
 
   measure(warden: Warden, idleMemory: number): Measured {
-    const [before, now] = [this.#last, counters(this.#clock)]
+    const [before, now] = [this.#last, counters(this.#clock, this.#sharesCpu)]
     this.#last = now
     const passedMs = Math.max(1_000, now.atMs - before.atMs)
     const perSecond = (name: keyof typeof now): number =>
@@ -103,23 +103,28 @@ export class MachineMeter {
   }
 }
 
-function counters(clock: Clock) {
+function counters(clock: Clock, sharesCpu: boolean) {
+  const names = interfaceNames()
   const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
   const { user, system } = process.cpuUsage()
   return {
     atMs: clock.monotonicMs(),
     ownMs: (user + system) / 1_000,
-    busyMs: sum(cpus().map(({ times }) => times.user + times.nice + times.sys + times.irq)),
-    received: sum(ofInterfaces('statistics/rx_bytes')),
-    sent: sum(ofInterfaces('statistics/tx_bytes')),
+    busyMs: sharesCpu ? 0 : sum(cpus().map(({ times }) => times.user + times.nice + times.sys + times.irq)),
+    received: sum(ofInterfaces(names, 'statistics/rx_bytes')),
+    sent: sum(ofInterfaces(names, 'statistics/tx_bytes')),
   }
 }
 
-function ofInterfaces(file: string): number[] {
+function interfaceNames(): string[] {
   const outer = Object.entries(networkInterfaces()).filter(
     ([, addresses]) => addresses?.[0]?.internal === false,
   )
-  return outer.map(([name]) => Number(systemText(`/sys/class/net/${name}/${file}`)))
+  return outer.map(([name]) => name)
+}
+
+function ofInterfaces(names: readonly string[], file: string): number[] {
+  return names.map((name) => Number(systemText(`/sys/class/net/${name}/${file}`)))
 }
 
 /** Empty where the system has no such file. */

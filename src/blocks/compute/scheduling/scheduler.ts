@@ -1,6 +1,7 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
+import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { Store } from '../../../core/contracts/store.ts'
@@ -36,6 +37,7 @@ export interface SchedulerParts {
 
 /** Pauses and patience end without a change in the store. */
 const lookMs = 250
+const emptyLookMs = 10_000
 const choresMs = 1_000
 /** A round costs more in a larger pool. So it rests a millisecond for this many workers and runs, and more changes share the next round. */
 const sizePerRestMs = 50
@@ -63,6 +65,9 @@ class SchedulerTerm {
   #areChoresDue = false
   #hasScoreFailed = false
   #seenAt = -1
+  /** No result expires before this wall time, unless a task has changed since it was read. */
+  #sweepAtMs = 0
+  #haveTasksChanged = false
   #changed = createDeferred<void>()
 
   constructor(parts: SchedulerParts, hold: ExclusiveHold, signal: AbortSignal) {
@@ -96,7 +101,10 @@ class SchedulerTerm {
   #onState({ revision, kvs, changed }: RangeState): void {
     // Changes were missed: the next term reads everything anew.
     if (changed === undefined && this.#seenAt >= 0) return this.#end.abort()
-    for (const key of changed ?? kvs.keys()) this.#pool.apply(key, kvs.get(key))
+    for (const key of changed ?? kvs.keys()) {
+      this.#pool.apply(key, kvs.get(key))
+      this.#haveTasksChanged ||= key.startsWith(keys.tasks)
+    }
     this.#seenAt = revision
     this.#changed.resolve()
     this.#changed = createDeferred()
@@ -112,7 +120,8 @@ class SchedulerTerm {
       await this.#write(this.#plan())
       const restMs = (pool.workers.size + pool.runs.size) / sizePerRestMs
       if (restMs >= 1) await pause(world, restMs, this.#over)
-      await settledWithin(world, changed, lookMs, false)
+      const isEmpty = pool.tasks.size + pool.runs.size + pool.services.size === 0
+      await settledWithin(world, changed, isEmpty ? emptyLookMs : lookMs, false)
     }
   }
 
@@ -177,13 +186,13 @@ class SchedulerTerm {
 
   /** What needs reads of its own, or a look at every task. */
   async #doChores(): Promise<void> {
-    const { store, world } = this.#parts
+    const { world } = this.#parts
     const signal = this.#over
     while (!signal.aborted) {
       this.#areChoresDue = true
       try {
         await this.#measureQueues()
-        await endedTasks.sweep(store, world.clock.wallMs(), signal)
+        await this.#sweepResults()
       } catch (error) {
         await loopFailed(
           world,
@@ -192,8 +201,20 @@ class SchedulerTerm {
           error,
         )
       }
-      await pause(world, choresMs, signal)
+      await pause(world, untilTickMs(world.clock, choresMs), signal)
     }
+  }
+
+  async #sweepResults(): Promise<void> {
+    const { store, world } = this.#parts
+    const nowMs = world.clock.wallMs()
+    // A task may end before the first state is read.
+    if (this.#seenAt < 0 || (!this.#haveTasksChanged && nowMs < this.#sweepAtMs)) return
+    this.#haveTasksChanged = false
+    // After a failure, the next round tries again.
+    this.#sweepAtMs = 0
+    this.#sweepAtMs = await endedTasks.firstDueMs(store, this.#over)
+    if (this.#sweepAtMs <= nowMs) await endedTasks.sweep(store, nowMs, this.#over)
   }
 
   async #measureQueues(): Promise<void> {

@@ -1,4 +1,5 @@
 import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
+import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
@@ -221,7 +222,9 @@ export class ComputeWorker {
   async #report(worker: string, host: string, lease: LeaseId, signal: AbortSignal): Promise<void> {
     const { store, world, machine } = this.#parts
     signal.addEventListener('abort', () => this.#hurry.abort(), { once: true })
-    for (let told = ''; !signal.aborted; await pause(world, measureMs, this.#hurry.signal, true)) {
+    // Rates need at least a second between two measurements.
+    const restMs = (): number => 1_000 + untilTickMs(world.clock, measureMs - 1_000)
+    for (let told = ''; !signal.aborted; await pause(world, restMs(), this.#hurry.signal, true)) {
       this.#hurry = new AbortController()
       const waiting = [...this.#running.keys()].filter((each) => each.isWaiting).map(({ id }) => id)
       const record: WorkerRecord = {

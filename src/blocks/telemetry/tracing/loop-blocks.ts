@@ -1,6 +1,11 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { untilTickMs } from '../../../core/contracts/beat.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 
 const everyMs = 20
+/** While nothing is traced, only a block that delays the next request matters. Up to this much of it is missed. */
+const idleEveryMs = 250
+const idleAfterMs = 500
 /** Shorter delays are those of any busy process. */
 const noticedMs = 10
 const blocksMax = 256
@@ -22,6 +27,8 @@ export class LoopBlocks {
   readonly #blocks: Block[] = []
   #dueMs: number
   #timer: Timer | undefined
+  #operations = 0
+  #idleFromMs = -Infinity
 
   constructor(world: Pick<World, 'clock' | 'timers'>) {
     this.#world = world
@@ -29,17 +36,32 @@ export class LoopBlocks {
   }
 
   start(): void {
-    this.#dueMs = this.#world.clock.monotonicMs() + everyMs
-    this.#timer = this.#world.timers.after(everyMs, () => {
-      const nowMs = this.#world.clock.monotonicMs()
-      if (nowMs - this.#dueMs >= noticedMs) this.#blocks.push({ startMs: this.#dueMs, endMs: nowMs })
-      if (this.#blocks.length > blocksMax) this.#blocks.shift()
-      this.start()
-    })
+    const { clock, timers } = this.#world
+    const nowMs = clock.monotonicMs()
+    if (nowMs - this.#dueMs >= noticedMs) this.#blocks.push({ startMs: this.#dueMs, endMs: nowMs })
+    if (this.#blocks.length > blocksMax) this.#blocks.shift()
+    const isIdle = this.#operations === 0 && nowMs >= this.#idleFromMs
+    const delayMs = isIdle ? untilTickMs(clock, idleEveryMs) : everyMs
+    this.#dueMs = nowMs + delayMs
+    this.#timer = timers.after(delayMs, () => this.start())
+  }
+
+  /** A traced operation has begun. The loop is watched closely until it ends. */
+  began(nowMs: number): void {
+    this.#operations++
+    if (this.#timer === undefined || this.#dueMs <= nowMs + everyMs) return
+    this.#timer.cancel()
+    detached(() => this.start())
+  }
+
+  ended(nowMs: number): void {
+    this.#operations--
+    this.#idleFromMs = nowMs + idleAfterMs
   }
 
   stop(): void {
     this.#timer?.cancel()
+    this.#timer = undefined
     this.#dueMs = Number.POSITIVE_INFINITY
   }
 

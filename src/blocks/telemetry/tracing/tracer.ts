@@ -125,7 +125,9 @@ export class Tracer implements TraceHome {
     if (cause !== undefined && above === undefined && operation.kind === 'client') return
     const trace = above?.trace ?? this.#traceOf(operation)
     trace.underWay += 1
-    const startedMs = this.#options.world.clock.monotonicMs() - (operation.earlierMs ?? 0)
+    const nowMs = this.#options.world.clock.monotonicMs()
+    this.#blocks.began(nowMs)
+    const startedMs = nowMs - (operation.earlierMs ?? 0)
     operation.context = new Place(trace, above, operation.remote, startedMs)
   }
 
@@ -146,6 +148,7 @@ export class Tracer implements TraceHome {
   #end(operation: TracedOperation, place: Place): void {
     const { trace } = place
     place.durationMs = this.#options.world.clock.monotonicMs() - place.startedMs
+    this.#blocks.ended(place.startedMs + place.durationMs)
     trace.underWay -= 1
     if (!trace.isKept && this.#isRemarkable(operation, place)) {
       trace.isKept = true

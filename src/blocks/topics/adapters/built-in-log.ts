@@ -57,6 +57,7 @@ export function builtInCapabilities(durability: LogCapabilities['durability']): 
 /** {@link Log} on the built-in engines. Records are packed into batches, and unpacked, on this side. */
 export class BuiltInLog implements Log {
   readonly capabilities: LogCapabilities
+  readonly idleWaitMs = readWaitMsMax
   readonly #world: World
   readonly #link: TopicLink
   #unheard = 0

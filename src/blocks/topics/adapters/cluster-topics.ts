@@ -86,6 +86,7 @@ export class ClusterTopics implements TopicLink {
         decode: (answer) => answer,
         options: call,
         timeoutMs: (call.timeoutMs ?? this.#timeoutMs) + (call.waitMs ?? 0),
+        holdMs: call.waitMs,
         at: () => (group === undefined ? undefined : this.#leaders.get(group)),
         noticed,
       })

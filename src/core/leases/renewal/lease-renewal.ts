@@ -6,6 +6,7 @@ import { localDeadlineMs } from './local-deadline.ts'
  * Decides which leases to renew, and when. Pure: time comes with each event, and what is to be done comes back as effects.
  *
  * - A lease is renewed a third of its time after its last acknowledged renewal was sent.
+ * - Leases that are at least halfway there join that renewal, so a process's leases soon share one wake-up and one request.
  * - A failed renewal is tried again after a pause that starts at a sixtieth of the ttl and doubles, up to a third of the ttl.
  * - Past the local deadline a lease is given up for good, even if the store still has it: what has lapsed stays lapsed.
  * - While the application has been silent for more than `maxStallMs`, nothing is renewed: a program that hangs gives its rights up.
@@ -48,6 +49,8 @@ interface Entry {
 
 /** How soon the machine looks again whether a silent application has come back. */
 const silencePollMs = 250
+/** Keeps thousands of leases from gathering into one burst. */
+const sharedRenewalsMax = 32
 
 export class LeaseRenewal {
   readonly #entries = new Map<LeaseId, Entry>()
@@ -142,6 +145,7 @@ export class LeaseRenewal {
   #advance(moment: RenewalMoment): RenewalEffect[] {
     const effects: RenewalEffect[] = []
     const isSilent = this.#isSilent(moment)
+    let hasRegularRenewal = false
     for (const [lease, entry] of this.#entries) {
       if (entry.dueMs <= moment.nowMs || entry.failures > 0)
         entry.sentMs = Math.max(entry.sentMs, this.#recordedSentMs(lease))
@@ -150,11 +154,26 @@ export class LeaseRenewal {
         this.#entries.delete(lease)
         effects.push({ type: 'giveUp', lease, reason: 'lapsed' })
       } else if (!entry.underWay && !isSilent && entry.dueMs <= moment.nowMs) {
-        entry.underWay = true
-        effects.push({ type: 'renew', lease, timeoutMs: attemptTimeoutMs(entry.ttlMs, leftMs) })
+        hasRegularRenewal ||= entry.failures === 0
+        effects.push(this.#renew(lease, entry, moment.nowMs))
       }
     }
+    if (hasRegularRenewal) this.#renewEarly(effects, moment.nowMs)
     return effects
+  }
+
+  #renewEarly(effects: RenewalEffect[], nowMs: number): void {
+    for (const [lease, entry] of this.#entries) {
+      if (effects.length >= sharedRenewalsMax) return
+      if (!entry.underWay && entry.failures === 0 && nowMs >= entry.sentMs + entry.ttlMs / 6)
+        effects.push(this.#renew(lease, entry, nowMs))
+    }
+  }
+
+  #renew(lease: LeaseId, entry: Entry, nowMs: number): RenewalEffect {
+    entry.underWay = true
+    const leftMs = localDeadlineMs(entry.sentMs, entry.ttlMs) - nowMs
+    return { type: 'renew', lease, timeoutMs: attemptTimeoutMs(entry.ttlMs, leftMs) }
   }
 
   #isSilent(moment: RenewalMoment): boolean {

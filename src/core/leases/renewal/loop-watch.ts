@@ -1,3 +1,4 @@
+import { untilTickMs } from '../../contracts/beat.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 
 /** A time in which an event loop did not run. */
@@ -9,6 +10,9 @@ export interface LoopStall {
 /** Shorter ones are the ordinary business of an event loop. */
 const stallMsMin = 100
 const stallsKept = 16
+/** A stall is measured to within one interval. That must be a small part of the shortest TTL. */
+const intervalsMs = { long: 1_000, short: 250 }
+const longTtlMs = 10_000
 
 /**
  * Measures the delay of the event loop it runs in: a timer that fires late by more than 100 ms was held up. Keeps the last 16
@@ -16,29 +20,36 @@ const stallsKept = 16
  */
 export class LoopWatch {
   readonly #world: World
-  readonly #intervalMs: number
+  #intervalMs: number
   readonly #onTick: (nowMs: number) => void
   readonly #onStall: (stall: LoopStall) => void
   #stalls: LoopStall[] = []
   #tickedMs = 0
+  #dueMs = 0
   #timer: Timer | undefined
 
   constructor(
     world: World,
     options: {
-      readonly intervalMs: number
+      readonly maxIntervalMs?: number
       /** The loop is alive. */
       readonly onTick: (nowMs: number) => void
       readonly onStall?: (stall: LoopStall) => void
     },
   ) {
     this.#world = world
-    this.#intervalMs = options.intervalMs
+    this.#intervalMs = Math.min(intervalsMs.long, options.maxIntervalMs ?? Infinity)
     this.#onTick = options.onTick
     this.#onStall = options.onStall ?? (() => {})
   }
 
-  start(): void {
+  /** Watches closely enough for a lease with this TTL. */
+  start(ttlMs = Infinity): void {
+    if (ttlMs < longTtlMs && this.#intervalMs > intervalsMs.short) {
+      this.#intervalMs = intervalsMs.short
+      this.#timer?.cancel()
+      if (this.#timer !== undefined) this.#tick()
+    }
     if (this.#timer !== undefined) return
     this.#tickedMs = this.#world.clock.monotonicMs()
     this.#onTick(this.#tickedMs)
@@ -64,7 +75,9 @@ export class LoopWatch {
   }
 
   #arm(): void {
-    this.#timer = this.#world.timers.after(this.#intervalMs, () => this.#tick())
+    const delayMs = untilTickMs(this.#world.clock, this.#intervalMs)
+    this.#dueMs = this.#tickedMs + delayMs
+    this.#timer = this.#world.timers.after(delayMs, () => this.#tick())
   }
 
   #tick(): void {
@@ -81,6 +94,6 @@ export class LoopWatch {
 
   #stallUntil(nowMs: number): LoopStall | undefined {
     const silenceMs = nowMs - this.#tickedMs
-    return silenceMs - this.#intervalMs < stallMsMin ? undefined : { lengthMs: silenceMs, endMs: nowMs }
+    return nowMs - this.#dueMs < stallMsMin ? undefined : { lengthMs: silenceMs, endMs: nowMs }
   }
 }

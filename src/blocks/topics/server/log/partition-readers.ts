@@ -21,8 +21,10 @@ interface Read extends Required<ReadRequest> {
   readonly done: Callback<Uint8Array>
 }
 
-/** A reader that waits is answered after so long at the latest. Then a node need not hear of one that has left, and a client soon notices a node that has. */
-export const readWaitMsMax = 1_000
+/** A reader that waits is answered after so long at the latest. Then a node need not hear of one that has left. */
+export const readWaitMsMax = 10_000
+/** Behind an open transaction, the reader must soon check whether its writer has died. */
+const blockedWaitMsMax = 1_000
 const readsMax = 10_000
 
 /**
@@ -31,7 +33,7 @@ const readsMax = 10_000
  */
 export class PartitionReaders {
   readonly #options: PartitionReadersOptions
-  readonly #waiting = new Map<Read, Timer>()
+  readonly #waiting = new Map<Read, { readonly timer: Timer; readonly untilMs: number }>()
   #readingFiles = 0
 
   constructor(options: PartitionReadersOptions) {
@@ -39,38 +41,50 @@ export class PartitionReaders {
   }
 
   read(request: Required<ReadRequest>, done: Callback<Uint8Array>): void {
-    const { world, model } = this.#options
+    const { model } = this.#options
     const read = { ...request, done }
     if (this.#waiting.size + this.#readingFiles >= readsMax)
       done(refusal('overloaded', `the partition is at its limit of ${readsMax} concurrent reads`), undefined)
     else if (this.#hasRecords(read)) this.#serve(read)
     else if (read.waitMs === 0 || read.offset < model.start || read.offset > model.highWatermark)
       this.#serveConfirmed(read)
-    else {
-      const timer = world.timers.after(Math.min(read.waitMs, readWaitMsMax), () => {
-        this.#waiting.delete(read)
-        this.#serveConfirmed(read)
-      })
-      this.#waiting.set(read, timer)
-    }
+    else
+      this.#wait(
+        read,
+        Math.min(read.waitMs, read.offset < model.highWatermark ? blockedWaitMsMax : readWaitMsMax),
+      )
   }
 
   /** Commands were applied. */
   wake(): void {
-    for (const [read, timer] of this.#waiting) {
-      if (!this.#hasRecords(read)) continue
-      timer.cancel()
-      this.#waiting.delete(read)
-      this.#serve(read)
+    for (const [read, { timer }] of this.#waiting) {
+      if (this.#hasRecords(read)) {
+        timer.cancel()
+        this.#waiting.delete(read)
+        this.#serve(read)
+      } else if (read.offset < this.#options.model.highWatermark) this.#wait(read, blockedWaitMsMax)
     }
   }
 
   dismiss(error: AlthingError): void {
-    for (const [{ done }, timer] of this.#waiting) {
+    for (const [{ done }, { timer }] of this.#waiting) {
       timer.cancel()
       done(error, undefined)
     }
     this.#waiting.clear()
+  }
+
+  /** Starts or shortens a read's wait. */
+  #wait(read: Read, waitMs: number): void {
+    const { clock, timers } = this.#options.world
+    const [before, untilMs] = [this.#waiting.get(read), clock.monotonicMs() + waitMs]
+    if (before !== undefined && before.untilMs <= untilMs) return
+    before?.timer.cancel()
+    const timer = timers.after(waitMs, () => {
+      this.#waiting.delete(read)
+      this.#serveConfirmed(read)
+    })
+    this.#waiting.set(read, { timer, untilMs })
   }
 
   #hasRecords({ offset }: Read): boolean {
