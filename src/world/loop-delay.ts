@@ -1,37 +1,75 @@
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
+import { createHistogram, performance } from 'node:perf_hooks'
 import type { LoopDelay, LoopDelayMeter } from '../core/contracts/vitals.ts'
+import { NodeClock } from './clock.ts'
 
-const nanosPerMs = 1_000_000
+const microsPerMs = 1_000
+/** The sampling interval of a healthy loop. Samples fall on its multiples, so they share a wake-up with heartbeats. */
+const calmIntervalMs = 100
+/** A longer delay, or a busier loop, is sampled at full resolution for `alertMs`. */
+const calmDelayMs = 20
+const calmUtilization = 0.5
+const alertMs = 1_000
 
-/** {@link LoopDelayMeter} of this thread. Does not keep the process alive. */
+/** {@link LoopDelayMeter} of this thread. It rarely wakes an idle process, and does not keep it alive. */
 export class NodeLoopDelayMeter implements LoopDelayMeter {
-  readonly #histogram: IntervalHistogram
+  readonly #histogram = createHistogram()
+  readonly #clock = new NodeClock()
   readonly #resolutionMs: number
+  readonly #idleMs: () => number
+  #timer: NodeJS.Timeout | undefined
+  #alertUntilMs = -Infinity
 
-  /** The histogram's timer fires this often; a delay is what is beyond it. */
-  constructor(resolutionMs = 10) {
+  constructor(resolutionMs = 10, idleMs = (): number => performance.nodeTiming.idleTime) {
+    this.#idleMs = idleMs
     this.#resolutionMs = resolutionMs
-    this.#histogram = monitorEventLoopDelay({ resolution: resolutionMs })
-    this.#histogram.enable()
+    this.#arm()
   }
 
   read(): LoopDelay {
     const histogram = this.#histogram
     if (histogram.count === 0) return { meanMs: 0, p50Ms: 0, p99Ms: 0, maxMs: 0 }
-    const delayMs = (nanos: number): number => Math.max(0, nanos / nanosPerMs - this.#resolutionMs)
     return {
-      meanMs: delayMs(histogram.mean),
-      p50Ms: delayMs(histogram.percentile(50)),
-      p99Ms: delayMs(histogram.percentile(99)),
-      maxMs: delayMs(histogram.max),
+      meanMs: histogram.mean / microsPerMs,
+      p50Ms: histogram.percentile(50) / microsPerMs,
+      p99Ms: histogram.percentile(99) / microsPerMs,
+      maxMs: histogram.max / microsPerMs,
     }
   }
 
   reset(): void {
     this.#histogram.reset()
+    if (this.#timer === undefined) return
+    clearTimeout(this.#timer)
+    this.#arm()
   }
 
   close(): void {
-    this.#histogram.disable()
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+  }
+
+  #arm(): void {
+    const startMs = this.#clock.monotonicMs()
+    const idleMs = this.#idleMs()
+    const untilBeatMs = Math.ceil(calmIntervalMs - (startMs % calmIntervalMs)) + 1
+    const waitMs = Math.max(this.#resolutionMs, startMs < this.#alertUntilMs ? 0 : untilBeatMs)
+    this.#timer = setTimeout(() => {
+      const nowMs = this.#clock.monotonicMs()
+      const lateMs = nowMs - startMs - waitMs
+      const busyMs = nowMs - startMs - (this.#idleMs() - idleMs)
+      const isStall = lateMs > calmDelayMs
+      if (isStall || busyMs > Math.max(calmDelayMs, calmUtilization * waitMs))
+        this.#alertUntilMs = nowMs + alertMs
+      // A stall began before the timer was due. The loop's busy time tells how long before.
+      this.#record(isStall ? Math.max(lateMs, busyMs - this.#resolutionMs) : lateMs)
+      // Percentiles count one sample for each `resolutionMs`, whatever the interval.
+      for (let ms = 2 * this.#resolutionMs; ms <= waitMs; ms += this.#resolutionMs)
+        this.#record(isStall ? 0 : lateMs)
+      this.#arm()
+    }, waitMs).unref()
+  }
+
+  #record(delayMs: number): void {
+    this.#histogram.record(Math.max(1, Math.round(delayMs * microsPerMs)))
   }
 }
