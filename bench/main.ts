@@ -21,6 +21,7 @@ import { benchResilience } from './areas/resilience.ts'
 import { benchRetryStorm } from './areas/retry-storm.ts'
 import { benchRing } from './areas/ring.ts'
 import { benchIdleGroups } from './areas/idle-groups.ts'
+import { benchIdleNodes } from './areas/idle-nodes.ts'
 import { benchRestart } from './areas/restart.ts'
 import { benchLock } from './areas/lock.ts'
 import { benchLeases } from './areas/leases.ts'
@@ -62,6 +63,7 @@ const peerAreas = {
   leases: benchLeases,
   memory: benchMemory,
   'idle-groups': benchIdleGroups,
+  'idle-nodes': benchIdleNodes,
   restart: benchRestart,
   scale: benchScale,
   'config-push': benchConfigPush,

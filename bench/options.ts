@@ -13,6 +13,7 @@ export const areas = [
   'leases',
   'memory',
   'idle-groups',
+  'idle-nodes',
   'restart',
   'scale',
   'engines',
@@ -189,6 +190,7 @@ Areas
   leases              100,000 leases: granted, renewed, listed, expired at once
   memory              bytes of memory for each key
   idle-groups         CPU and memory of three idle nodes with one group, and with a hundred more
+  idle-nodes          CPU, wake-ups, messages and syncs of three idle nodes, beside etcd (--seconds, default 30)
   restart             three nodes with a million keys, from kill -9 of all to the first write
   scale               watchers, leases, memory, idle-groups and restart, one after the other
   engines             the same recipes on every engine, and our layer beside each engine's bare client
@@ -303,6 +305,7 @@ function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
   if (area === 'actors') return { clients: '64', seconds: '1', rounds: '5' }
   if (area === 'scale-out') return { clients: '64', seconds: '10', rounds: '3' }
+  if (area === 'idle-nodes') return { clients: '1', seconds: '30', rounds: '1' }
   if (area === 'queue') return { clients: '1', seconds: '1', rounds: '3' }
   if (area === 'overload') return { clients: '64', seconds: '7', rounds: '1' }
   if (area === 'start-up') return { clients: '1', seconds: '1', rounds: '15' }
