@@ -38,8 +38,8 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'vote-for-an-older-log',
     file: 'protocols/raft/election.ts',
-    find: 'this.#mayVoteFor(message) && core.isUpToDate(',
-    replace: 'this.#mayVoteFor(message) || false && core.isUpToDate(',
+    find: 'this.#mayVoteFor(message) && isUpToDate',
+    replace: 'this.#mayVoteFor(message) || false && isUpToDate',
     source: 'raft paper, section 5.4.1',
     expected: ['leader-completeness', 'assertion', 'log-matching'],
     quick: true,

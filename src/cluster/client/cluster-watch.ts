@@ -11,6 +11,8 @@ import { encodeWatchRequest } from './watch-request.ts'
 
 /** How often a watch in which nothing happens learns how far the store is, so that a resume does not fall behind a compaction. */
 const progressMs = 10_000
+/** A watch does not move to a connection with this many requests and watches. */
+const crowdedRequests = 100
 const retryRange = { minMs: 20, maxMs: 1_000 }
 
 /** Failures that would come again, wherever and whenever the watch were set. */
@@ -107,9 +109,18 @@ export class ClusterWatch {
     }
     if (batch === undefined) return
     this.#nextRevision = batch.revision + 1
-    if (!this.#isWanted(batch)) return
     // A consumer that is behind costs the node nothing: the watch is given up there, and set again from here.
-    if (!this.stream.push(batch)) this.#unsubscribe()
+    if (this.#isWanted(batch) && !this.stream.push(batch)) this.#unsubscribe()
+    else if (batch.kind !== 'created' && generation === this.#generation) this.#moveToLeader()
+  }
+
+  /** A watch that was set during an election is often on a follower, which then needs every commit at once. */
+  #moveToLeader(): void {
+    const leader = this.#pool.ready()
+    if (leader === undefined || leader === this.#connection || leader !== this.#pool.leaderReady()) return
+    if (leader.isBusy || leader.requestsUnderWay >= crowdedRequests) return
+    this.#unsubscribe()
+    this.#subscribe()
   }
 
   #assemble(part: unknown): WatchBatch | undefined {

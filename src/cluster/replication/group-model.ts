@@ -17,6 +17,11 @@ export interface GroupModel {
   readonly prefetch?:
     | ((entries: readonly CommittedCommand[], hints: unknown[]) => Promise<unknown> | undefined)
     | undefined
+  /**
+   * Returns true while nobody reads or watches this replica. A busy Raft leader may then update it as rarely as
+   * every 100 ms. Default: false.
+   */
+  mayLag?(): boolean
   /** Returns a point-in-time snapshot of the state, in chunks. */
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array>
   /** Called once the last {@link snapshot} is durable. */

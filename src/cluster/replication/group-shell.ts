@@ -16,6 +16,7 @@ import {
   type HardState,
   type LogPosition,
   type Message,
+  mayLagFlag,
   type NodeId,
   type RaftStatus,
   type Role,
@@ -47,6 +48,7 @@ function announceDelayMsOf({ lingerMs = 0, raft }: GroupShellOptions): number {
 export class GroupShell {
   readonly #machine: GroupMachine
   readonly #changeView: GroupShellOptions['changeView']
+  readonly #model: GroupShellOptions['model']
   readonly #world: World
   readonly #storage: RaftStorage
   readonly #transport: GroupTransport | undefined
@@ -76,6 +78,7 @@ export class GroupShell {
   constructor(options: GroupShellOptions) {
     const { world, storage, restored } = options
     this.#world = world
+    this.#model = options.model
     this.#tickTimer = new TickTimer(world, () => this.#tick())
     this.#storage = storage
     this.#transport = options.transport
@@ -212,6 +215,11 @@ export class GroupShell {
     if (this.#view !== undefined && view.revision <= this.#view.revision) return
     this.#view = view
     if (this.#isStarted) this.#step({ type: 'view', view })
+  }
+
+  /** On the leader, updates the followers that were allowed to lag. */
+  updateFollowers(): void {
+    if (this.#role === 'leader') this.#step({ type: 'tick', flush: true })
   }
 
   /** Hands leadership to `to`, a voter; the outcome shows in `stateChanged`. */
@@ -351,7 +359,7 @@ export class GroupShell {
       case 'persist':
         return this.#disk.push(effect)
       case 'send':
-        return this.#send(effect.message, effect.after)
+        return this.#send(this.#withLagFlag(effect.message), effect.after)
       case 'apply':
         return this.#applier.apply(effect.entries)
       case 'proposalsAppended':
@@ -394,10 +402,16 @@ export class GroupShell {
     }
   }
 
+  #withLagFlag(message: Message): Message {
+    if (message.type !== 'appendEntriesReply' || !message.success) return message
+    const mayLag = this.#calls.readers.isEmpty && this.#model.mayLag?.() === true
+    return mayLag ? { ...message, conflictIndex: mayLagFlag } : message
+  }
+
   #send(message: Message, after: number): void {
     if (after > 0 && !this.#disk.mayLeave(message, after)) return
     // Heartbeats fall due in all groups of the node at once.
-    const canWait = this.#isTicking && message.type === 'appendEntries' && message.entries.length === 0
+    const canWait = this.#isTicking && message.type === 'appendEntries'
     this.#transport?.send(message, canWait)
   }
 

@@ -26,6 +26,10 @@ export class Readers {
     this.#patienceMs = patienceMs
   }
 
+  get isEmpty(): boolean {
+    return this.#count === 0
+  }
+
   get hasWaiting(): boolean {
     return this.#waiting.length > 0
   }
@@ -69,6 +73,7 @@ export class Readers {
    * that they may ask again.
    */
   dropOld(nowMs: number): void {
+    if (this.isEmpty) return
     const oldestMs = nowMs - this.#patienceMs
     for (const [id, batch] of [...this.#asked.entries()]) {
       if (batch.startedMs >= oldestMs) break

@@ -41,6 +41,8 @@ export interface ReplicatedGroup {
   readonly takeSnapshot?: GroupShell['takeSnapshot']
   /** Takes a snapshot if one is due. Call it when the model's `isSnapshotDue` changes without a command. */
   takeSnapshotIfDue?(): void
+  /** On the leader, updates the followers that were allowed to lag. */
+  updateFollowers?(): void
   /** Starts the replication protocol. */
   start(): void
   /** Proposes a command. Calls `done` with the model's reply once it is applied, or with an error. */

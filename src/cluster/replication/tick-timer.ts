@@ -2,13 +2,25 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 
 /** A timer that fires this much too late tells of a stall. */
 const lateTickMs = 20
+/**
+ * A distant deadline, such as an election timeout, has usually moved by the time it is due. It is checked at the
+ * last multiple of this before it, so that all groups of a node share one wake-up.
+ */
+const sharedTickMs = 500
+
+interface Alarm {
+  atMs: number
+  timer?: Timer
+}
 
 /** Wakes a protocol's machine at its earliest deadline. */
 export class TickTimer {
   readonly #world: World
   readonly #tick: () => void
-  #tickTimer: Timer | undefined
-  #tickAtMs = Number.POSITIVE_INFINITY
+  /** Always fires, so that ticks keep coming however often the deadline moves. */
+  readonly #regular: Alarm = { atMs: Infinity }
+  /** For a deadline before the regular one. It is cancelled if that deadline is withdrawn. */
+  readonly #early: Alarm = { atMs: Infinity }
 
   constructor(world: World, tick: () => void) {
     this.#world = world
@@ -16,21 +28,33 @@ export class TickTimer {
   }
 
   arm(dueMs: number): void {
-    if (dueMs >= this.#tickAtMs) return
-    this.#tickTimer?.cancel()
-    this.#tickAtMs = dueMs
-    // One ms more: a timer may fire a fraction early, and a tick before its deadline does nothing.
-    const delayMs = Math.max(0, dueMs - this.#world.clock.monotonicMs()) + 1
-    this.#tickTimer = this.#world.timers.after(delayMs, () => {
-      this.#tickAtMs = Number.POSITIVE_INFINITY
-      // The loop stood still, or the process did: the heartbeats of that time wait in the sockets, and are read before this node may doubt its leader.
-      if (this.#world.clock.monotonicMs() - dueMs > lateTickMs)
-        this.#world.timers.immediate(() => this.#tick())
-      else this.#tick()
-    })
+    if (dueMs >= this.#regular.atMs) clear(this.#early)
+    else if (dueMs < this.#early.atMs)
+      this.#set(this.#regular.atMs === Infinity ? this.#regular : this.#early, dueMs)
   }
 
   cancel(): void {
-    this.#tickTimer?.cancel()
+    clear(this.#regular)
+    clear(this.#early)
   }
+
+  #set(alarm: Alarm, dueMs: number): void {
+    const { clock, timers } = this.#world
+    const nowMs = clock.monotonicMs()
+    const atMs = dueMs - nowMs > sharedTickMs ? Math.floor(dueMs / sharedTickMs) * sharedTickMs : dueMs
+    clear(alarm)
+    alarm.atMs = atMs
+    // One ms more: a timer may fire a fraction early, and a tick before its deadline does nothing.
+    alarm.timer = timers.after(Math.max(0, atMs - nowMs) + 1, () => {
+      alarm.atMs = Infinity
+      // After a stall, the heartbeats that wait in the sockets are read before this node may doubt its leader.
+      if (clock.monotonicMs() - atMs > lateTickMs) timers.immediate(() => this.#tick())
+      else this.#tick()
+    })
+  }
+}
+
+function clear(alarm: Alarm): void {
+  if (alarm.atMs !== Infinity) alarm.timer?.cancel()
+  alarm.atMs = Infinity
 }

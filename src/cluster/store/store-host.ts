@@ -38,6 +38,9 @@ import { StoreAdmission, type StoreBounds, type StoreSpace, validateQuota } from
 import { WatchHub, type WatchHubBounds, type Watcher, type WatchSink } from './watch-hub.ts'
 import { type ReserveShare, withoutBlocks } from '../../core/contracts/store-reserve.ts'
 
+/** After a read, a follower asks for prompt updates for this long. */
+const readerStaysMs = 500
+
 export type Consistency = 'linearizable' | 'serializable'
 
 /**
@@ -94,6 +97,8 @@ export class StoreHost implements GroupCopy {
   readonly #spaceWarning: SpaceWarning
   readonly #systemListeners: ((events: readonly WatchEvent[] | undefined) => void)[] = []
   #onCheckpoint: ((index: number, hash: StateHash) => void) | undefined
+  #readMs = -Infinity
+  #hasNewsForNodes = false
   #reads = 0
   #writes = 0
 
@@ -137,11 +142,7 @@ export class StoreHost implements GroupCopy {
         this.#history.start()
       },
       notLeading: () => this.#stopLeading(),
-      applied: () => {
-        disk?.look()
-        this.#history.look()
-        this.#spaceWarning.look(this.space)
-      },
+      applied: () => this.#applied(),
       replaced: () => {
         this.watches.replaced()
         this.#tellSystemListeners(undefined)
@@ -385,12 +386,23 @@ export class StoreHost implements GroupCopy {
       apply: (entry, hint) => this.#apply(entry, hint as StoreCommand | undefined),
       prefetch:
         disk && ((entries, hints) => (disk.isOnDisk ? this.#readAhead.committed(entries, hints) : undefined)),
+      mayLag: () => this.watches.size === 0 && this.#world.clock.monotonicMs() - this.#readMs > readerStaysMs,
       snapshot: () => model.snapshot(),
       ...disk?.snapshots,
       // A checkpoint holds only the recent changes.
       stateBytes: () => (disk?.isOnDisk === true ? 0 : model.bytes),
       restore: (chunks) => model.restoring(chunks),
     }
+  }
+
+  #applied(): void {
+    this.#disk?.look()
+    this.#history.look()
+    this.#spaceWarning.look(this.space)
+    if (!this.#hasNewsForNodes) return
+    this.#hasNewsForNodes = false
+    // Every node acts on system keys, such as revoked permissions.
+    this.group.updateFollowers?.()
   }
 
   #stopLeading(): void {
@@ -452,6 +464,7 @@ export class StoreHost implements GroupCopy {
     ranges: readonly KeyRange[],
     serve: (error?: AlthingError) => void,
   ): void {
+    if (this.group.role !== 'leader') this.#readMs = this.#world.clock.monotonicMs()
     const disk = this.#disk
     const reading =
       ranges.length > 0 && disk?.isSlow === true ? disk.prefetch(ranges.map(({ key }) => key)) : undefined
@@ -465,6 +478,7 @@ export class StoreHost implements GroupCopy {
   }
 
   #tellSystemListeners(events: readonly WatchEvent[] | undefined): void {
+    this.#hasNewsForNodes = true
     for (const listener of this.#systemListeners) listener(events)
   }
 

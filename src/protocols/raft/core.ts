@@ -253,6 +253,14 @@ export class Core extends MemberCore {
     this.#electionDeadlineMs = Math.max(this.#electionDeadlineMs, this.nowMs + 2 * this.options.heartbeatMs)
   }
 
+  /** The leader's process has ended, and the first to ask cannot win: its log is behind. Waiting longer gains nothing. */
+  campaignInstead(): void {
+    if (!this.#hasLeaderGone || this.role !== 'follower') return
+    // In a larger group several may think so, and must not campaign at the same moment.
+    const isOnlyChoice = this.configuration.voters.length <= 3
+    this.#electionDeadlineMs = isOnlyChoice ? this.nowMs : (this.nowMs + this.#electionDeadlineMs) / 2
+  }
+
   /** Draws a new timeout, so that candidates that collided once do not go on to collide (paper section 5.2). */
   restartElectionTimer(): void {
     this.#electionTimeoutMs = this.#drawElectionTimeout()

@@ -37,11 +37,12 @@ export class Election {
   /** Of this node's term, or, for a pre-vote, of any later one. */
   handleRequest(message: RequestVote): void {
     const core = this.#core
-    const granted =
-      this.#mayVoteFor(message) && core.isUpToDate({ index: message.lastLogIndex, term: message.lastLogTerm })
+    const isUpToDate = core.isUpToDate({ index: message.lastLogIndex, term: message.lastLogTerm })
+    const granted = this.#mayVoteFor(message) && isUpToDate
     if (message.preVote) {
       // The question changes neither term nor vote here.
       if (granted) core.letCampaign()
+      else if (!isUpToDate) core.campaignInstead()
       const term = granted ? message.term : core.term
       core.sendInTerm(term, message.from, { type: 'requestVoteReply', preVote: true, granted })
       return

@@ -3,7 +3,8 @@ import type { Core } from './core.ts'
 import { Peers } from './peers.ts'
 import type { Progress } from './progress.ts'
 import { Replicator } from './replicator.ts'
-import type { Configuration, Message } from './types.ts'
+import { type Configuration, type Message, mayLagFlag, type NodeId } from './types.ts'
+import { LazyFollowers } from './lazy-followers.ts'
 import { HandOver } from './hand-over.ts'
 import { RoundLeader } from './round-leader.ts'
 import { admitChange, admitProposal, type ChangeRefusal, Uncommitted } from './proposals.ts'
@@ -18,6 +19,7 @@ export class Leadership extends RoundLeader {
   readonly term: number
   readonly #core: Core
   readonly #replicator: Replicator
+  readonly #lazy: LazyFollowers
   #committedInTerm = false
   readonly #tail: Uncommitted
   /** Of the configuration that something has to follow upon once it is committed; 0 when the one in use is committed and not joint. */
@@ -28,9 +30,11 @@ export class Leadership extends RoundLeader {
     this.#core = core
     this.term = core.term
     this.#replicator = new Replicator(core)
+    this.#lazy = new LazyFollowers(core)
     this.#tail = new Uncommitted(core)
     this.handOver = new HandOver(core, this.peers, {
       begun: (heir) => {
+        this.#lazy.endSpares()
         this.lease?.forfeit()
         this.#replicator.replicate(this.peers.get(heir) as Progress)
       },
@@ -60,8 +64,24 @@ export class Leadership extends RoundLeader {
     this.beginRound()
   }
 
+  override get nextDeadlineMs(): number {
+    return Math.min(super.nextDeadlineMs, this.#lazy.dueMs(this.reads.isConfirming))
+  }
+
+  /** Sends the messages that were postponed, if any. */
+  flush(): void {
+    if (this.#lazy.dueMs(false) !== Infinity) this.beginRound()
+  }
+
+  override read(from: NodeId, id: number): void {
+    const peer = this.peers.get(from)
+    if (peer !== undefined) this.#setMayLag(peer, false)
+    super.read(from, id)
+  }
+
   override tick(): void {
     super.tick()
+    if (this.#core.nowMs >= this.#lazy.dueMs(this.reads.isConfirming)) this.beginRound()
     // A transfer that has failed may have held up the end of a change.
     this.#followUpChange()
   }
@@ -69,7 +89,8 @@ export class Leadership extends RoundLeader {
   propose({ id, data }: Propose): void {
     if (!admitProposal(this.#core, this.#tail, id, data, this.handOver.isUnderWay)) return
     this.#tail.append('command', data)
-    for (const peer of this.peers.values()) this.#replicator.replicate(peer)
+    this.#lazy.proposed()
+    for (const peer of this.peers.values()) this.#replicate(peer)
   }
 
   /** One change at a time, and only under a leader that knows what is committed (thesis section 4.1 and its erratum of 2015). */
@@ -94,7 +115,8 @@ export class Leadership extends RoundLeader {
       this.#advanceCommit()
       this.handOver.proceed()
     }
-    this.#replicator.replicate(peer)
+    this.#setMayLag(peer, message.conflictIndex === mayLagFlag)
+    this.#replicate(peer)
   }
 
   snapshotInstalled(): void {
@@ -107,14 +129,31 @@ export class Leadership extends RoundLeader {
     this.#replicator.replicate(peer)
   }
 
-  protected sendRound(): void {
+  protected sendRound(isForReads: boolean): void {
+    if (!isForReads) this.#lazy.flushed(this.reads.isConfirming)
     this.#replicator.beginRound()
-    for (const peer of this.peers.values()) this.#replicator.heartbeat(peer)
+    for (const peer of this.peers.values())
+      if (!isForReads || !this.#lazy.postponesReadRound(peer)) this.#replicator.heartbeat(peer)
   }
 
   protected announceCommit(): void {
-    for (const peer of this.peers.values())
-      if (peer.toldCommitIndex < this.#core.commitIndex) this.#replicator.announce(peer)
+    for (const peer of this.peers.values()) if (this.#needsAnnouncement(peer)) this.#replicator.announce(peer)
+  }
+
+  #needsAnnouncement(peer: Progress): boolean {
+    return peer.toldCommitIndex < this.#core.commitIndex && !this.#lazy.postponesAnnouncement(peer)
+  }
+
+  #replicate(peer: Progress): void {
+    if (!this.#lazy.postponesEntries(peer)) this.#replicator.replicate(peer)
+  }
+
+  #setMayLag(peer: Progress, mayLag: boolean): void {
+    const hasNewReader = peer.mayLag && !mayLag
+    peer.mayLag = mayLag
+    if (!hasNewReader) return
+    this.#replicator.replicate(peer)
+    if (this.#needsAnnouncement(peer)) this.#replicator.announce(peer)
   }
 
   /** Paper section 5.4.2: only an entry of its own term is committed by counting; the earlier ones follow with it. */
@@ -124,10 +163,12 @@ export class Leadership extends RoundLeader {
     if (index <= commitIndex || log.term(index) !== this.term) return
     this.#tail.commitTo(index)
     this.#committedInTerm = true
+    this.#lazy.committed(this.peers.values())
     this.#followUpChange()
     this.beginReadRound()
     // While entries are on their way they will carry the commit index; when all is committed, nothing else would before the next heartbeat.
-    if (index === log.lastIndex) this.armAnnouncement()
+    if (index < log.lastIndex) return
+    for (const peer of this.peers.values()) if (this.#needsAnnouncement(peer)) this.armAnnouncement()
   }
 
   /** What has to follow upon a configuration that is committed. */
@@ -157,6 +198,7 @@ export class Leadership extends RoundLeader {
     this.#openChangeIndex = this.#core.configurationIndex
     const hasNewcomers = this.peers.configurationChanged(this.round + 1)
     this.lease?.renounce()
+    this.#lazy.endSpares()
     this.renewQuorumDeadline()
     if (hasNewcomers) this.beginRound()
     else for (const peer of this.peers.values()) this.#replicator.replicate(peer)

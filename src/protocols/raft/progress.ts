@@ -30,6 +30,8 @@ export class Progress implements ProgressStatus {
   /** The newest round when the match index last went on: a refusal of what matches, in answer to a later one, comes after it. */
   matchedRound = 0
   hasLostData = false
+  /** The follower has said that it serves no reader. See `LazyFollowers`. */
+  mayLag = false
 
   constructor(id: NodeId, nextIndex: number, firstRound: number, nowMs: number, options: RaftOptions) {
     this.id = id

@@ -117,7 +117,12 @@ export class Raft extends LeaderMachine implements GroupMachine {
     switch (event.type) {
       case 'tick':
         this.#election.tick()
+        if (event.flush === true) this.#leadership?.flush()
         return this.#leadership?.tick()
+      case 'compacted':
+        // Otherwise a follower would need a snapshot for the entries that were withheld from it.
+        this.#leadership?.flush()
+        return this.handleShared(event)
       case 'receive':
         return this.#receive(event.message)
       case 'propose':

@@ -33,7 +33,7 @@ export abstract class RoundLeader {
   }
 
   /** Begins the next round, and sends its heartbeats. */
-  protected abstract sendRound(): void
+  protected abstract sendRound(isForReads: boolean): void
   protected abstract announceCommit(): void
   /** The peer has installed the snapshot at `index`. */
   protected abstract installed(peer: Progress, index: number): void
@@ -128,12 +128,12 @@ export abstract class RoundLeader {
   }
 
   protected beginReadRound(): void {
-    if (this.isReady && this.reads.needsRound) this.beginRound()
+    if (this.isReady && this.reads.needsRound) this.beginRound(true)
   }
 
-  protected beginRound(): void {
+  protected beginRound(isForReads = false): void {
     this.armHeartbeat()
-    this.sendRound()
+    this.sendRound(isForReads)
     this.lease?.roundBegun(this.round, this.#core.nowMs)
     if (this.isReady) this.reads.roundBegun(this.round)
     this.#confirmReads()

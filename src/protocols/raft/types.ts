@@ -126,6 +126,7 @@ export type Message = MessageHead &
         readonly rejectedIndex: number
         /** On failure: the term of the follower's entry at the conflict (0: its log is too short) and an index to try. */
         readonly conflictTerm: number
+        /** On success: 1 if the follower serves no reader and may lag until the next heartbeat, otherwise 0. */
         readonly conflictIndex: number
         readonly round: number
       }
@@ -165,7 +166,11 @@ export type Message = MessageHead &
 /** An input to the state machine. It has no clock, so each step also takes the monotonic time `nowMs`. */
 export type RaftEvent =
   /** Runs due timers. Send it at or soon after `RaftStatus.nextDeadlineMs`. Extra ticks are harmless. */
-  | { readonly type: 'tick' }
+  | {
+      readonly type: 'tick'
+      /** Makes a leader send the messages that it has postponed. */
+      readonly flush?: boolean
+    }
   | { readonly type: 'receive'; readonly message: Message }
   /** Proposes log entries, in order. A node that is not the leader responds with `proposalsDropped`. */
   | { readonly type: 'propose'; readonly id: number; readonly data: readonly Uint8Array[] }
@@ -364,6 +369,9 @@ export interface RaftOptions {
    */
   readonly announceDelayMs: number
 }
+
+/** The `conflictIndex` of a successful reply from a follower that may lag. Older leaders ignore it. */
+export const mayLagFlag = 1
 
 export const raftDefaults: Omit<RaftOptions, 'id'> = {
   electionTimeoutMs: 1_000,

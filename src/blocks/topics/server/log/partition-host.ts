@@ -93,6 +93,7 @@ export class PartitionHost implements GroupCopy {
     this.group = start.replicate(
       {
         apply: ({ data }, hint) => this.#apply((hint as LogCommand | undefined) ?? decodeLogCommand(data)),
+        mayLag: () => true,
         snapshot: () => this.#afterSync(model.snapshot()),
         prepare: (from) => this.#fetch(from),
         restore: (chunks) => this.#restore(chunks),

@@ -1,0 +1,118 @@
+import type { Core } from './core.ts'
+import type { Progress } from './progress.ts'
+
+/** A group is busy after this many proposals over this time, with no longer pause between two. */
+const busy = { proposals: 16, forMs: 1_000, pauseMs: 1_000 }
+/** The most that is withheld from a follower. */
+const lagMax = { ms: 100, entries: 128, bytes: 256 * 1024 }
+/** When a commit or a read waits this long, the spare followers are asked too. */
+const hedgeMs = 10
+/** After a hedge, all followers get everything for this long. */
+const afterHedgeMs = 100
+/** All followers race this often, so that the quorum stays the fastest one. */
+const raceEveryMs = 1_000
+
+/**
+ * Decides which messages a busy leader postpones until its next heartbeat. A follower that serves no reader
+ * ({@link Progress.mayLag}) gets no message just to announce a commit. If the quorum is faster without it, it is
+ * a spare: it gets its entries in batches, and confirms no reads.
+ *
+ * To Raft this is only a slow network, so safety does not depend on anything here.
+ */
+export class LazyFollowers {
+  readonly #core: Core
+  readonly #spares = new Set<Progress>()
+  #proposals = 0
+  #busySinceMs = 0
+  #proposedMs = -Infinity
+  /** An entry that was sent to all followers at once. Those that lack it at its commit become spares. */
+  #raceIndex = Infinity
+  #raceDueMs = 0
+  #lagDueMs = Infinity
+  #commitHedgeMs = Infinity
+  #readHedgeMs = Infinity
+
+  constructor(core: Core) {
+    this.#core = core
+  }
+
+  /** When all followers must be sent a round. */
+  dueMs(isConfirmingReads: boolean): number {
+    return Math.min(this.#lagDueMs, this.#hedgeDueMs(isConfirmingReads))
+  }
+
+  /** Call after appending a proposal, and before sending it. */
+  proposed(): void {
+    const { nowMs, log } = this.#core
+    if (nowMs - this.#proposedMs > busy.pauseMs) {
+      this.#proposals = 0
+      this.#busySinceMs = nowMs
+    }
+    this.#proposals++
+    this.#proposedMs = nowMs
+    if (nowMs < this.#raceDueMs || this.#raceIndex !== Infinity) return
+    // A spare first gets its backlog, so the race begins with the next proposal.
+    if (this.#spares.size > 0) this.#spares.clear()
+    else if (this.#isBusy) this.#raceIndex = log.lastIndex
+  }
+
+  committed(peers: Iterable<Progress>): void {
+    const { nowMs, commitIndex, log, quorum } = this.#core
+    if (this.#commitHedgeMs !== Infinity)
+      this.#commitHedgeMs = commitIndex < log.lastIndex ? nowMs + hedgeMs : Infinity
+    if (commitIndex < this.#raceIndex) return
+    this.#raceIndex = Infinity
+    for (const peer of peers)
+      if (peer.mayLag && peer.matchIndex < commitIndex && quorum.has(peer.id)) this.#spares.add(peer)
+    if (this.#spares.size > 0) this.#raceDueMs = nowMs + raceEveryMs
+  }
+
+  postponesAnnouncement(peer: Progress): boolean {
+    if (!peer.mayLag || peer.state !== 'replicate' || !this.#isBusy) return false
+    const { nowMs, options } = this.#core
+    this.#lagDueMs = Math.min(this.#lagDueMs, nowMs + Math.min(lagMax.ms, options.heartbeatMs))
+    return true
+  }
+
+  postponesEntries(peer: Progress): boolean {
+    if (!this.#spares.has(peer)) return false
+    const { nowMs, log, commitIndex } = this.#core
+    const count = log.lastIndex + 1 - peer.nextIndex
+    if (count === 0 || count >= lagMax.entries || peer.nextIndex < log.firstIndex) return false
+    if (log.bytesAfter(peer.nextIndex - 1) >= lagMax.bytes || !this.postponesAnnouncement(peer)) return false
+    if (commitIndex < log.lastIndex) this.#commitHedgeMs = Math.min(this.#commitHedgeMs, nowMs + hedgeMs)
+    return true
+  }
+
+  postponesReadRound(peer: Progress): boolean {
+    if (!this.#spares.has(peer) || !this.postponesAnnouncement(peer)) return false
+    this.#readHedgeMs = this.#core.nowMs + hedgeMs
+    return true
+  }
+
+  /** A round goes to all followers, with everything that was postponed. */
+  flushed(isConfirmingReads: boolean): void {
+    const { nowMs } = this.#core
+    if (nowMs >= this.#hedgeDueMs(isConfirmingReads)) this.endSpares()
+    this.#lagDueMs = this.#commitHedgeMs = this.#readHedgeMs = Infinity
+  }
+
+  /** The quorum may need other followers from now on. */
+  endSpares(): void {
+    this.#spares.clear()
+    this.#raceIndex = Infinity
+    this.#raceDueMs = this.#core.nowMs + afterHedgeMs
+  }
+
+  #hedgeDueMs(isConfirmingReads: boolean): number {
+    return Math.min(this.#commitHedgeMs, isConfirmingReads ? this.#readHedgeMs : Infinity)
+  }
+
+  get #isBusy(): boolean {
+    return (
+      this.#proposals >= busy.proposals &&
+      this.#proposedMs - this.#busySinceMs >= busy.forMs &&
+      this.#core.nowMs - this.#proposedMs <= busy.pauseMs
+    )
+  }
+}
