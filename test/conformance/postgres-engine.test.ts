@@ -211,7 +211,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
       const send = client.query.bind(client)
       const query = async (config: pg.QueryConfig) => {
         const result = await send(config)
-        if (lost.length > 0 || !/^select.*apply_plain_txn\(/.test(config.text)) return result
+        if (lost.length > 0 || !/^select.*apply_plain_txn\(\$1/.test(config.text)) return result
         lost.push(config)
         throw Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' })
       }

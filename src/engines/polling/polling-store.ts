@@ -254,6 +254,6 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
 }
 
 /** One key, whole, as it is now. */
-function isGet({ end, revision, keysOnly, countOnly }: RangeRequest): boolean {
+export function isGet({ end, revision, keysOnly, countOnly }: RangeRequest): boolean {
   return end === undefined && revision === undefined && keysOnly !== true && countOnly !== true
 }

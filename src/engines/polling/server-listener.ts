@@ -45,11 +45,11 @@ export class ServerListener {
     let isOver = false
     let hasListened = false
     const stop = this.#open({
-      listening: () => {
+      listening: (mute) => {
         if (isOver) return
         hasListened = true
         this.#backoff.reset()
-        this.#events.listening()
+        this.#events.listening(mute)
       },
       heard: (message) => {
         if (!isOver) this.#events.heard(message)

@@ -40,8 +40,8 @@ export interface ServerConnection<Call, Answer> {
 export type Topic = 'changes' | 'broadcasts'
 
 export interface ListenerEvents {
-  /** Called once the subscription is established. */
-  listening(): void
+  /** Called once the subscription is established. `mute` suspends or resumes it; after resuming, this is called again. */
+  listening(mute?: (isMuted: boolean) => void): void
   /** Called for each notification. A change notification only signals that something has changed. */
   heard(message: Uint8Array): void
   /** Called when the subscription is lost. */

@@ -18,6 +18,8 @@ const watchesMax = 10_000
 const untoldMax = 3
 /** Every write to the store prompts a reading. After so many in a row that found nothing, each is followed by a rest of some times its own length. */
 const idle = { readings: 8, restFactor: 10, restMsMax: 20 }
+/** If so many more readings each skip several revisions, notifications only cost wake-ups. The feed then reads after each rest without them. */
+const flood = { readings: 4, revisions: 3 }
 
 export interface WatchFeedParts {
   readonly calls: Calls<never, unknown>
@@ -47,6 +49,8 @@ export class WatchFeed {
   /** Readings in a row that found what no message had told of. */
   #untold = 0
   #emptyReadings = 0
+  #floodedReadings = 0
+  #mute: ((isMuted: boolean) => void) | undefined
   #endRest: (() => void) | undefined
   #poll: Timer | undefined
   #failures = 0
@@ -59,7 +63,10 @@ export class WatchFeed {
     this.#line = line
     this.#storeName = connection.name
     this.#listener = new ServerListener(this.#world, (events) => connection.listen('changes', events), {
-      listening: () => this.#wake(true),
+      listening: (mute) => {
+        this.#mute = mute
+        this.#wake(true)
+      },
       heard: () => this.#wake(true),
       broken: () => undefined,
     })
@@ -133,7 +140,9 @@ export class WatchFeed {
       while (this.#isWoken && !this.#isClosed && this.#watches.size > 0) {
         this.#isWoken = false
         const startMs = this.#world.clock.monotonicMs()
+        const before = this.#published
         await this.#round()
+        this.#muteFlood(this.#published - before)
         this.#failures = 0
         if (this.#emptyReadings >= idle.readings) await this.#rest(this.#world.clock.monotonicMs() - startMs)
       }
@@ -152,6 +161,15 @@ export class WatchFeed {
     this.#isRunning = false
     if (this.#isClosed || this.#watches.size === 0) return
     this.#poll = this.#world.timers.after(pauseMs, () => this.#wake())
+  }
+
+  #muteFlood(revisions: number): void {
+    const needed = this.#floodedReadings >= flood.readings ? 1 : flood.revisions
+    const isFlooded = this.#emptyReadings >= idle.readings && revisions >= needed
+    this.#floodedReadings = isFlooded ? this.#floodedReadings + 1 : 0
+    const isMuted = this.#mute !== undefined && this.#floodedReadings >= flood.readings
+    this.#mute?.(isMuted)
+    if (isMuted) this.#wake(true)
   }
 
   #rest(readingMs: number): Promise<void> {

@@ -9,7 +9,7 @@ import type { Statement } from './postgres-connection.ts'
 
 /**
  * Commands of one client, one statement at a time, each with the number by which the server knows a repeat of it. The replies are those of the server, refusals too. A batch of nothing but lone puts
- * goes to a function that is made for them (`sql/putting.ts`), a lone compare-and-swap to `sql/plain-txn.ts`, and any other one to `apply_batch` (`sql/applying.ts`).
+ * goes to a function that is made for them (`sql/putting.ts`), a lone transaction on single keys to `sql/plain-txn.ts`, and any other one to `apply_batch` (`sql/applying.ts`).
  */
 export function commandBatches(
   { schema }: Place,
@@ -18,7 +18,7 @@ export function commandBatches(
 ): Batches<Command, object, Statement, readonly Row[]> {
   const client = uuidOf(random.bytes(16))
   const apply = `select ${schema}.apply_batch($1, $2, $3, $4) as reply`
-  const applyPlain = `select ${schema}.apply_plain_txn($1, $2, $3, $4, $5, $6, $7, $8) as reply`
+  const applyPlain = `select ${schema}.apply_plain_txn($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) as reply`
   const putOne = `select ${schema}.apply_puts($1, $2, array[$3::bytea], array[$4::bytea]) as first`
   const putMany = `select ${schema}.apply_puts($1, $2, $3, $4) as first`
   const putStatement = (puts: readonly Put[], number: number): Statement => {

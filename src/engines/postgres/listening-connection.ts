@@ -30,12 +30,21 @@ export class ListeningConnection {
   subscribe(subscriber: Subscriber): () => void {
     const { channel } = subscriber
     this.#subscribers.add(subscriber)
-    this.#send(`listen "${channel}"`, () => subscriber.listening())
+    let wasMuted = false
+    const isAlone = (): boolean =>
+      [...this.#subscribers].every((each) => each === subscriber || each.channel !== channel)
+    const listen = (): void => this.#send(`listen "${channel}"`, () => subscriber.listening(mute))
+    const mute = (isMuted: boolean): void => {
+      if (isMuted === wasMuted || !this.#subscribers.has(subscriber)) return
+      wasMuted = isMuted
+      if (!isMuted) listen()
+      else if (isAlone()) this.#send(`unlisten "${channel}"`)
+    }
+    listen()
     return () => {
       this.#subscribers.delete(subscriber)
       if (this.#subscribers.size === 0) this.#end()
-      else if (![...this.#subscribers].some((other) => other.channel === channel))
-        this.#send(`unlisten "${channel}"`)
+      else if (isAlone()) this.#send(`unlisten "${channel}"`)
     }
   }
 

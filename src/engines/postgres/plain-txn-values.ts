@@ -9,23 +9,30 @@ interface CommandJson {
 }
 
 type CompareJson = readonly [target: string, key: string, op: string, value: string | number]
-type OperationJson = Readonly<Partial<Record<'op' | 'from' | 'end' | 'value', string>>>
+type OperationJson = Readonly<Partial<Record<'op' | 'from' | 'end' | 'value', string>> & { lease?: number }>
 
-/** In a longer command, the fixed costs that the function saves do not matter. */
-const lengthMax = 16 * 1024
+/** A longer command has large values, and parsing it again costs more than the function saves. */
+const lengthMax = 512 * 1024
 const targets = ['modRevision', 'createRevision', 'value']
 
-/** The array arguments of `apply_plain_txn`, or `undefined` if the command needs `apply_batch`. */
-export function plainTxnValues(command: string): string[] | undefined {
+/** The arguments of `apply_plain_txn` after the batch's number, or `undefined` if the command needs `apply_batch`. */
+export function plainTxnValues(command: string): (string | null)[] | undefined {
   if (command.length > lengthMax) return undefined
   const { compare, then, else: otherwise } = JSON.parse(command) as CommandJson
-  if (otherwise?.length !== 0 || !compare.every(isPlainCompare) || !then.every(isPlainWrite)) return undefined
-  return [
+  if (otherwise === undefined || !compare.every(isPlainCompare) || !then.every(isPlainWrite)) return undefined
+  const leases = then.map(({ lease = 0 }) => lease)
+  const arrays = [
     compare.map(([, key]) => key),
     ...targets.map((wanted) => compare.map(([target, , , value]) => (target === wanted ? value : undefined))),
     then.map(({ from }) => from),
     then.map(({ value }) => value),
+    leases,
+    [...new Set(leases)].filter((lease) => lease !== 0),
   ].map(arrayLiteral)
+  return [
+    ...arrays,
+    otherwise.length === 0 ? null : JSON.stringify({ compare: [], then: otherwise, else: [] }),
+  ]
 }
 
 function isPlainCompare([target, key, op, value]: CompareJson): boolean {
@@ -34,7 +41,9 @@ function isPlainCompare([target, key, op, value]: CompareJson): boolean {
 }
 
 function isPlainWrite(write: OperationJson): boolean {
-  return write.op !== 'range' && write.end === `${write.from}00` && !('lease' in write || 'previous' in write)
+  return (
+    write.op !== 'range' && write.end === `${write.from}00` && !(write.lease === -1 || 'previous' in write)
+  )
 }
 
 /** Strings are hexadecimal bytes. */

@@ -10,6 +10,7 @@ import {
 import type { TxnMutation } from '../../core/model/txn.ts'
 import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt, Calls } from '../polling/calls.ts'
+import { isGet } from '../polling/polling-store.ts'
 import { refusalError } from '../polling/refusals.ts'
 import type { Batches, HistoryPage, HistoryQuery, ServerCommands, ServerMutation } from '../polling/server.ts'
 import { commandBatches } from './command-batches.ts'
@@ -81,6 +82,8 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   }
 
   async readTxn(txn: TxnMutation, attempt: Attempt): Promise<TxnReply> {
+    const plain = await this.#readKeys(txn, attempt)
+    if (plain !== undefined) return plain
     const { schema } = this.#place
     const [row] = await this.#run(attempt, {
       name: `althing_read_${schema}`,
@@ -146,6 +149,29 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     const next = `coalesce((select min(revision) from ${schema}.history where revision > p.revision), p.target)`
     const text = `select ${schema}.purge_history(${next} - p.revision + $1, $2) as more from ${schema}.purge p`
     return (await this.#run(attempt, { text, values: [purgedPerStep, graceMs] }))[0]?.more === true
+  }
+
+  /** One join answers a transaction that only gets single keys. `undefined` for any other, or if its reply must be cut. */
+  async #readKeys({ compare, then }: TxnMutation, attempt: Attempt): Promise<TxnReply | undefined> {
+    if (
+      compare.length > 0 ||
+      then.length === 0 ||
+      !then.every((each) => isGet(each) && !jobKeyPattern.test(each.key))
+    )
+      return undefined
+    const keys = then.map(({ key }) => key)
+    const ranges = this.gets.repliesOf(await this.#run(attempt, this.gets.callOf(keys, 0, false)), keys)
+    const bytes = ranges
+      .flatMap(({ kvs }) => kvs)
+      .reduce((sum, { key, value }) => sum + key.length + value.length + 32, 0)
+    if (bytes > storeLimits.rangeReplyBytesMax) return undefined
+    const { revision } = ranges[0] as RangeReply
+    this.#timeline.see(revision)
+    return {
+      revision,
+      succeeded: true,
+      replies: ranges.map(({ kvs, count, more }) => ({ op: 'range', kvs, count, more })),
+    }
   }
 
   #run(attempt: Attempt, statement: Statement): Promise<readonly Row[]> {

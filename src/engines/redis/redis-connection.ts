@@ -128,7 +128,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
       await link.connect()
       await link.command('subscribe', [channel])
     }
-    start().then(listening, broken)
+    start().then(() => listening(), broken)
     return () => link.abandon(new Error('the Redis subscription was closed'))
   }
 

@@ -1,45 +1,53 @@
+import { storeLimits } from '../../../core/contracts/store.ts'
 import { commitDurably } from './block-terms.ts'
+
+const lookUp = (schema: string): string =>
+  `to_regprocedure('${schema}.apply_plain_txn(uuid, bigint, bytea[], bigint[], bigint[], bytea[], bytea[], bytea[], bigint[], bigint[], text)')`
 
 /** Whether the optional function exists, and this role may call it. */
 export const hasPlainTxnQuery = (schema: string): string =>
-  `select has_function_privilege(to_regproc('${schema}.apply_plain_txn'), 'execute') as found`
+  `select has_function_privilege(${lookUp(schema)}, 'execute') as found`
 
 /**
- * `apply_batch` for a lone compare-and-swap, with fewer statements and no JSON to parse. A null value deletes its key.
+ * `apply_batch` for a lone transaction that writes single keys, with fewer statements and no JSON to parse. A null value deletes its key.
  * It records the same reply, so `apply_batch` answers a retry. Older releases refuse new migrations, so this is a patch.
  */
 export const plainTxn = (schema: string, channel: string): string => `
 do $patch$ begin
-  if to_regproc('${schema}.apply_plain_txn') is not null then return; end if;
+  if ${lookUp(schema)} is not null then return; end if;
   if not (select pg_has_role(relowner, 'usage') from pg_class where oid = '${schema}.keys'::regclass) then return; end if;
   create function ${schema}.apply_plain_txn(
-    p_client uuid, p_sequence bigint, p_compared bytea[], p_modified bigint[], p_created bigint[], p_expected bytea[], p_keys bytea[], p_values bytea[]
-  ) returns jsonb language plpgsql as $$
+    p_client uuid, p_sequence bigint, p_compared bytea[], p_modified bigint[], p_created bigint[], p_expected bytea[], p_keys bytea[], p_values bytea[],
+    p_leases bigint[], p_distinct_leases bigint[], p_else text
+  ) returns jsonb language plpgsql set plan_cache_mode = force_generic_plan set enable_seqscan = off set jit = off as $$
   declare
-    v_held boolean := true;
+    v_held boolean;
     v_changed boolean;
-    v_key bytea; v_value bytea;
-    v_revision bigint; v_modified bigint; v_created bigint; v_version bigint;
-    v_replies text; v_reply jsonb; v_void text;
+    v_revision bigint; v_missing bigint; v_place int;
+    v_meta ${schema}.meta;
+    v_replies text[]; v_reply jsonb; v_void text;
   begin
     if current_setting('transaction_isolation') <> 'read committed' then
       raise invalid_transaction_state using message =
         'althing needs the isolation level read committed, but this transaction has ' || current_setting('transaction_isolation');
     end if;
     ${commitDurably}
-    update ${schema}.meta set revision = revision + 1 returning revision into strict v_revision;
-    for i in 1 .. cardinality(p_compared) loop
-      v_key := p_compared[i];
-      select mod_revision, create_revision, value into v_modified, v_created, v_value from ${schema}.keys where key = v_key;
-      v_held := coalesce(p_modified[i] = coalesce(v_modified, 0), p_created[i] = coalesce(v_created, 0), p_expected[i] = v_value, false);
-      exit when not v_held;
-    end loop;
-    if v_held then ${writes(schema)}
+    update ${schema}.meta set revision = revision + 1 where id = 1 returning revision into strict v_revision;${checks(schema)}
+    if v_held and v_missing is null then ${writes(schema)}
+      v_reply := format('[{"revision":%s,"succeeded":true,"replies":[%s]}]', v_revision - (not v_changed)::int, array_to_string(v_replies, ','))::jsonb;
+    elsif v_held then
+      v_reply := format('[{"refused":"lease-not-found","lease":%s}]', v_missing)::jsonb;
+    elsif p_else is null then
+      v_reply := format('[{"revision":%s,"succeeded":false,"replies":[]}]', v_revision - 1)::jsonb;
+    else
+      select * into v_meta from ${schema}.meta where id = 1;
+      v_meta.revision := v_revision - 1;
+      v_reply := jsonb_build_array(${schema}.apply_txn(p_else::jsonb, v_meta, ${storeLimits.rangeReplyBytesMax}) || '{"succeeded":false}');
+      v_changed := (v_reply->0->>'revision')::bigint = v_revision;
     end if;
     if v_changed then v_void := pg_notify('${channel}', v_revision::text);
-    else update ${schema}.meta set revision = revision - 1 returning revision into v_revision;
+    else update ${schema}.meta set revision = revision - 1 where id = 1;
     end if;
-    v_reply := format('[{"revision":%s,"succeeded":%s,"replies":[%s]}]', v_revision, v_held::text, v_replies)::jsonb;
     update ${schema}.sessions set sequence = p_sequence, reply = v_reply, used_at = clock_timestamp() where client = p_client and sequence < p_sequence;
     -- A call that arrives after its retry fails here, on the primary key.
     if not found then insert into ${schema}.sessions values (p_client, p_sequence, v_reply, clock_timestamp()); end if;
@@ -47,20 +55,33 @@ do $patch$ begin
   end $$;
 end $patch$;`
 
+/** The limit keeps the planner from choosing a join that reads a whole table. */
+const checks = (schema: string): string => `
+    select not exists (
+      select from (select unnest(p_compared), unnest(p_modified), unnest(p_created), unnest(p_expected)) c(key, modified, created, expected)
+      left join lateral (select mod_revision, create_revision, value from ${schema}.keys where key = c.key limit 1) k on true
+      where not coalesce(c.modified = coalesce(k.mod_revision, 0), c.created = coalesce(k.create_revision, 0), c.expected = k.value, false)
+    ) into v_held;
+    foreach v_missing in array p_distinct_leases loop
+      perform from ${schema}.leases where id = v_missing;
+      exit when not found;
+      v_missing := null;
+    end loop;`
+
+/** A transaction writes each key once, so the order does not matter. */
 const writes = (schema: string): string => `
-      for i in 1 .. cardinality(p_keys) loop
-        v_key := p_keys[i];
-        v_value := p_values[i];
-        if v_value is null then
-          delete from ${schema}.keys where key = v_key returning 0, 0 into v_created, v_version;
-          v_replies := concat_ws(',', v_replies, case when found then '{"deleted":1}' else '{"deleted":0}' end);
-          continue when not found;
-        else
-          insert into ${schema}.keys as k values (v_key, v_value, v_revision, v_revision, 1, 0)
-            on conflict (key) do update set value = v_value, mod_revision = v_revision, version = k.version + 1, lease = 0
-            returning create_revision, version into v_created, v_version;
-          v_replies := concat_ws(',', v_replies, '{}');
-        end if;
-        insert into ${schema}.history values (v_revision, v_key, v_created, v_version, 0, v_value);
-        v_changed := true;
+      with written as (
+        insert into ${schema}.keys as k select w.key, w.value, v_revision, v_revision, 1, w.lease
+        from (select unnest(p_keys), unnest(p_values), unnest(p_leases)) w(key, value, lease) where w.value is not null
+        on conflict (key) do update set value = excluded.value, mod_revision = v_revision, version = k.version + 1, lease = excluded.lease
+        returning key, create_revision, version, lease, value
+      )
+      insert into ${schema}.history select v_revision, * from written;
+      v_changed := found;
+      v_replies := array_fill('{}'::text, array[cardinality(p_keys)]);
+      foreach v_place in array array_positions(p_values, null) loop
+        with gone as (delete from ${schema}.keys where key = p_keys[v_place] returning key)
+        insert into ${schema}.history select v_revision, key, 0, 0, 0, null from gone;
+        v_replies[v_place] := format('{"deleted":%s}', found::int);
+        v_changed := v_changed or found;
       end loop;`
