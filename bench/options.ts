@@ -84,7 +84,7 @@ export interface DoorWork {
 const queueOperations = ['done', 'add', 'delay', 'serial', 'mixed'] as const
 export type QueueOperation = (typeof queueOperations)[number]
 
-export const actorOperations = ['redis', 'http', 'release', 'history', 'awake', 'timers'] as const
+export const actorOperations = ['redis', 'http', 'upsert', 'release', 'history', 'awake', 'timers'] as const
 export type ActorOperation = (typeof actorOperations)[number]
 
 export const scaleOutParts = ['balance', 'directory', 'capped', 'workers'] as const

@@ -11,6 +11,11 @@ export const counterLoads: Loads = {
   'reads of 1,000 actors': { method: 'get', counters, callers: 64 },
 }
 
+export const writeLoads: Loads = {
+  'writes from one caller': { method: 'add', counters, callers: 1 },
+  'writes from 64 callers': { method: 'add', counters, callers: 64 },
+}
+
 export const appendLoads: Loads = {
   'appends to 1,000 actors': { method: 'append', counters, callers: 64 },
   'appends to one actor': { method: 'append', counters: 1, callers: 64 },

@@ -7,6 +7,26 @@ import { openCounters } from './counter-actors.ts'
 import { type Counted, type CounterSide, sideOf } from './counters.ts'
 import { startHttpSide } from './http-side.ts'
 
+const program = fileURLToPath(new URL('./counter-host.js', import.meta.url))
+
+/** A host on PostgreSQL, in a process of its own. The callers reach it over TCP. */
+export async function startRemoteCounters(): Promise<CounterSide> {
+  const engine = await engineTable.postgres.start()
+  const calling = await open(engine.url)
+  const host = new ServerProcess(process.execPath, [program, 'althing', engine.url, '0'])
+  host.start()
+  const counters = openCounters(calling)
+  return sideOf(
+    `a host in another process, on ${engine.description}`,
+    (id, method) => counters.call(id, method),
+    async () => {
+      await calling.close()
+      await host.kill()
+      await engine.stop()
+    },
+  )
+}
+
 /** A host on the embedded engine, in a process of its own. `entry` is the module that exports `open`. */
 export async function startCounterHost(
   callers: 'over HTTP' | 'in the host',
@@ -14,7 +34,6 @@ export async function startCounterHost(
 ): Promise<CounterSide> {
   const engine = await engineTable.file.start()
   const port = String((await reservePorts(1))[0])
-  const program = fileURLToPath(new URL('./counter-host.js', import.meta.url))
   const side = await startHttpSide(`one process, every write synced to the disk, callers ${callers}`, {
     address: `127.0.0.1:${port}`,
     processes: [new ServerProcess(process.execPath, [program, entry, engine.url, port])],

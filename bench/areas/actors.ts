@@ -3,13 +3,20 @@ import { type Althing, open } from 'althing'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
 import { cachedRelease } from '../../test/processes/support/previous-release.ts'
 import { openCounters } from '../actors/counter-actors.ts'
-import { appendLoads, counterLoads, type Loads, measureCounters } from '../actors/counter-rates.ts'
+import {
+  appendLoads,
+  counterLoads,
+  type Loads,
+  measureCounters,
+  writeLoads,
+} from '../actors/counter-rates.ts'
 import { type CallCounter, callEach, type CounterSide, keepCalling } from '../actors/counters.ts'
 import { measureHistory } from '../actors/long-history.ts'
-import { startCounterHost, startOurCounters } from '../actors/our-counters.ts'
+import { startCounterHost, startOurCounters, startRemoteCounters } from '../actors/our-counters.ts'
 import { measureTimers } from '../actors/pending-timers.ts'
 import { startRedisCounters } from '../actors/redis-counters.ts'
 import { restateUnavailable, startRestateCounters } from '../actors/restate-counters.ts'
+import { startUpsertCounters } from '../actors/upsert-counters.ts'
 import { startWorkerdCounters, workerdUnavailable } from '../actors/workerd-counters.ts'
 import type { EngineName } from '../engines/engine.ts'
 import { engineTable } from '../engines/engine-table.ts'
@@ -28,6 +35,8 @@ const sides = {
   workerd: { unavailable: workerdUnavailable, start: startWorkerdCounters },
   Restate: { unavailable: restateUnavailable, start: startRestateCounters },
   'over HTTP': { unavailable: () => undefined, start: () => startCounterHost('over HTTP') },
+  PostgreSQL: { unavailable: engineTable.postgres.unavailable, start: startRemoteCounters },
+  upsert: { unavailable: engineTable.postgres.unavailable, start: startUpsertCounters },
   now: { unavailable: () => undefined, start: () => startCounterHost('in the host') },
   '0.2': { unavailable: () => undefined, start: startRelease },
 }
@@ -57,7 +66,8 @@ const matches = {
     ],
     loads: [counterLoads],
   },
-  release: { pairs: [['now', '0.2']], loads: [counterLoads], goal: { must: 0.9 } },
+  upsert: { pairs: [['PostgreSQL', 'upsert']], loads: [writeLoads] },
+  release: { pairs: [['now', '0.2']], loads: [counterLoads], goal: { must: 0.95 } },
 } satisfies Record<string, Match>
 
 /** Durable actors beside their peers and version 0.2, and their cost as histories, timers and awake actors grow. */
