@@ -9,7 +9,8 @@
 //     live/finishing/PARTITION/TOKEN/HOST/ID   an actor that stays behind on the former owner's lease
 //     figures/HOST             how many actors are awake                  on the host's lease
 //     gates/HOST/LANE          the number of the last write               on the host's lease
-//     receipts/HOST/WRITE      keys and results of the calls in a write   on a lease that nobody renews
+//     receipts/HOST/MASK/WRITE keys and results of the calls in a write   on a lease that nobody renews
+//                              MASK names the host's partitions. Hosts of 0.1 and 0.2 omit and ignore it
 //     results/HASH             the result of a call whose key must last   on a lease that nobody renews
 //     mail/PARTITION/ORDER     a tell, until its method's changes are stored
 //

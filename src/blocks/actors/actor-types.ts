@@ -209,12 +209,13 @@ export interface ActorHostOptions {
   readonly awakeMax?: number
   /**
    * How long a write may wait to be batched under load; loading an actor waits half as long. Higher values
-   * save CPU time. Default `'8ms'`, at most `'1s'`.
+   * save CPU time. At most `'1s'`. Default: 10 ms, and 20 ms for writes while commits take more than
+   * 2.5 ms. A lone caller never waits.
    */
   readonly linger?: Duration
   /**
    * How long tells, timers and effects may wait to be delivered together under load. Higher values save CPU
-   * time. Default: three times `linger`, and at least 20 ms. At most `'3s'`.
+   * time. Default: 20 ms, or three times a `linger` that you set, if that is more. At most `'3s'`.
    */
   readonly deliveryLinger?: Duration
   /** Closes the host when aborted. */

@@ -7,8 +7,8 @@ export interface BatcherOptions<Item> {
   readonly world: Pick<World, 'clock' | 'timers'>
   /** With so many items a batch starts at once, beside those under way. */
   readonly fullCount: number
-  /** Under load, batches start this far apart. */
-  readonly lingerMs: number
+  /** Under load, batches start this far apart. `undefined` adapts to the time that a batch takes. */
+  readonly lingerMs: number | undefined
   /** How many of the first items fit into one batch: at least one. */
   fit(items: readonly Item[]): number
   /** Never rejects. A lane has one batch at a time. */
@@ -18,9 +18,13 @@ export interface BatcherOptions<Item> {
 export const laneCount = 4
 /** Fewer items than this in one round trip are no load. */
 const loadCountMin = 3
-/** After so many lingers in a row that gathered nothing late, there is none for a while. */
+/** After so many lingers in a row that gathered little late, there is none for a while. The rest doubles with each further miss. */
 const missesMax = 3
-const restMs = 200
+const restMs = { min: 200, max: 1_600 }
+/** One divides the other, so hosts that choose differently still share the store's syncs. */
+export const beatsMs = { short: 10, long: 20 }
+/** Slower batches get the long beat. */
+const slowRunMs = 2.5
 
 /**
  * Gathers work for the store. Without load an item leaves at the end of the turn; under load, batches grow and become fewer.
@@ -31,7 +35,12 @@ export class Batcher<Item> {
   readonly #options: BatcherOptions<Item>
   readonly #items: SharedBatcher<Item>
   #linger: Timer | undefined
-  #addedMs = 0
+  /** Items that arrived in the second half of the linger. */
+  #lateCount = 0
+  #halfwayMs = 0
+  #loadedUntilMs = 0
+  /** A moving average. */
+  #runMs = 0
   #misses = 0
   #restUntilMs = 0
 
@@ -48,9 +57,15 @@ export class Batcher<Item> {
     })
   }
 
+  /** Independent callers keep it busy, so another batch will follow soon. */
+  get isLoaded(): boolean {
+    return this.#options.world.clock.monotonicMs() < this.#loadedUntilMs
+  }
+
   add(item: Item): void {
     this.#items.add(item)
-    if (this.#linger !== undefined) this.#addedMs = this.#options.world.clock.monotonicMs()
+    if (this.#linger !== undefined && this.#options.world.clock.monotonicMs() > this.#halfwayMs)
+      this.#lateCount++
   }
 
   clear(): void {
@@ -58,23 +73,33 @@ export class Batcher<Item> {
     this.#linger?.cancel()
   }
 
+  get #periodMs(): number {
+    return this.#options.lingerMs ?? (this.#runMs > slowRunMs ? beatsMs.long : beatsMs.short)
+  }
+
   async #run(items: Item[], lane: number): Promise<void> {
-    const { world, lingerMs } = this.#options
-    const beatMs = world.clock.monotonicMs() + untilBeatMs(world.clock, lingerMs)
+    const { clock } = this.#options.world
+    const startMs = clock.monotonicMs()
+    const beatMs = startMs + untilBeatMs(clock, this.#periodMs)
     this.#linger?.cancel()
     this.#linger = undefined
     await this.#options.run(items, lane)
+    this.#runMs += (Math.min(beatsMs.long, clock.monotonicMs() - startMs) - this.#runMs) / 16
     if (this.#items.length + items.length >= loadCountMin) this.#lingerUntil(beatMs)
   }
 
   #lingerUntil(endMs: number): void {
     const { clock, timers } = this.#options.world
     const nowMs = clock.monotonicMs()
-    if (endMs - nowMs < 1 || nowMs < this.#restUntilMs) return
-    this.#linger ??= timers.after(endMs - nowMs, () => {
+    if (endMs - nowMs < 1 || nowMs < this.#restUntilMs || this.#linger !== undefined) return
+    this.#halfwayMs = (nowMs + endMs) / 2
+    this.#lateCount = 0
+    this.#linger = timers.after(endMs - nowMs, () => {
       this.#linger = undefined
-      this.#misses = this.#addedMs > (nowMs + endMs) / 2 ? 0 : this.#misses + 1
-      if (this.#misses >= missesMax) this.#restUntilMs = endMs + restMs
+      this.#misses = this.#lateCount > this.#items.length / 8 ? 0 : this.#misses + 1
+      if (this.#misses === 0) this.#loadedUntilMs = endMs + restMs.min
+      if (this.#misses >= missesMax)
+        this.#restUntilMs = endMs + Math.min(restMs.max, restMs.min * 2 ** (this.#misses - missesMax))
       this.#items.schedule()
     })
   }

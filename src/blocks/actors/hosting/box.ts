@@ -36,6 +36,7 @@ export interface Pass {
 }
 
 const maxPerActor = 1_024
+const maxArrivedBytes = 64 * 1024
 
 /** Which letters of one partition are in flight or must wait. All others are only in the store. */
 export class Box {
@@ -50,18 +51,48 @@ export class Box {
   pass: Pass | undefined
   /** Another pass must follow this one. */
   isDirty = false
+  /** The last pass took every letter up to this revision. `undefined` if some may be waiting in the store. */
+  completeAt: number | undefined
   /** Only in a spread type, whose boxes are read and watched one by one. */
   isReading = false
   watch: { readonly store: Store; stop(): void } | undefined
   alarm: { readonly atMs: number; readonly timer: Timer } | undefined
   readonly #accounts = new Map<string, Account>()
+  /** New letters that a commit or the watch has reported with their contents. */
+  #arrived: KeyValue[] = []
+  #arrivedBytes = 0
 
   constructor(partition: Partition) {
     this.partition = partition
   }
 
+  get hasArrivals(): boolean {
+    return this.#arrived.length > 0
+  }
+
+  arrive(kv: KeyValue): void {
+    this.#arrivedBytes += kv.key.length + kv.value.length
+    if (this.#arrivedBytes > maxArrivedBytes) this.isDirty = true
+    else this.#arrived.push(kv)
+  }
+
+  /** Call it between passes. Returns the letters that a pass would add, or `undefined` if only a pass can tell. */
+  takeArrivals(): KeyValue[] | undefined {
+    const [arrived, { completeAt }] = [this.#arrived, this]
+    this.#arrived = []
+    this.#arrivedBytes = 0
+    if (this.isDirty || completeAt === undefined || this.partition.elsewhere.size > 0) return undefined
+    // A report can come after a pass has delivered its letter.
+    return arrived.filter((kv) => kv.modRevision > completeAt).sort((a, b) => (a.key < b.key ? -1 : 1))
+  }
+
+  /** Call it while no read is in flight. */
+  forgetDone(): void {
+    for (const key of this.done.splice(0)) this.taken.delete(key)
+  }
+
   /** False if the letter must stay in the store for now. */
-  take(letter: Letter, { skipped }: Pass): boolean {
+  take(letter: Letter, skipped: Pass['skipped']): boolean {
     if (skipped.has(letter.actor) || this.isHeld(letter)) return false
     const account = this.#accountOf(letter)
     if (account.inFlight.size >= maxPerActor) {

@@ -17,6 +17,8 @@ export interface CommitterOptions {
   readonly lease: LeaseId
   readonly signal: AbortSignal
   readonly reads: OwnerReads
+  /** Covers every partition that this host can write to. See `partitionMask`. */
+  mask(): string
 }
 
 interface RecordLeases {
@@ -24,8 +26,8 @@ interface RecordLeases {
   readonly results: LeaseId | undefined
 }
 
-/** Stores bound the keys on one lease, and a fast disk reaches that bound within seconds. */
-const receiptsPerLease = 4_000
+/** A store limits the keys on one lease, and deletes them all in one step, during which it serves nobody. */
+const receiptsPerLease = 2_000
 const pauses = { minMs: 20, maxMs: 500 }
 
 /**
@@ -69,7 +71,12 @@ export class Committer {
             : undefined
         const receipts = this.#freshReceiptLease(writes) ?? (await home.timed(this.#grantReceiptLease()))
         isSent = true
-        let gate = await this.#send(lane, number, this.#transaction(writes, number, { receipts, results }))
+        let gate = await this.#send(
+          lane,
+          number,
+          this.#transaction(writes, number, { receipts, results }),
+          writes,
+        )
         // The fence may come back, so the gate must stop any copy that is still on its way.
         if (gate !== number && writes.some(({ cell }) => cell.partition.seat !== undefined))
           gate = await this.#send(lane, -number, {})
@@ -98,13 +105,19 @@ export class Committer {
   }
 
   /** Returns the number in the gate afterwards. */
-  async #send(lane: number, number: number, request: TxnRequest): Promise<number> {
+  async #send(
+    lane: number,
+    number: number,
+    request: TxnRequest,
+    writes: readonly Write[] = [],
+  ): Promise<number> {
     const { store } = this.#home
     const reply = await this.#home.timed(store.txn(this.#gates.guard(lane, number, request)))
     const { succeeded, revision } = reply
     if (store === this.#parts.store) {
       this.#options.reads.saw(revision)
     }
+    if (succeeded) for (const write of writes) write.revision = revision
     return succeeded ? number : Number(textFromBytes(kvsOf(reply)[0]?.value ?? new Uint8Array()))
   }
 
@@ -119,7 +132,7 @@ export class Committer {
       )
     const then: Operation[] = []
     const receipts = new Map<string, string>()
-    const sharedKey = `${keys.receipts}${host}/${number}`
+    const sharedKey = `${keys.receipts}${host}/${this.#options.mask()}/${number}`
     for (const write of writes) {
       const { fence, spans } = write
       const { index, seat } = write.cell.partition
@@ -150,7 +163,8 @@ export class Committer {
     this.#receiptLease.keysLeft -= new Set(writes.map(({ fence, cell }) => fence ?? cell.partition.seat)).size
     if (ageMs > receiptStepMs || this.#receiptLease.keysLeft < 0) return undefined
     // A busy host has the next one ready. If that fails, the write that needs it asks again.
-    if (ageMs > receiptStepMs * 0.8) this.#grantReceiptLease().catch(() => {})
+    if (ageMs > receiptStepMs * 0.8 || this.#receiptLease.keysLeft < receiptsPerLease * 0.2)
+      this.#grantReceiptLease().catch(() => {})
     return this.#receiptLease.id
   }
 

@@ -317,11 +317,12 @@ function settingsOf(options: ActorHostOptions): Settings {
     'signal',
   ])
   const { listen, advertise, instance, ttl = '5s', idle = '1m', awakeMax = 100_000 } = options
-  const lingerMs = durationArgument('linger', options.linger ?? '8ms')
-  if (lingerMs > 1_000) throw invalidArgument('linger', options.linger, 'at most 1s')
+  const linger = options.linger ?? undefined
+  const lingerMs = linger === undefined ? undefined : durationArgument('linger', linger)
+  if ((lingerMs ?? 0) > 1_000) throw invalidArgument('linger', options.linger, 'at most 1s')
   const deliveryLingerMs = durationArgument(
     'deliveryLinger',
-    options.deliveryLinger ?? Math.max(20, 3 * lingerMs),
+    options.deliveryLinger ?? Math.max(20, 3 * (lingerMs ?? 0)),
     1,
   )
   if (deliveryLingerMs > 3_000) throw invalidArgument('deliveryLinger', options.deliveryLinger, 'at most 3s')

@@ -19,6 +19,8 @@ import { kvsOf } from '../homes/locator.ts'
 
 interface OutboxOptions extends PostmanOptions {
   readonly host: string
+  /** False if the key has not been deleted. */
+  deleteWithNext(partition: Partition, key: string): Promise<boolean>
 }
 
 /** Delivers committed effects, in order for each sender and target. The end of an effect's key is its id, by which targets ignore repeats. */
@@ -46,10 +48,11 @@ export class Outbox implements Route {
     if (typeof id !== 'string' || typeof type !== 'string' || typeof target !== 'string') return undefined
     const flow = `${id}\t${type}\t${target}`
     const deliver = (delivery: Delivery): void => {
-      const tail = Promise.resolve(this.#tails.get(flow)).then(async () => {
-        const attempt = this.#attempt(kv, record as EffectRecord, delivery)
+      const isLast = (): boolean => this.#tails.get(flow) === tail
+      const tail: Promise<void> = Promise.resolve(this.#tails.get(flow)).then(async () => {
+        const attempt = this.#attempt(kv, record as EffectRecord, delivery, isLast)
         await (delivery.partition.seat === undefined ? this.#options.reads.homes.unfenced(attempt) : attempt)
-        if (this.#tails.get(flow) === tail) this.#tails.delete(flow)
+        if (isLast()) this.#tails.delete(flow)
       })
       this.#tails.set(flow, tail)
     }
@@ -80,14 +83,21 @@ export class Outbox implements Route {
     return `${this.#parts.kind.keys.root}published/${index}/`
   }
 
-  async #attempt(kv: KeyValue, record: EffectRecord, delivery: Delivery): Promise<void> {
+  async #attempt(
+    kv: KeyValue,
+    record: EffectRecord,
+    delivery: Delivery,
+    isLast: () => boolean,
+  ): Promise<void> {
     if (delivery.isWithdrawn()) return delivery.later()
     const { kind } = this.#parts
     const { partition } = delivery
     const remote = parseTraceparent(record.traceparent)
     try {
       await traceOperation({ name: 'althing.actors.effect', subject: kind.name, remote }, () =>
-        record.type === 'send' ? this.#send(partition, kv, record) : this.#perform(partition, kv, record),
+        record.type === 'send'
+          ? this.#send(partition, kv, record)
+          : this.#perform(partition, kv, record, isLast),
       )
     } catch (error) {
       // The process is shutting down, and the next host will deliver it.
@@ -127,6 +137,7 @@ export class Outbox implements Route {
     from: Partition,
     kv: KeyValue,
     { type, target, input, settings }: EffectRecord,
+    isLast: () => boolean,
   ): Promise<void> {
     const { store, world, kind } = this.#parts
     const { reads, signal } = this.#options
@@ -137,7 +148,10 @@ export class Outbox implements Route {
     if (type === 'job') await (handle as ActorQueue<unknown>).add(input, options)
     else if (type === 'workflow') await (handle as ActorWorkflow<unknown>).start(input, options)
     else mark = await this.#publish(from, kv, handle as ActorTopic<unknown>, input, settings ?? {})
-    await reads.write(from, { compare: [isWaiting(from, kv)], then: [deleteKey(kv.key)] }, false)
+    // The flow's next effect waits for this deletion, which must then not wait for a batch.
+    const isDeleted = isLast() && (await this.#options.deleteWithNext(from, kv.key))
+    if (!isDeleted)
+      await reads.write(from, { compare: [isWaiting(from, kv)], then: [deleteKey(kv.key)] }, false)
     if (mark !== undefined)
       await insist(world, signal, () => reads.homes.linkTo(store).txn({ then: [deleteKey(mark)] }))
   }

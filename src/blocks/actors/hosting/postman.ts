@@ -56,7 +56,7 @@ const pollTicks = 5
 
 /**
  * Delivers the tells, due timers or effects of a host's partitions. Each is a key that is deleted with its effect, so it
- * survives any crash. The watch only says where to look: a backlog stays in the store.
+ * survives any crash. New letters come straight from the commit or the watch. A backlog stays in the store, and is read in passes.
  *
  * In a spread type, a host watches only its own partitions' mail. It learns of timers and effects from its commits.
  */
@@ -94,9 +94,12 @@ export class Postman {
   }
 
   /** Call it for each key that a commit has put. */
-  stored({ index }: Partition, key: string): void {
+  stored({ index }: Partition, key: string, value: Uint8Array, revision: number | undefined): void {
     const box = this.#boxes.get(index)
-    if (box !== undefined && key.startsWith(this.#root)) this.#ring(box, this.#untilDueMs({ key }))
+    if (box === undefined || !key.startsWith(this.#root)) return
+    if (revision === undefined) this.#ring(box, this.#untilDueMs({ key }))
+    else
+      this.#arrive(box, { key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0 })
   }
 
   release({ index }: Partition): void {
@@ -160,7 +163,9 @@ export class Postman {
               if (event.type !== change) continue
               const { key } = event.type === 'put' ? event.kv : event
               const box = this.#boxes.get(Number.parseInt(key.slice(root.length), 10))
-              if (box !== undefined) this.#ring(box, this.#untilDueMs({ key }))
+              if (box === undefined) continue
+              if (event.type === 'put') this.#arrive(box, event.kv)
+              else this.#ring(box)
             }
         }
       } catch (error) {
@@ -170,6 +175,26 @@ export class Postman {
       }
       await pause(world, retryMs, signal)
     }
+  }
+
+  /** Revisions of different homes or shards cannot be compared, so their letters are always read. */
+  #arrive(box: Box, kv: KeyValue): void {
+    const isOrdered = box.partition.seat === undefined && this.#parts.store.capabilities.sharded !== true
+    if (!isOrdered || kv.version > 1 || this.#route.tray === 'due')
+      return this.#ring(box, this.#untilDueMs(kv))
+    box.arrive(kv)
+    this.#resume(box)
+  }
+
+  /** False if the box must be read. */
+  #deliverArrivals(box: Box): boolean {
+    if (box.pass !== undefined) return false
+    const kvs = box.takeArrivals()
+    if (kvs === undefined || box.partition.seat !== undefined) return false
+    const skipped = new Set<string>()
+    box.forgetDone()
+    for (const kv of kvs) if (!box.taken.has(kv.key)) this.#take(box, skipped, kv)
+    return true
   }
 
   #untilDueMs({ key }: Pick<KeyValue, 'key'>): number {
@@ -200,18 +225,20 @@ export class Postman {
     if (!this.#isReading) detached(() => void this.#readDue())
   }
 
-  #wantsRead({ isDirty, pass, partition, recent }: Box): boolean {
+  #wantsRead({ isDirty, hasArrivals, pass, partition, recent }: Box): boolean {
     const hasRoom = recent.size < maxRecent && this.#inFlight < maxInFlight
-    return (isDirty || pass !== undefined) && partition.isOpen && hasRoom && !this.#isStopped
+    return (isDirty || hasArrivals || pass !== undefined) && partition.isOpen && hasRoom && !this.#isStopped
   }
 
   async #readDue(): Promise<void> {
     const { store, world } = this.#parts
     this.#isReading = true
+    // The commit or watch that rang has more letters to report, and must not run their methods.
+    await Promise.resolve()
     while (this.#due.size > 0 && !this.#signal.aborted) {
       const boxes = [...this.#due].slice(0, limitsOf(store.capabilities).txnOperationsMax)
       for (const box of boxes) this.#due.delete(box)
-      const wanted = boxes.filter((box) => this.#wantsRead(box))
+      const wanted = boxes.filter((box) => this.#wantsRead(box) && !this.#deliverArrivals(box))
       for (const box of wanted) if (box.partition.seat !== undefined) void this.#readAlone(box)
       await this.#tryToRead(wanted.filter(({ isReading }) => !isReading))
       await pause(world, untilBeatMs(world.clock, this.#readGapMs), this.#signal)
@@ -251,6 +278,7 @@ export class Postman {
       if (box.pass?.epoch !== box.partition.seat?.epoch) [box.pass, box.isDirty] = [undefined, true]
       const [reply, pass] = [replies[index], box.pass]
       if (reply?.op !== 'range' || pass === undefined || !box.partition.isOpen || this.#isStopped) continue
+      if (pass.revision === undefined) box.completeAt = revision
       const hasMore = this.#takePage(box, pass, reply.kvs) && reply.more
       pass.revision ??= revision
       if (!hasMore) box.pass = undefined
@@ -261,7 +289,7 @@ export class Postman {
     const { kind, world } = this.#parts
     const { tray } = this.#route
     const { key, end } = prefixRange(kind.keys.of(tray, box.partition.index))
-    for (const done of box.done.splice(0)) box.taken.delete(done)
+    box.forgetDone()
     if (box.pass === undefined) {
       const nowMs = world.clock.monotonicMs()
       const skipped = new Set(tray === 'outbox' ? [] : box.partition.elsewhere.keys())
@@ -290,13 +318,13 @@ export class Postman {
       if (waitMs > 0 || this.#inFlight >= maxInFlight) return false
       pass.next = `${kv.key}\0`
       if (kv.modRevision > (pass.revision ?? Infinity)) box.isDirty = true
-      else if (!box.taken.has(kv.key)) this.#take(box, pass, kv)
+      else if (!box.taken.has(kv.key)) this.#take(box, pass.skipped, kv)
     }
     pass.limit = box.taken.size > takenBefore || kvs.length === 0 ? pageSize.min : pageSize.max
     return true
   }
 
-  #take(box: Box, pass: Pass, kv: KeyValue): void {
+  #take(box: Box, skipped: Pass['skipped'], kv: KeyValue): void {
     const { world, kind } = this.#parts
     const letter = this.#route.letterOf(kv)
     if (letter === undefined) {
@@ -306,7 +334,10 @@ export class Postman {
         key: kv.key,
       })
     }
-    if (!box.take(letter, pass)) return
+    if (!box.take(letter, skipped)) {
+      box.completeAt = undefined
+      return
+    }
     this.#inFlight++
     letter.deliver({
       partition: box.partition,

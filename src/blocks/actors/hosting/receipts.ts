@@ -4,13 +4,22 @@ import { textHash } from '../../../core/base/text-hash.ts'
 import { TextTable } from '../../../core/base/text-table.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
-import type { Operation, TxnReply } from '../../../core/contracts/store.ts'
+import type { KeyValue, Operation, RangeReply, TxnReply } from '../../../core/contracts/store.ts'
 
 /** Receipts are forgotten in steps of this length. */
 export const receiptStepMs = 15_000
 const stepCount = actorLimits.receiptMs / receiptStepMs + 1
 /** Keyed calls wait for every round trip, but a larger page would hold up the event loop. */
 const pageRecords = 1_000
+const pageBytes = 1024 * 1024
+/** The first page of a run of records, whose size and partitions are not known yet. */
+const probeRecords = 16
+/** Parsed in one turn of the event loop. */
+const sliceBytes = 64 * 1024
+
+interface Page extends Pick<RangeReply, 'kvs' | 'more'> {
+  readonly span: KeySpan
+}
 
 /** The results of one partition's recent calls, as JSON. */
 export class Receipts {
@@ -20,10 +29,6 @@ export class Receipts {
   /** Callers choose their keys, and must not know the seed of their hashes. */
   constructor(seed = 0) {
     this.#seed = seed
-  }
-
-  get isEmpty(): boolean {
-    return this.#steps.every(({ size }) => size === 0)
   }
 
   get(name: string): string | undefined {
@@ -57,29 +62,50 @@ export function receiptLine(partition: number, name: string, result: string): st
   return `${partition}\t${name}\t${result}\n`
 }
 
+/** A set of partitions as 64 bits in hexadecimal. If a type has more partitions, neighbours share a bit. */
+export function partitionMask(partitions: Iterable<{ readonly index: number }>, count: number): string {
+  let mask = 0n
+  for (const { index } of partitions) mask |= 1n << BigInt(Math.floor((index * 64) / Math.max(64, count)))
+  return mask.toString(16)
+}
+
 /**
  * Reads what earlier owners stored for these partitions. They can add nothing more, so the pages need not be of one revision.
- * `stranger` is a host that has stored none for them. Its records are skipped.
+ * It skips the records of hosts that owned none of the partitions in `mask` at the time.
  */
 export async function recallReceipts(
-  parts: ActorParts,
+  { store, world, kind }: ActorParts,
   wanted: ReadonlyMap<number, Receipts>,
-  stranger: string | undefined,
+  mask: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const all = prefixRange(parts.kind.keys.receipts)
-  if (stranger === undefined) return await readRecords(parts, all, wanted, signal)
-  const skipped = prefixRange(`${all.key}${stranger}/`)
-  const spans = [
-    { ...all, end: skipped.key },
-    { ...all, key: skipped.end },
-  ]
-  await Promise.all(spans.map((span) => readRecords(parts, span, wanted, signal)))
+  const { key: root, end } = prefixRange(kind.keys.receipts)
+  const read = async (span: KeySpan, limit: number): Promise<Page> => {
+    const { kvs, more } = await insist(world, signal, () => store.range({ ...span, limit }, { signal }))
+    return { kvs, more, span }
+  }
+  const readAfter = ({ kvs, more, span }: Page): Promise<Page> | undefined => {
+    const key = kvs.at(-1)?.key
+    if (!more || key === undefined)
+      return span.end === end ? undefined : read({ key: span.end, end }, probeRecords)
+    const [, run, owned] = /^([\da-f]+\/([\da-f]+)\/)\d+$/.exec(key.slice(root.length)) ?? []
+    const runEnd = run === undefined ? end : prefixRange(root + run).end
+    if (run !== undefined && (BigInt(`0x${owned}`) & BigInt(`0x${mask}`)) === 0n)
+      return read({ key: runEnd, end }, probeRecords)
+    const bytes = kvs.reduce((sum, { value }) => sum + value.length, 1)
+    return read(
+      { key: `${key}\0`, end: runEnd },
+      Math.min(pageRecords, Math.ceil((pageBytes * kvs.length) / bytes)),
+    )
+  }
+  let page: Page | undefined = await read({ key: root, end }, probeRecords)
+  while (page !== undefined)
+    [page] = await Promise.all([readAfter(page), readRecords(world, page.kvs, wanted)])
 }
 
 /** Reads one partition's receipts from its home. */
 export async function recallOwnReceipts(
-  { kind }: ActorParts,
+  { kind, world }: ActorParts,
   { index, receipts }: { index: number; receipts: Receipts },
   read: (then: Operation[]) => Promise<TxnReply>,
 ): Promise<void> {
@@ -87,7 +113,7 @@ export async function recallOwnReceipts(
     for (let range = prefixRange(kind.keys.of(family, index)); ; ) {
       const [reply] = (await read([{ op: 'range', ...range, limit: pageRecords }])).replies
       if (reply?.op !== 'range') return
-      for (const { value } of reply.kvs) readRecord(asBuffer(value), new Map([[index, receipts]]))
+      await readRecords(world, reply.kvs, new Map([[index, receipts]]))
       if (!reply.more) return
       range = { ...range, key: `${reply.kvs.at(-1)?.key}\0` }
     }
@@ -96,20 +122,16 @@ export async function recallOwnReceipts(
 }
 
 async function readRecords(
-  { store, world }: ActorParts,
-  span: KeySpan,
+  { timers }: ActorParts['world'],
+  kvs: readonly KeyValue[],
   wanted: ReadonlyMap<number, Receipts>,
-  signal: AbortSignal,
 ): Promise<void> {
-  let range = span
-  for (;;) {
-    const { kvs, more } = await insist(world, signal, () =>
-      store.range({ ...range, limit: pageRecords }, { signal }),
-    )
-    for (const { value } of kvs) readRecord(Buffer.from(value.buffer, value.byteOffset, value.length), wanted)
-    const last = kvs.at(-1)
-    if (!more || last === undefined) return
-    range = { ...range, key: `${last.key}\u0000` }
+  let bytes = 0
+  for (const { value } of kvs) {
+    readRecord(asBuffer(value), wanted)
+    if ((bytes += value.length) < sliceBytes) continue
+    bytes = 0
+    await new Promise<void>((resolve) => timers.immediate(resolve))
   }
 }
 

@@ -138,7 +138,9 @@ export class Scheduler {
 
   /** Takes the calls of an actor out of the queue. */
   withdraw(cell: Cell): Request[] {
-    return [...(this.#flows.get(cell)?.values() ?? [])].flatMap((flow) =>
+    const flows = this.#flows.get(cell)
+    if (flows === undefined) return []
+    return [...flows.values()].flatMap((flow) =>
       [...flow].map(([request, { ticket }]) => {
         this.queue.cancel(ticket)
         this.#remove(cell, flow, request)

@@ -6,6 +6,7 @@ import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import type { AnyState } from '../actor-kind.ts'
 import { actorLimits, type ActorParts, builtIn, type Request, shownMethod } from '../actor-parts.ts'
 import type { LiveHost } from '../directory.ts'
+import { beatsMs } from './batcher.ts'
 import { builtInMethods } from './built-in-methods.ts'
 import { Cell, type Partition } from './cell.ts'
 import type { TurnRules } from './draft.ts'
@@ -40,7 +41,8 @@ export interface StageOptions {
   readonly reads: OwnerReads
   readonly rules: TurnRules
   readonly awakeMax: number
-  readonly lingerMs: number
+  readonly lingerMs: number | undefined
+  mask(): string
   lost(why: string): void
   /** These tells to the actor have been deleted without running. */
   discarded(cell: Cell, keys: readonly string[]): void
@@ -65,7 +67,7 @@ export interface Running {
 export const quickMs = 500
 
 /** So many go to sleep in one turn of the event loop, at most. */
-const sleepsMax = 10_000
+const sleepsMax = 500
 /** So few awake actors do not burden the garbage collector. */
 const unpackedMax = 2_000
 /** The memory of an actor whose `sleep` must not run. */
@@ -94,7 +96,7 @@ export class Stage {
   #tick = 0
 
   constructor(parts: ActorParts, options: StageOptions) {
-    const { host, lease, signal, reads, lost, stored, lingerMs } = options
+    const { host, lease, signal, reads, lost, stored, lingerMs, mask } = options
     this.#parts = parts
     this.#options = options
     this.#writer = new Writer(parts, {
@@ -105,6 +107,7 @@ export class Stage {
       lost,
       stored,
       lingerMs,
+      mask,
       // Only a migration writes while its actor wakes.
       refused: (cell, error) => this.#drop(cell, cell.phase === 'waking' ? error : undefined),
       progressed: () => this.#scheduler.resume(),
@@ -119,7 +122,7 @@ export class Stage {
     this.#mailboxes = new Mailboxes(parts.world.clock, this.#scheduler.queue.place)
     this.#loader = new Loader(parts, {
       reads,
-      lingerMs: lingerMs / 2,
+      lingerMs: (lingerMs ?? beatsMs.short) / 2,
       loaded: (cell, state, other) => this.#wake(cell, state, other),
       schema: () => options.rules.schema(),
       failed: (cell, error) => this.#failWake(cell, error),
@@ -168,6 +171,10 @@ export class Stage {
     return this.#options.upgrade(partition, ({ methods }) => methods?.includes(method) === true)
   }
 
+  deleteWithNext(partition: Partition, key: string): Promise<boolean> {
+    return this.#writer.deleteWithNext(partition, key)
+  }
+
   /** A write can wait out any outage of its home. Until it is stored, only its receipt stops a repeat. */
   ageReceipts(partitions: Iterable<Partition>): void {
     const overdue = this.#writer.overdue()
@@ -178,7 +185,7 @@ export class Stage {
   tick(idleTicks: number): void {
     this.#tick++
     this.#writer.tick()
-    this.#sleepOldest(sleepsMax, this.#tick - idleTicks - 1)
+    this.#sleepIdle(this.#tick - idleTicks - 1)
     this.#packer.tick(this.#tick)
     const nowMs = this.#parts.world.clock.monotonicMs()
     const { timeoutMs } = this.#parts.kind
@@ -208,10 +215,12 @@ export class Stage {
   }
 
   /** Ends the actors of closed partitions, except those that stay behind. Their writes must have been stored. */
-  dropAll(partitions: readonly Partition[]): void {
+  async dropAll(partitions: readonly Partition[]): Promise<void> {
     const closed = new Set(partitions)
-    for (const cell of this.#cells.values()) {
-      if (!closed.has(cell.partition)) continue
+    const cells = [...this.#cells.values()].filter(({ partition }) => closed.has(partition))
+    for (const [index, cell] of cells.entries()) {
+      if ((index + 1) % sleepsMax === 0)
+        await new Promise<void>((resolve) => this.#parts.world.timers.immediate(resolve))
       if (cell.extras?.fence === undefined) this.#drop(cell)
       else for (const request of this.#mailboxes.takeAll(cell)) request.again(false)
     }
@@ -309,18 +318,25 @@ export class Stage {
     const { awakeMax } = this.#options
     const excess = this.#cells.size - awakeMax
     // Several at once: the search for the oldest passes the gaps that the last ones left.
-    if (excess > 0) this.#sleepOldest(excess + Math.min(256, Math.floor(awakeMax / 100)), this.#tick)
+    if (excess > 0) this.#sleepOldest(excess + Math.min(256, Math.floor(awakeMax / 100)), this.#tick, 1_000)
   }
 
-  #sleepOldest(count: number, usedTickMax: number): void {
+  #sleepIdle(usedTickMax: number): void {
+    if (this.#sleepOldest(sleepsMax, usedTickMax))
+      this.#parts.world.timers.immediate(() => this.#sleepIdle(usedTickMax))
+  }
+
+  /** True if it found that many. */
+  #sleepOldest(count: number, usedTickMax: number, maxBusy = 10_000): boolean {
     let left = count
-    let looks = count + 1_000
+    let looks = count + maxBusy
     for (const cell of this.#cells.values()) {
-      if (left === 0 || looks-- === 0 || cell.usedTick > usedTickMax) return
+      if (left === 0 || looks-- === 0 || cell.usedTick > usedTickMax) break
       if (!this.#isDone(cell)) continue
       this.#drop(cell)
       left--
     }
+    return left === 0
   }
 
   /** A tell is durable and must never be shed. Its backlog waits in the store. */
@@ -585,6 +601,7 @@ export class Stage {
   }
 
   #saySleep(cell: Cell): void {
+    if (this.#parts.kind.sleep === undefined) return
     const warn = (error: unknown): void =>
       this.#warn(
         "an actor's sleep function failed while the actor was being unloaded from memory",

@@ -12,12 +12,12 @@ export async function recallPartitions(
   parts: ActorParts,
   reads: OwnerReads,
   partitions: readonly Partition[],
-  stranger: string | undefined,
+  mask: string,
   onRecalled: (partition: Partition) => void,
 ): Promise<void> {
   const wanted = new Map(partitions.map(({ index, receipts }) => [index, receipts]))
   // A spread type has none of these, except in its first minutes.
-  const shared = reads.homes.unfenced(recallReceipts(parts, wanted, stranger, reads.homes.signal))
+  const shared = reads.homes.unfenced(recallReceipts(parts, wanted, mask, reads.homes.signal))
   await Promise.all(
     partitions.map(async (partition) => {
       await Promise.all([

@@ -24,7 +24,7 @@ import { Outbox } from './outbox.ts'
 import { OwnerReads } from './owner-reads.ts'
 import { planMoves } from './placement.ts'
 import { Postman } from './postman.ts'
-import { Receipts, receiptStepMs } from './receipts.ts'
+import { partitionMask, Receipts, receiptStepMs } from './receipts.ts'
 import { quickMs, type Running, Stage } from './stage.ts'
 import { Stragglers } from './stragglers.ts'
 import { HostHomes } from './host-homes.ts'
@@ -37,7 +37,7 @@ import type { Write } from './write.ts'
 export interface TenureSettings {
   readonly idleMs: number
   readonly awakeMax: number
-  readonly lingerMs: number
+  readonly lingerMs: number | undefined
   readonly deliveryLingerMs: number
   readonly instance?: string | undefined
 }
@@ -69,12 +69,11 @@ export class Tenure implements Receiver {
   readonly #partitions = new Map<number, Partition>()
   /** The last token of each partition that was taken. The view may show it for a while after its release. */
   readonly #tokens = new Map<number, number>()
-  /** Released partitions for which the store may hold receipts of this host. */
-  readonly #withReceipts = new Set<number>()
   readonly #pinning = new Set<Partition>()
   /** Actors that their former host has passed on, while their last receipt is read. */
   readonly #arriving = new Set<string>()
   #view: View | undefined
+  #mask = ''
   #mailCount = 0
   #earlyCount = 0
   #isMoving = false
@@ -84,7 +83,7 @@ export class Tenure implements Receiver {
 
   constructor(parts: ActorParts, lease: KeptLease, settings: TenureSettings) {
     const { idleMs, awakeMax, lingerMs, instance } = settings
-    const { world, store, kind } = parts
+    const { world, store } = parts
     const { signal } = this.#ended
     this.id = randomId(world)
     this.#parts = parts
@@ -112,6 +111,7 @@ export class Tenure implements Receiver {
       rules,
       awakeMax,
       lingerMs,
+      mask: () => this.#mask,
       lost: (why) => this.end(why),
       discarded: (cell, keys) => this.#postmen[0].forget(cell, keys),
       stored: (write) => this.#onStored(write),
@@ -119,19 +119,14 @@ export class Tenure implements Receiver {
     })
     this.#stragglers = new Stragglers(parts, { host: this.id, lease: lease.id, signal, stage: this.#stage })
     const post = { host: this.id, signal, lingerMs: settings.deliveryLingerMs, reads }
-    this.#outbox = new Outbox(parts, post, this.#relay)
+    const deleteWithNext = this.#stage.deleteWithNext.bind(this.#stage)
+    this.#outbox = new Outbox(parts, { ...post, deleteWithNext }, this.#relay)
     this.#postmen = [
       new Postman(parts, post, tellRoute(parts, this.#stage)),
       new Postman(parts, post, timerRoute(parts, this.#stage)),
       new Postman(parts, post, this.#outbox),
     ]
-    void this.#every(1_000, () => {
-      for (const postman of this.#postmen) postman.tick()
-    })
-    const tickMs = Math.min(1_000, idleMs / 4, Math.max(10, kind.timeoutMs / 4))
-    void this.#every(tickMs, () => this.#stage.tick(Math.ceil(idleMs / tickMs)))
-    void this.#every(receiptStepMs, () => this.#stage.ageReceipts(this.#partitions.values()))
-    void this.#publishFigures()
+    this.#startUpkeep(idleMs)
     lease.onLost((reason) => this.end(reason.message))
   }
 
@@ -297,7 +292,7 @@ export class Tenure implements Receiver {
       byIndex.get(partitionOf(id, view.owners.length))?.elsewhere.set(id, token)
     // A straggler may have written after the claim, and be gone from this view already.
     this.#reads.saw(Math.max(view.revision ?? 0, ...partitions.map(({ token }) => token)))
-    const stranger = partitions.some(({ index }) => this.#withReceipts.has(index)) ? undefined : this.id
+    this.#mask = this.#maskOf([...this.#partitions.values(), ...partitions])
     for (const partition of partitions) {
       this.#partitions.set(partition.index, partition)
       this.#tokens.set(partition.index, partition.token)
@@ -310,7 +305,7 @@ export class Tenure implements Receiver {
         this.receive(request, partition.index, partition.token)
     }
     await this.#traced('takeOver', () =>
-      recallPartitions(this.#parts, this.#reads, partitions, stranger, serve),
+      recallPartitions(this.#parts, this.#reads, partitions, this.#maskOf(partitions), serve),
     ).catch((error: unknown) => this.end(errorText(error)))
   }
 
@@ -326,15 +321,15 @@ export class Tenure implements Receiver {
     if (partition.seat !== undefined || this.#view?.hasRelays === true) void this.#relay.open(partition)
   }
 
-  #onStored({ cell: { partition }, values }: Write): void {
+  #onStored({ cell: { partition }, values, revision }: Write): void {
     const { keys } = this.#parts.kind
     for (const [key, value] of values) {
       if (value === undefined || !key.startsWith(keys.root)) continue
       const isSpread = partition.seat !== undefined
       const stored = isSpread && key.startsWith(keys.mail) ? keys.inHome(partition.index, key) : key
-      if (!isSpread) this.#postmen[2].stored(partition, key)
+      if (!isSpread) this.#postmen[2].stored(partition, key, value, revision)
       else if (stored !== key) this.#relay.ring(partition, stored)
-      else for (const postman of this.#postmen) postman.stored(partition, key)
+      else for (const postman of this.#postmen) postman.stored(partition, key, value, revision)
     }
   }
 
@@ -443,14 +438,14 @@ export class Tenure implements Receiver {
       )
       if (this.ended.aborted || partitions.length === 0) return
       for (const partition of partitions) {
-        const { index, receipts, seat } = partition
+        const { index, seat } = partition
         if (seat !== undefined) seat.isReleased = true
         for (const postman of this.#postmen) postman.release(partition)
         this.#partitions.delete(index)
-        if (!receipts.isEmpty) this.#withReceipts.add(index)
       }
-      this.#stage.dropAll(partitions)
+      await this.#stage.dropAll(partitions)
       await freePartitions(this.#parts, this.ended, partitions)
+      this.#mask = this.#maskOf(this.#partitions.values())
       passing = this.#stragglers.passOn(stragglers).catch(fail)
     } catch (error) {
       fail(error)
@@ -493,6 +488,21 @@ export class Tenure implements Receiver {
 
   #until(isSo: () => boolean, timeoutMs: number): Promise<boolean> {
     return pollUntil(this.#parts.world, isSo, { everyMs: pollMs, timeoutMs, signal: this.ended })
+  }
+
+  #startUpkeep(idleMs: number): void {
+    const tickMs = Math.min(1_000, idleMs / 4, Math.max(10, this.#parts.kind.timeoutMs / 4))
+    let ticks = 0
+    void this.#every(tickMs, () => {
+      if (++ticks % Math.round(1_000 / tickMs) === 0) for (const postman of this.#postmen) postman.tick()
+      this.#stage.tick(Math.ceil(idleMs / tickMs))
+    })
+    void this.#every(receiptStepMs, () => this.#stage.ageReceipts(this.#partitions.values()))
+    void this.#publishFigures()
+  }
+
+  #maskOf(partitions: Iterable<Partition>): string {
+    return partitionMask(partitions, this.#view?.owners.length ?? 1)
   }
 
   async #publishFigures(): Promise<void> {

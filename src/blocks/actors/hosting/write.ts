@@ -73,6 +73,9 @@ export class Write implements Size {
   fence: LateFence | undefined
   /** How long its kept results must last, or 0 if it has none. */
   keepMs = 0
+  isStored = false
+  /** Of the transaction that stored it, unless the reply was lost. */
+  revision: number | undefined
   #ended: Deferred<void> | undefined
 
   constructor(cell: Cell) {

@@ -6,16 +6,16 @@ import { actorLimits, type ActorParts, type Request, shownMethod } from '../acto
 import { messageJson } from '../wire.ts'
 import { inTraceOf } from './batch-trace.ts'
 import { Batcher, laneCount } from './batcher.ts'
-import type { Cell, Partition } from './cell.ts'
+import { Cell, type Partition } from './cell.ts'
 import { Committer, type CommitterOptions } from './committer.ts'
 import { keepMsOf, keptKeyOf } from './kept-keys.ts'
 import { receiptLine, receiptName } from './receipts.ts'
-import { type Answer, fitsBeside, give, roomOf, type Size, type Write } from './write.ts'
+import { type Answer, fitsBeside, give, roomOf, type Size, Write } from './write.ts'
 import type { HomeLink } from './home-link.ts'
 import type { Seat } from './seat.ts'
 
 export interface WriterOptions extends CommitterOptions {
-  readonly lingerMs: number
+  readonly lingerMs: number | undefined
   /** The state of this actor in memory is ahead of the store for good. */
   refused(cell: Cell, error: AlthingError | undefined): void
   /** A write has been stored. */
@@ -158,6 +158,19 @@ export class Writer {
     }
   }
 
+  /** Deletes a key with the next commit, if one is being gathered. False if the caller must delete it. */
+  async deleteWithNext(partition: Partition, key: string): Promise<boolean> {
+    const batcher = this.#batchers.get(partition.seat?.home ?? this.#main)
+    if (!partition.isOpen || batcher?.isLoaded !== true) return false
+    // It belongs to no actor, so that no answer waits for it.
+    const write = new Write(new Cell('', partition, this.#kind.defaults, 0))
+    write.cell.phase = 'gone'
+    write.put(key, undefined)
+    this.add(write)
+    await write.ended
+    return write.isStored
+  }
+
   #enqueue(write: Write): void {
     write.slot = this.#heads.add(write)
     this.#route(write)
@@ -245,6 +258,7 @@ export class Writer {
   }
 
   #onStored(write: Write): void {
+    write.isStored = true
     this.#options.stored(write)
     this.#takeOff(write)
     if (write.next !== undefined) this.#enqueue(write.next)
