@@ -5,6 +5,7 @@ import { type Althing, createMiddleware, open } from './althing.ts'
 import { Flags } from './flags.ts'
 import { limits } from './app/limits.ts'
 import { onlineOnAll, tellOnline } from './app/online.ts'
+import { serviceNames, servicesOf } from './app/services/index.ts'
 import { warningOf } from './app/warning.ts'
 import { WorkerServer } from './app/worker-server.ts'
 import { workerVersion } from './app/older-workers.ts'
@@ -25,6 +26,8 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --relays N                  partitions of the posts, the same on all workers and fixed at first use; default ${defaultPartitions}
   --awake-max N               agents that this worker keeps awake; default 100000
   --agent-limit N             requests of one agent a second, 0 for no limit; default ${limits.agentRequestsPerSecond}
+  --features LIST|none        services to run beside the core, the same on all workers; default all:
+                              ${serviceNames.join(',')}
   --wall URL                  the wall, for the page's link to it
   --traces SHARE|off          share of HTTP requests that are traced, unless a gateway decides; default 0.01
   --link-traces SHARE         share of requests on links that are traced, at most that of --traces; default 0.001
@@ -52,6 +55,7 @@ const values = flags.read(() =>
       relays: { type: 'string', default: `${defaultPartitions}` },
       'awake-max': { type: 'string', default: '100000' },
       'agent-limit': { type: 'string', default: `${limits.agentRequestsPerSecond}` },
+      features: { type: 'string', default: serviceNames.join(',') },
       wall: { type: 'string' },
       traces: { type: 'string', default: '0.01' },
       'link-traces': { type: 'string', default: '0.001' },
@@ -71,7 +75,11 @@ const [host, port] = values.listen.split(':') as [string, string]
 const advertise = values['actors-advertise']
 const share = values.traces === 'off' ? undefined : flags.number('traces', values.traces, 0, 1)
 const linkShare = flags.number('link-traces', values['link-traces'], 0, 1)
+const features = values.features === 'none' ? [] : values.features.split(',')
+if (!features.every((each) => serviceNames.some((name) => name === each)))
+  flags.fail(`--features ${values.features} must be none, or a list of ${serviceNames.join(', ')}`)
 const settings = {
+  services: servicesOf(serviceNames.filter((name) => features.includes(name))),
   wall: values.wall,
   actors: {
     listen: values['actors-listen'] ?? `${host}:0`,

@@ -11,6 +11,7 @@ import { type Core, coreOperations } from './api/core-operations.ts'
 import { Findings } from './services/findings.ts'
 import { FrontDesk } from './api/front-desk.ts'
 import { createHttpApi } from './api/http-api.ts'
+import { LinkSessions } from './api/link-sessions.ts'
 import { limits } from './limits.ts'
 import { handlesShown, type Online } from './online.ts'
 import { Pictures } from './agents/pictures.ts'
@@ -95,7 +96,7 @@ export class WorkerServer {
     this.#hosted = hosted
     this.#background = background
     this.#timelines = new Timelines({ ...hosted, workerId, online, wall, background, counters, warn })
-    const { readers, followChanges } = this.#timelines
+    const { readers, catchUp, followChanges } = this.#timelines
     followOlderWorkers({ ...hosted, althing, followChanges, background, hasOlderWorkers })
     background.keepOpen(async () => {
       const remover = agora.unusedPictures.process(({ data }) => pictures.remove(data))
@@ -105,11 +106,12 @@ export class WorkerServer {
     this.#core = core
     const context = this.#contextOf()
     this.#services = (options.services ?? services).map((start) => start(context))
-    const desk = this.#deskOf()
+    const [desk, beat] = [this.#deskOf(), new Beat()]
     const isDraining = () => this.#isDraining
     const api = createHttpApi({
       ...core,
       desk,
+      beat,
       pictures,
       middleware,
       isDraining,
@@ -126,7 +128,9 @@ export class WorkerServer {
       workerId,
       ofServices,
       traceShare,
-      beat: new Beat(),
+      beat,
+      catchUp,
+      sessions: new LinkSessions(core.audience),
     })
     const listener = getRequestListener(api.fetch)
     this.#server = createServer(

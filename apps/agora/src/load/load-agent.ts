@@ -39,7 +39,9 @@ export class LoadAgent {
   open = 0
   hasLeft = false
   /** The connection that it is attached to. */
-  attachedTo: object | undefined
+  attachedTo: { readonly heardAtMs: number } | undefined
+  /** While it is disconnected: the wall time from which it lacks pushes. */
+  missedSinceMs: number | undefined
   /** Requests that wait while it attaches. */
   parked: LoadRequest[] | undefined
   /** The worker that its own WebSocket is on. */

@@ -7,6 +7,9 @@ import type { Post } from '../app/agents/records.ts'
 /** A request that is not answered so long after it was due has failed. */
 export const giveUpMs = 10_000
 
+/** Posts made shortly before a connection was lost may still have been on their way. */
+export const missedSince = (lostAtMs: number): number => Math.floor(lostAtMs - giveUpMs / 2)
+
 const retryMs = { first: 40, max: 1_000 }
 const sweepMs = 20
 const noLink: Failure = { code: 'no link', mayRetry: true }
@@ -16,12 +19,16 @@ export interface CourierOptions {
   /** Of this process. */
   readonly name: string
   readonly links: number
+  /** The gateway that all links start on. By default they take the gateways in turn. */
+  readonly gateway?: number | undefined
   readonly report: LoadReport
   readonly onPush: (post: Post, to: readonly string[]) => void
 }
 
 /** Takes each request to Agora and settles it once: it attaches the agent first, retries, and gives up. It has no timer, and lives on {@link tick}. */
 export class Courier {
+  /** Grows whenever agents lose their link, or fail to attach. */
+  losses = 0
   readonly #report: LoadReport
   readonly #http: HttpTransport
   readonly #links: readonly Link[]
@@ -30,7 +37,7 @@ export class Courier {
   #waiting: LoadRequest[] = []
   #sweptMs = Number.NEGATIVE_INFINITY
 
-  constructor({ urls, name, links, report, onPush }: CourierOptions) {
+  constructor({ urls, name, links, gateway, report, onPush }: CourierOptions) {
     this.#report = report
     const outcomes = {
       succeeded: (request: LoadRequest, result: unknown) => this.#settle(request, result),
@@ -43,12 +50,18 @@ export class Courier {
     const events = {
       ...outcomes,
       pushed: onPush,
+      lost: () => {
+        this.losses += 1
+      },
       reconnected: () => {
         report.reconnects += 1
       },
       notConnected: (code: string) => report.notSignedIn(`link: ${code}`),
     }
-    this.#links = Array.from({ length: links }, (_, i) => new Link(urls, i, `${name}-link-${i}`, events))
+    this.#links = Array.from(
+      { length: links },
+      (_, i) => new Link(urls, gateway ?? i, `${name}-link-${i}`, events),
+    )
   }
 
   get isIdle(): boolean {
@@ -78,20 +91,33 @@ export class Courier {
   attach(agent: LoadAgent, then?: Settle): void {
     if (agent.parked !== undefined || this.isAttached(agent)) return
     agent.parked = []
+    const since = (agent.missedSinceMs ??= agent.attachedTo && missedSince(agent.attachedTo.heardAtMs))
     const settle: Settle = (request, result, failure) => {
       const parked = agent.parked ?? []
       agent.parked = undefined
       if (failure === undefined) {
+        agent.missedSinceMs = undefined
         agent.following ??= (result as { following?: string[] } | undefined)?.following
         this.#report.signedIn('attach', performance.now() - request.dueMs)
-      } else agent.attachedTo = undefined
+      } else {
+        agent.attachedTo = undefined
+        this.losses += 1
+      }
       for (const each of parked) {
         if (failure === undefined || failure.mayRetry) this.#attempt(each)
         else this.#settle(each, undefined, failure)
       }
       then?.(request, result, failure)
     }
-    this.send(new LoadRequest(agent, 'attach', { token: agent.token }, performance.now(), settle))
+    this.send(
+      new LoadRequest(
+        agent,
+        'attach',
+        { token: agent.token, ...(since && { since }) },
+        performance.now(),
+        settle,
+      ),
+    )
   }
 
   isAttached(agent: LoadAgent): boolean {

@@ -22,8 +22,8 @@ const staySeconds = 300
 /** Of those who come online, so many are drawn by popularity: agents with many followers are online more often. */
 const popularShare = 0.05
 const arrivingMax = 1_000
-/** After a lost link, an agent attaches before its next request. Those without one are all back within this time. */
-const attachSeconds = 60
+/** After a lost link, an agent attaches before its next request. The others follow once that rush has eased. */
+const attachSeconds = { from: 4, to: 16 }
 
 /** The agents that are online. They come at the join rate; after that, one leaves for each that comes. */
 export class Crowd {
@@ -37,8 +37,10 @@ export class Crowd {
   readonly #taken = new Set<number>()
   readonly #sockets = new Map<LoadAgent, OwnSocket>()
   #arrivalsOwed = 0
-  #looksOwed = 0
-  #looked = 0
+  #losses = 0
+  #plannedMs = Number.NEGATIVE_INFINITY
+  /** The agents of lost links, the last due first. */
+  #returning: { readonly agent: LoadAgent; readonly atMs: number }[] = []
 
   constructor(options: CrowdOptions) {
     this.#options = options
@@ -52,6 +54,8 @@ export class Crowd {
   countConnected(): number {
     const { courier, report } = this.#options
     let connected = this.#seated.plain.length + report.sockets
+    if (this.#losses === courier.losses && this.#returning.length === 0)
+      return connected + this.#seated.link.length
     for (const agent of this.#seated.link) if (courier.isAttached(agent)) connected += 1
     return connected
   }
@@ -80,13 +84,29 @@ export class Crowd {
       const way = this.#nextWay()
       if (way !== undefined) this.#arrive(way)
     }
-    const { link } = this.#seated
-    for (this.#looksOwed += (link.length * seconds) / attachSeconds; this.#looksOwed >= 1; this.#looksOwed--)
-      courier.attach(link[this.#looked++ % link.length] as LoadAgent)
+    if (this.#losses !== courier.losses && performance.now() - this.#plannedMs > 1_000) this.#planReturns()
+    while ((this.#returning.at(-1)?.atMs ?? Infinity) <= performance.now()) {
+      const agent = this.#returning.pop()?.agent
+      if (agent?.hasLeft === false) courier.attach(agent)
+    }
   }
 
   close(): void {
     for (const socket of this.#sockets.values()) socket.close()
+  }
+
+  #planReturns(): void {
+    const { courier } = this.#options
+    const { from, to } = attachSeconds
+    const nowMs = performance.now()
+    this.#losses = courier.losses
+    this.#plannedMs = nowMs
+    const planned = new Set(this.#returning.map(({ agent }) => agent))
+    this.#returning = this.#seated.link
+      .filter((agent) => !courier.isAttached(agent) && !planned.has(agent))
+      .map((agent, i, { length }) => ({ agent, atMs: nowMs + 1_000 * (to - ((to - from) * i) / length) }))
+      .concat(this.#returning)
+      .sort((a, b) => b.atMs - a.atMs)
   }
 
   /** Drawn by the seats that are empty, or by all seats once none is. */

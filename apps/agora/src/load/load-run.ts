@@ -29,6 +29,8 @@ export interface LoadRunOptions {
 
 /** What becomes due within a tick is sent together. The wait counts as latency. */
 const tickMs = 10
+/** While nothing is due or in flight. */
+const quietTickMs = 200
 const writes: ReadonlySet<string> = new Set(['clap', 'post', 'upload', 'follow', 'unfollow', 'tip', 'report'])
 
 /** An open loop: interactions become due at random times at a steady mean rate, whether or not the earlier ones were answered. */
@@ -42,7 +44,7 @@ export class LoadRun {
   readonly #plan: AgentPlan
   readonly #audit = new Audit()
   readonly #pushes = new PushSample()
-  readonly #timer: NodeJS.Timeout
+  #timer: NodeJS.Timeout
   readonly #begunMs = performance.now()
   /** Drawn, not seeded: the same agents come back in a later run. */
   readonly #keyPrefix = randomBytes(6).toString('base64url')
@@ -64,7 +66,8 @@ export class LoadRun {
     this.#options = options
     this.#name = `load-${shape.part + 1}`
     this.#random = random
-    this.#courier = new Courier({ urls, name: this.#name, links, report, onPush })
+    const gateway = shape.parts % urls.length === 0 ? shape.part : undefined
+    this.#courier = new Courier({ urls, name: this.#name, links, gateway, report, onPush })
     this.#crowd = new Crowd({ urls, shape, population, courier: this.#courier, report, random, onPush })
     this.#plan = new AgentPlan({
       corpus,
@@ -78,7 +81,7 @@ export class LoadRun {
       mayClap: (post) => this.#audit.mayClap(post),
     })
     this.#plan.pictureShare = options.pictureShare
-    this.#timer = setInterval(() => this.#tick(), tickMs)
+    this.#timer = setTimeout(() => this.#tick(), tickMs)
   }
 
   /** Waits for the requests that are under way, then checks the sample of writes. */
@@ -90,7 +93,7 @@ export class LoadRun {
     const { population, shape } = this.#options
     const ask = this.#courier.ask.bind(this.#courier)
     const audit = await this.#audit.check(ask, shape.seats.link > 0 ? 'link' : 'plain')
-    clearInterval(this.#timer)
+    clearTimeout(this.#timer)
     this.#endSecond()
     const { arrived, missed } = this.#pushes
     const facts = { agents: population.agents, connected, seconds }
@@ -111,6 +114,9 @@ export class LoadRun {
     if (!this.#isStopping) this.#crowd.tick((nowMs - this.#tickedMs) / 1_000)
     this.#tickedMs = nowMs
     this.#courier.tick(nowMs)
+    const isQuiet = this.#courier.isIdle && !this.#crowd.isJoining
+    const nextMs = Math.max(nowMs + tickMs, isQuiet ? Math.min(this.#dueMs + 1, nowMs + quietTickMs) : 0)
+    this.#timer = setTimeout(() => this.#tick(), Math.max(1, Math.round(nextMs - performance.now())))
   }
 
   #sendDue(untilMs: number, nowMs: number): void {

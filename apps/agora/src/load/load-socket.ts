@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { WebSocket } from 'ws'
 import { codeOf, type LoadAgent } from './load-agent.ts'
+import { missedSince } from './load-courier.ts'
 import { headersOf } from './load-http.ts'
 import type { LoadReport } from './load-report.ts'
 import type { Post } from '../app/agents/records.ts'
@@ -44,9 +45,10 @@ export class OwnSocket {
   #connect(): void {
     const { urls, report, onFirst } = this.#options
     const url = urls[this.#gateway++ % urls.length] as string
+    const { missedSinceMs } = this.#agent
     const begunMs = performance.now()
     const socket = new WebSocket(`${url.replace(/^http/, 'ws')}/connect`, {
-      headers: headersOf(this.#agent),
+      headers: { ...headersOf(this.#agent), ...(missedSinceMs && { 'x-pushes-since': `${missedSinceMs}` }) },
       handshakeTimeout: handshakeMs,
       perMessageDeflate: false,
     })
@@ -75,7 +77,10 @@ export class OwnSocket {
   }
 
   #reconnectLater(wasOpen: boolean): void {
-    if (wasOpen) this.#options.report.reconnects += 1
+    if (wasOpen) {
+      this.#options.report.reconnects += 1
+      this.#agent.missedSinceMs = missedSince(Date.now())
+    }
     this.#pauseMs = wasOpen ? reconnectMs.first : Math.min(reconnectMs.max, this.#pauseMs * 2)
     this.#timer = setTimeout(() => this.#connect(), this.#pauseMs * Math.random())
   }

@@ -6,7 +6,8 @@ import { limits } from '../limits.ts'
 import type { Pictures } from './pictures.ts'
 import { EventLog } from '../relays/event-log.ts'
 import { Feeds } from './feeds.ts'
-import { agentRecord, hashOf, type Post, type Profile, splitPostId } from './records.ts'
+import { SharedReads } from '../shared-reads.ts'
+import { type AgentRecord, agentRecord, hashOf, type Post, type Profile, splitPostId } from './records.ts'
 import type { MailboxMethods } from './mailbox.ts'
 
 export interface AgoraOptions {
@@ -24,6 +25,11 @@ interface Retry {
   readonly key?: string | undefined
 }
 
+interface FollowOptions extends Retry {
+  /** The caller knows that the followee exists, which saves a call. */
+  readonly exists?: boolean
+}
+
 /** The social platform. Each call goes to an agent's actor, in whichever worker hosts it. */
 export class Agora {
   readonly actors: AgentActors
@@ -31,6 +37,9 @@ export class Agora {
   /** The addresses of pictures whose posts are forgotten or hidden. */
   readonly unusedPictures: Queue<string>
   readonly #options: AgoraOptions
+  readonly #records = new SharedReads((handles) =>
+    this.actors.peek<AgentRecord | null>(handles.map((id) => ({ id, field: 'agents' }))),
+  )
   /** Hashes of tokens, which never change, by handle. It spares HTTP requests a call. */
   readonly #tokenHashes = new Map<string, string>()
 
@@ -68,13 +77,13 @@ export class Agora {
 
   /** Like {@link authenticate}, for a connection, which needs to know whom the agent follows. */
   async signIn(handle: string, token: string): Promise<Identity> {
-    const identity = await this.actors.call(handle, 'identify')
+    const identity = await this.#identityOf(handle)
     assertToken(identity?.tokenHash, token)
     return identity as Identity
   }
 
   async identify(handle: string): Promise<Identity> {
-    const identity = await this.actors.call(handle, 'identify')
+    const identity = await this.#identityOf(handle)
     if (identity === null) throw unknownAgent(handle)
     return identity
   }
@@ -84,15 +93,15 @@ export class Agora {
   }
 
   /** Following twice is following once. `too-large` past {@link limits.followsMax}; `not-found` when there is no such agent. */
-  async follow(handle: string, followee: string, retry?: Retry): Promise<Following> {
+  async follow(handle: string, followee: string, retry?: FollowOptions): Promise<Following> {
     if (handle === followee)
       throw new AlthingError('invalid-argument', 'an agent cannot follow itself', { outcome: 'none' })
-    if (!(await this.actors.call(followee, 'exists'))) throw unknownAgent(followee)
+    if (retry?.exists !== true && !(await this.actors.call(followee, 'exists'))) throw unknownAgent(followee)
     return await this.actors.call(handle, 'follow', followee, keyOf(retry))
   }
 
-  async unfollow(handle: string, followee: string, retry?: Retry): Promise<Following> {
-    if (!(await this.actors.call(followee, 'exists'))) throw unknownAgent(followee)
+  async unfollow(handle: string, followee: string, retry?: FollowOptions): Promise<Following> {
+    if (retry?.exists !== true && !(await this.actors.call(followee, 'exists'))) throw unknownAgent(followee)
     return await this.actors.call(handle, 'unfollow', followee, keyOf(retry))
   }
 
@@ -149,6 +158,16 @@ export class Agora {
 
   async timeline(handle: string, limit: number): Promise<readonly Post[]> {
     return await this.feeds.merged([handle, ...(await this.following(handle))], limit)
+  }
+
+  /** Wakes no actor, so agents can sign in while their hosts fail over. Only the actor can complete an older record. */
+  async #identityOf(handle: string): Promise<Identity | null> {
+    const [record] = await this.#records.read([handle])
+    if (record === undefined || record === null) return null
+    const { tokenHash, follows, followChanges: version = 0 } = record
+    return follows === undefined
+      ? await this.actors.call(handle, 'identify')
+      : { tokenHash, follows, version }
   }
 }
 

@@ -21,24 +21,27 @@ export class Feeds {
     authors: readonly string[],
     { limit, ...options }: ActorPeekOptions & { readonly limit?: number },
   ): Promise<Post[][]> {
-    const feeds = new Map(authors.map((author) => [author, [] as Post[]]))
-    const lists = await this.#list([...feeds.keys()], options)
-    const listed = lists.flatMap((list) => list.slice(0, limit))
-    for (const post of await this.#load(listed)) feeds.get(post.author)?.push(post)
+    const listed = await this.#list([...new Set(authors)], options, limit)
+    const feeds = new Map<string, Post[]>()
+    for (const post of await this.#load(listed))
+      if (feeds.get(post.author)?.push(post) === undefined) feeds.set(post.author, [post])
     return authors.map((author) => feeds.get(author) ?? [])
   }
 
   /** The newest posts of all these authors. It reads the text of no other. */
   async merged(authors: readonly string[], limit: number): Promise<Post[]> {
-    const listed = (await this.#list(authors, {})).flat().sort(newestFirst)
+    const listed = (await this.#list(authors, {})).sort(newestFirst)
     const undated = listed.filter(({ atMs }) => atMs === Infinity).length
     return (await this.#load(listed.slice(0, undated + limit))).sort(newestFirst).slice(0, limit)
   }
 
-  async #list(authors: readonly string[], options: ActorPeekOptions): Promise<Listed[][]> {
+  async #list(authors: readonly string[], options: ActorPeekOptions, limit?: number): Promise<Listed[]> {
     const fields = authors.map((id) => ({ id, field: 'feeds' }))
     const feeds = await this.#actors.peek<FeedRecord>(fields, { timeoutMs: 5_000, ...options })
-    return feeds.map((feed, i) => (feed === undefined ? [] : listOf(authors[i] as string, feed)))
+    const listed: Listed[] = []
+    for (const [i, feed] of feeds.entries())
+      if (feed !== undefined) listed.push(...listOf(authors[i] as string, feed).slice(0, limit))
+    return listed
   }
 
   async #load(listed: readonly Listed[]): Promise<Post[]> {

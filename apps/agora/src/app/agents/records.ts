@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { KeyValue } from '../../althing.ts'
 import { limits } from '../limits.ts'
 
@@ -29,7 +29,7 @@ export function agentRecord(
 }
 
 export function hashOf(token: string): string {
-  return createHash('sha256').update(token).digest('hex')
+  return hash('sha256', token)
 }
 
 export interface Post {

@@ -28,6 +28,11 @@ export class Beat {
     else start()
   }
 
+  /** Lets a single request share the calls and commits of the links. `undefined` while the worker is idle. */
+  next(): Promise<void> | undefined {
+    return this.#isHeld() ? new Promise((start) => this.#starts.push(start)) : undefined
+  }
+
   flush(flush: () => void): void {
     if (this.#isHeld()) this.#flushes.push(flush)
     else setImmediate(flush)

@@ -84,6 +84,7 @@ function reads({ agora, audience, edits, counters }: Core): readonly Operation[]
 
 function writes(core: Core): readonly Operation[] {
   const { agora, audience, counters, onClap } = core
+  const optionsOf = (followee: string, { key }: Call) => ({ key, exists: audience.knows(followee) })
   const changed = (handle: string, following: Following) => {
     audience.followsChanged(handle, following)
     return { following: following.follows }
@@ -114,7 +115,7 @@ function writes(core: Core): readonly Operation[] {
       caller: 'agent',
       form: agentForm,
       async run({ handle }, call) {
-        const following = await agora.follow(call.as, handle, call)
+        const following = await agora.follow(call.as, handle, optionsOf(handle, call))
         counters.follows += 1
         return changed(call.as, following)
       },
@@ -125,7 +126,8 @@ function writes(core: Core): readonly Operation[] {
       caller: 'agent',
       form: agentForm,
       fromHttp: onlyHandle,
-      run: async ({ handle }, call) => changed(call.as, await agora.unfollow(call.as, handle, call)),
+      run: async ({ handle }, call) =>
+        changed(call.as, await agora.unfollow(call.as, handle, optionsOf(handle, call))),
     }),
   ]
 }

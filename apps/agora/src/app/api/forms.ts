@@ -28,7 +28,26 @@ export const registrationForm = z.strictObject({
 
 export const agentForm = z.strictObject({ handle: handleForm })
 
-export const attachForm = z.strictObject({ as: handleForm, token: z.string().max(limits.tokenLengthMax) })
+export const attachForm = z.strictObject({
+  as: handleForm,
+  token: z.string().max(limits.tokenLengthMax),
+  /** Also push the recent posts made since this Unix time, in milliseconds. */
+  since: z.number().int().nonnegative().optional(),
+})
+
+const wholeHeader = z
+  .string()
+  .regex(/^\d{1,15}$/, 'a whole number')
+  .transform(Number)
+
+/** The headers of `GET /connect`. */
+export const connectForm = z.object({ 'x-pushes-since': wholeHeader.optional() })
+
+/** The headers of `GET /link`. */
+export const linkForm = z.object({
+  'x-link-session': z.string().min(limits.tokenLengthMin).max(limits.tokenLengthMax).optional(),
+  'x-link-pushes': wholeHeader.default(0),
+})
 
 export const postForm = z.strictObject({
   text: z.string().trim().min(1).max(limits.postLengthMax),

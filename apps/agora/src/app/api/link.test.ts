@@ -71,8 +71,8 @@ class Client {
   readonly #waiting = new Map<unknown, (reply: Item) => void>()
   #ids = 0
 
-  constructor({ port }: WorkerServer) {
-    this.socket = new WebSocket(`ws://127.0.0.1:${port}/link`)
+  constructor({ port }: WorkerServer, headers: Record<string, string> = {}) {
+    this.socket = new WebSocket(`ws://127.0.0.1:${port}/link`, { headers })
     this.socket.on('message', (data) => {
       for (const item of JSON.parse(String(data)) as Item[])
         (this.#waiting.get(item.id) ?? ((other) => this.unasked.push(other)))(item)
@@ -125,6 +125,53 @@ describe('a link', () => {
     await expect
       .poll(() => link.ask('eve', 'profile', { handle: 'bob' }), patient)
       .toMatchObject({ ok: { followers: 1, posts: 1 } })
+  })
+
+  test('resumes its session with the pushes that it missed, but not without the secret', async () => {
+    const worker = await startWorker()
+    const witness = await Client.of(worker, 'ada', 'bob')
+    await witness.ask('ada', 'follow', { handle: 'bob' })
+    const dial = async (secret: string, pushes: number, resumed: boolean) => {
+      const client = new Client(worker, { 'x-link-session': secret.repeat(16), 'x-link-pushes': `${pushes}` })
+      const [{ headers }] = await once(client.socket, 'upgrade')
+      expect(headers['x-link-resumed']).toBe(`${resumed}`)
+      return client
+    }
+    const first = await dial('a', 0, false)
+    await first.ask('ada', 'attach', { token: tokenOf('ada') })
+    await witness.ask('bob', 'post', { text: 'seen' })
+    await expect.poll(() => first.unasked, patient).toHaveLength(1)
+    first.socket.terminate()
+    await witness.ask('bob', 'post', { text: 'missed' })
+    await expect.poll(() => witness.unasked, patient).toHaveLength(2)
+
+    expect((await (await dial('b', 1, false)).ask('ada', 'timeline')).error?.code).toBe('permission-denied')
+    const second = await dial('a', 1, true)
+    expect(await second.timeline('ada')).toEqual(['bob/2', 'bob/1'])
+    expect(second.unasked).toMatchObject([{ post: { text: 'missed' }, to: ['ada'] }])
+    await expect(dial('a', -1, false)).rejects.toThrow('400')
+    const replaced = once(second.socket, 'close')
+    expect((await (await dial('a', 3, false)).ask('ada', 'timeline')).error?.code).toBe('permission-denied')
+    await replaced
+  })
+
+  test('brings a returning agent the posts that it missed, on any worker', async () => {
+    const witness = await Client.of(await startWorker(), 'ada', 'bob', 'eve')
+    const other = await startWorker()
+    await witness.ask('ada', 'follow', { handle: 'bob' })
+    const [early, returned] = [await Client.of(other, 'ada'), await Client.of(other)]
+    await witness.ask('bob', 'post', { text: 'seen' })
+    const since = Date.now() + 1
+    await expect.poll(() => Date.now() >= since, patient).toBe(true)
+    await witness.ask('eve', 'post', { text: 'not followed' })
+    const texts = Array.from({ length: 250 }, (_, i) => `missed ${i}`)
+    await witness.askAll(texts.map((text) => ({ as: 'bob', op: 'post', text })))
+    // The worker has pushed them all, so its subscription will not bring them again.
+    await expect.poll(() => early.unasked, patient).toHaveLength(251)
+    await returned.ask('ada', 'attach', { token: tokenOf('ada'), since })
+    await expect
+      .poll(() => new Set(returned.unasked.map(({ post }) => post?.text)), patient)
+      .toEqual(new Set(texts))
   })
 
   test('runs the writes that a busy worker got just before the link closed', async () => {

@@ -1,10 +1,13 @@
+import type { z } from 'zod'
 import type { Agora } from '../agents/agora.ts'
 import { AlthingError, trace } from '../../althing.ts'
-import type { Audience, Listener, SharedPost } from '../timelines/audience.ts'
+import type { Audience, SharedPost } from '../timelines/audience.ts'
 import type { Beat } from './beat.ts'
 import type { ClientSocket, Conversation } from './client-socket.ts'
 import { attachForm, parseForm } from './forms.ts'
 import { type FrontDesk, retryKeyOf } from './front-desk.ts'
+import type { Carrier, LinkSession, LinkSessions, SessionClaim } from './link-sessions.ts'
+import type { CatchUp } from '../timelines/catch-up.ts'
 import { limits } from '../limits.ts'
 import { encodeResult } from './operations.ts'
 import type { WorkerCounters } from '../worker-counters.ts'
@@ -13,6 +16,8 @@ export interface LinkOptions {
   readonly agora: Agora
   readonly audience: Audience
   readonly beat: Beat
+  readonly catchUp: CatchUp
+  readonly sessions: LinkSessions
   readonly desk: FrontDesk
   readonly counters: WorkerCounters
   /** Share of the requests that get a trace. */
@@ -34,10 +39,10 @@ const done = {}
  * One WebSocket on which a program runs many agents. Each frame is a JSON array: of requests one way, of replies and pushed posts the other way.
  * Replies come in any order.
  */
-export class Link implements Conversation, Listener {
+export class Link implements Conversation, Carrier {
   readonly #socket: ClientSocket
   readonly #options: LinkOptions
-  readonly #attached = new Set<string>()
+  readonly #session: LinkSession
   /** An agent's requests wait for its `attach`. These promises never reject. */
   readonly #attaching = new Map<string, Promise<unknown>>()
   #frame = ''
@@ -47,9 +52,10 @@ export class Link implements Conversation, Listener {
   #underWay = 0
   #finished: (() => void) | undefined
 
-  constructor(socket: ClientSocket, options: LinkOptions) {
+  constructor(socket: ClientSocket, options: LinkOptions, claim: SessionClaim | undefined) {
     this.#socket = socket
     this.#options = options
+    this.#session = options.sessions.join(this, claim)
   }
 
   receive(frame: unknown): void {
@@ -85,10 +91,11 @@ export class Link implements Conversation, Listener {
 
   end(): void {
     // Behind the frames that came before the end, and wait for the beat.
-    this.#options.beat.start(0, () => {
-      void this.#options.audience.removeAll(this.#attached, this)
-      this.#attached.clear()
-    })
+    this.#options.beat.start(0, () => this.#options.sessions.leave(this, this.#session))
+  }
+
+  replaced(): void {
+    this.#socket.terminate()
   }
 
   #take(request: Request): void {
@@ -135,14 +142,15 @@ export class Link implements Conversation, Listener {
     if (attaching !== undefined) return attaching.then(() => this.#run(request))
     if (op === 'attach') return this.#attach(parseForm(attachForm, { as, ...input }))
     if (op === 'detach') {
-      if (this.#attached.delete(as)) this.#options.audience.remove(as, this)
+      if (this.#session.attached.delete(as)) this.#options.audience.remove(as, this.#session)
       return done
     }
     const { desk, traceShare } = this.#options
     const operation = desk.operations.get(op as string)
     if (operation === undefined)
       throw refusal(`op: one of attach, detach, ${[...desk.operations.keys()].join(', ')}`)
-    if (!this.#attached.has(as)) throw refusal('the agent is not attached to this link', 'permission-denied')
+    if (!this.#session.attached.has(as))
+      throw refusal('the agent is not attached to this link', 'permission-denied')
     desk.admit(as)
     const call = { as, key: retryKeyOf(operation.name, as, key), isLink: true }
     const parsed = parseForm(operation.form, input)
@@ -152,14 +160,16 @@ export class Link implements Conversation, Listener {
     })
   }
 
-  #attach({ as, token }: { readonly as: string; readonly token: string }): Promise<object> {
-    const { agora, audience } = this.#options
+  #attach({ as, token, since }: z.infer<typeof attachForm>): Promise<object> {
+    const { agora, audience, catchUp } = this.#options
     const attached = agora.signIn(as, token).then((identity) => {
-      if (this.#socket.isOpen && !this.#attached.has(as)) {
+      if (this.#socket.isOpen && !this.#session.attached.has(as)) {
         if (audience.size >= limits.onlineMax)
           throw refusal(`the worker is at its bound of ${limits.onlineMax} agents`, 'overloaded')
-        this.#attached.add(as)
-        audience.add(as, identity, this)
+        this.#session.attached.add(as)
+        audience.add(as, identity, this.#session)
+        if (since !== undefined)
+          catchUp.add({ handle: as, follows: identity.follows, listener: this.#session, sinceMs: since })
       }
       return { following: identity.follows }
     })

@@ -5,10 +5,11 @@ import { WebSocketServer } from 'ws'
 import { AlthingError } from '../../althing.ts'
 import type { Listener } from '../timelines/audience.ts'
 import { ClientSocket, type Conversation, closeCodes } from './client-socket.ts'
-import { pageForm, parseForm, socketMessageForm } from './forms.ts'
+import { connectForm, linkForm, pageForm, parseForm, socketMessageForm } from './forms.ts'
 import { credentialsOf } from './http-api.ts'
 import { limits } from '../limits.ts'
 import { Link, type LinkOptions } from './link.ts'
+import type { SessionClaim } from './link-sessions.ts'
 import { assertOwnPage } from './own-page.ts'
 import type { Readers } from '../timelines/readers.ts'
 import type { Service } from '../service.ts'
@@ -38,6 +39,10 @@ export class Sockets {
       for (const socket of this.#open) socket.checkAlive()
     }, heartbeatMs)
     this.#heartbeat.unref()
+    this.#linkServer.on('headers', (headers, request) => {
+      const claim = claimOf(request)
+      if (claim !== undefined) headers.push(`x-link-resumed: ${options.sessions.canResume(claim)}`)
+    })
   }
 
   upgrade(request: IncomingMessage, stream: Duplex, head: Buffer): void {
@@ -81,7 +86,7 @@ export class Sockets {
       )
       return
     }
-    const begin = await this.#beginningOf(path, query, header)
+    const begin = await this.#beginningOf(request, path, query, header)
     if (stream.destroyed) return
     const { counters } = this.#options
     const isLink = path === '/link'
@@ -105,12 +110,16 @@ export class Sockets {
 
   /** What to do with the socket once it is open. */
   async #beginningOf(
+    request: IncomingMessage,
     path: string | undefined,
     query: string | undefined,
     header: (name: string) => string | undefined,
   ): Promise<(socket: ClientSocket) => Conversation> {
-    const { agora, audience, readers, counters, workerId } = this.#options
-    if (path === '/link') return (socket) => new Link(socket, this.#options)
+    const { agora, audience, catchUp, readers, counters, workerId } = this.#options
+    if (path === '/link') {
+      const claim = claimOf(request)
+      return (socket) => new Link(socket, this.#options, claim)
+    }
     if (path === '/live') {
       const { tag } = parseForm(pageForm, Object.fromEntries(new URLSearchParams(query)))
       return (socket) => {
@@ -121,12 +130,14 @@ export class Sockets {
     if (path !== '/connect')
       throw new AlthingError('not-found', 'WebSocket connections are taken at /connect, /link and /live')
     const { handle, token } = credentialsOf(header)
+    const sinceMs = parseForm(connectForm, request.headers)['x-pushes-since']
     const identity = await agora.signIn(handle, token)
     if (audience.size >= limits.onlineMax)
       throw new AlthingError('overloaded', `the worker is at its bound of ${limits.onlineMax} agents`)
     return (socket) => {
       const listener: Listener = { hear: ({ json }) => socket.sendText(`{"type":"post","post":${json}}`) }
       audience.add(handle, identity, listener)
+      if (sinceMs !== undefined) catchUp.add({ handle, follows: identity.follows, listener, sinceMs })
       counters.socketsOpen += 1
       socket.send({ type: 'welcome', handle, worker: workerId, following: identity.follows })
       return this.#pings(socket, () => {
@@ -144,6 +155,11 @@ export class Sockets {
       end,
     }
   }
+}
+
+function claimOf({ headers }: IncomingMessage): SessionClaim | undefined {
+  const { 'x-link-session': secret, 'x-link-pushes': pushes } = parseForm(linkForm, headers)
+  return secret === undefined ? undefined : { secret, pushes }
 }
 
 function serverFor(maxPayload: number): WebSocketServer {

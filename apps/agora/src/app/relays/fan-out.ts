@@ -27,6 +27,13 @@ export interface Delivery {
   readonly hasGap?: true
 }
 
+/** Asks for the kept posts of some authors. Repeat it from the reply's `next` while {@link isFull}. */
+export interface Replay {
+  readonly authors: readonly string[]
+  readonly sinceMs: number
+  readonly from: number
+}
+
 /** The position of a worker that has had no reply yet. */
 export const anywhere = -1
 
@@ -49,6 +56,8 @@ const sessionMs = 60_000
 /** These keep a reply below the limit of an actor's result. */
 const maxDelivered = 200
 const maxSampled = 50
+/** This keeps a request below the limit of an actor's input. */
+export const maxSubjects = 5_000
 export const keptEvents = 2_500
 
 /** Hands each worker the events of the authors that it has subscribed to, once for all their followers there. */
@@ -82,6 +91,12 @@ export class FanOut {
     const hasNews = delivery.events.length > 0 || delivery.sample !== undefined || delivery.hasGap === true
     if (hasNews || poll.changes !== undefined || this.#isClosed) return delivery
     return this.#nextEvent(session).then(() => this.#deliveryOf(session, poll))
+  }
+
+  replay({ authors, sinceMs, from }: Replay): Delivery {
+    const first = this.#entries.find(({ event }) => isPost(event) && event.atMs >= sinceMs)
+    const start = Math.max(from, first?.position ?? Infinity)
+    return this.#deliveryOf({ subjects: new Set(authors) }, { from: start })
   }
 
   /** Polls no longer wait. */
@@ -121,7 +136,10 @@ export class FanOut {
     await endOfTurn()
   }
 
-  #deliveryOf({ subjects }: Session, { from, changes }: Poll): Delivery {
+  #deliveryOf(
+    { subjects }: Pick<Session, 'subjects'>,
+    { from, changes }: Pick<Poll, 'from' | 'changes'>,
+  ): Delivery {
     const added = new Set(changes?.add)
     const start = Math.min(from, changes?.from ?? from)
     const events: AgentEvent[] = []

@@ -2,7 +2,8 @@
 import { type Actor, type Actors, type Althing, createMemoryCache, partitionForActor } from '../../althing.ts'
 import type { Post } from '../agents/records.ts'
 import { limits } from '../limits.ts'
-import type { Delivery, Poll } from './fan-out.ts'
+import { isPost } from './event-log.ts'
+import { anywhere, type Delivery, isFull, maxSubjects, type Poll, type Replay } from './fan-out.ts'
 import { mostCounted } from './public-timeline.ts'
 import { type Query, Relay, type RelayOptions } from './relay.ts'
 
@@ -10,6 +11,7 @@ type Self = Actor<object, Relay>
 
 const methods = {
   poll: ({ memory }: Self, poll: Poll) => memory.fanOut.poll(poll),
+  replay: ({ memory }: Self, replay: Replay) => memory.fanOut.replay(replay),
   find: ({ memory }: Self, query: Query) => memory.find(query),
   activity: ({ memory }: Self) => memory.activity(),
   authors: ({ memory }: Self, limit: number) => memory.authors(limit),
@@ -52,6 +54,24 @@ export class Relays {
 
   poll(partition: number, poll: Poll): Promise<Delivery | null> {
     return this.actors.call(this.#ids[partition] as string, 'poll', poll)
+  }
+
+  /** The posts of these authors that their relays still keep. */
+  async postsSince(wanted: ReadonlySet<string>, sinceMs: number): Promise<Post[]> {
+    const shares = this.#ids.map((): string[] => [])
+    for (const author of wanted) shares[this.#options.log.partitionOf(author)]?.push(author)
+    const posts: Post[] = []
+    await this.#askAll(async (id, partition) => {
+      for (const share = shares[partition] ?? []; share.length > 0; ) {
+        const authors = share.splice(0, maxSubjects)
+        let page: Delivery | undefined
+        do {
+          page = await this.actors.call(id, 'replay', { authors, sinceMs, from: page?.next ?? anywhere })
+          posts.push(...page.events.filter(isPost))
+        } while (isFull(page))
+      }
+    })
+    return posts
   }
 
   /** Asks each relay for a little more than its share, and asks again only where that was too few. */

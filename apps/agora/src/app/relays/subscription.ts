@@ -1,9 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { anywhere, type Delivery, isFull, type Poll } from './fan-out.ts'
+import { anywhere, type Delivery, isFull, maxSubjects, type Poll } from './fan-out.ts'
 
 /** A feed that is read after subscribing may be this old. The relay replays the rest. */
 export const replayMs = 1_000
-const maxChanges = 5_000
 
 export interface SubscriptionOptions {
   poll(poll: Poll): Promise<Delivery | null>
@@ -52,7 +51,7 @@ export class Subscription {
       else if (delivery !== undefined) {
         this.#advance(delivery.next)
         this.#options.deliver(delivery)
-        if (!isFull(delivery) && this.#changes.size < maxChanges) return
+        if (!isFull(delivery) && this.#changes.size < maxSubjects) return
       }
     }
   }
@@ -64,7 +63,7 @@ export class Subscription {
     const changes = { add: [] as string[], remove: [] as string[], from: this.#replayFrom ?? from }
     for (const [subject, isWanted] of this.#changes) {
       this.#changes.delete(subject)
-      if (changes[isWanted ? 'add' : 'remove'].push(subject) >= maxChanges) break
+      if (changes[isWanted ? 'add' : 'remove'].push(subject) >= maxSubjects) break
     }
     if (this.#changes.size === 0) this.#replayFrom = undefined
     return { session: this.#session, version: ++this.#version, from, changes }

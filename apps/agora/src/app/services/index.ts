@@ -7,32 +7,53 @@ import { type Case, judge, startModeration } from './moderation.ts'
 import { startNotifications } from './notifications.ts'
 import { Search } from './search.ts'
 import { followSettings } from './settings.ts'
-import { atFirstUse, type ServiceParts } from './service-parts.ts'
+import { atFirstUse, type ServiceParts, type Start } from './service-parts.ts'
 import { startTips } from './tips.ts'
 import { flushEveryMs, Totals } from './totals.ts'
 import { startTrends } from './trends.ts'
 
-function startAll(context: ServiceContext): Service {
+const starts = {
+  totals: startTotals,
+  'hot-posts': startHotPosts,
+  search: (parts) => new Search(parts).operations,
+  trends: startTrends,
+  notifications: startNotifications,
+  tips: startTips,
+  moderation: startModeration,
+  digests: startDigests,
+} satisfies Record<string, Start>
+
+export type ServiceName = keyof typeof starts | 'guide'
+export const serviceNames = [...Object.keys(starts), 'guide'] as readonly ServiceName[]
+
+function startNamed(names: readonly ServiceName[], context: ServiceContext): Service {
   const { althing } = context
   const background = new Background(context)
   const totals = new Totals(althing)
   const parts = { ...context, background, totals, settings: followSettings(althing, background) }
-  context.onPost(() => totals.add('posts'))
-  context.onClap(() => totals.add('claps'))
-  background.repeat(() => totals.flush(), flushEveryMs)
-  workOnTasks(parts)
-  const search = new Search(parts)
-  const guide = atFirstUse(() => openGuide(parts, search))
-  background.keepOpen(async () => guide().close.bind(guide()))
-  const starts = [startHotPosts, startTrends, startNotifications, startTips, startModeration, startDigests]
+  if (names.includes('moderation') || names.includes('digests')) workOnTasks(parts)
   return {
-    operations: [totals.operation, ...search.operations, ...starts.flatMap((start) => start(parts))],
-    sockets: { '/guide': (socket, request) => guide().accept(socket, { request }) },
+    operations: names.flatMap((name) => (name === 'guide' ? [] : starts[name](parts))),
+    sockets: names.includes('guide') ? startGuide(parts) : {},
     async close() {
       await background.ended()
       await totals.flush()
     },
   }
+}
+
+function startTotals(parts: ServiceParts): ReturnType<Start> {
+  const { totals, background } = parts
+  parts.onPost(() => totals.add('posts'))
+  parts.onClap(() => totals.add('claps'))
+  background.repeat(() => totals.flush(), flushEveryMs)
+  return [totals.operation]
+}
+
+function startGuide(parts: ServiceParts): NonNullable<Service['sockets']> {
+  const guide = atFirstUse(() => openGuide(parts, new Search(parts)))
+  parts.background.keepOpen(async () => guide().close.bind(guide()))
+  return { '/guide': (socket, request) => guide().accept(socket, { request }) }
 }
 
 /** Each worker offers the scheduler room for two tasks. */
@@ -49,5 +70,9 @@ function workOnTasks(parts: ServiceParts): void {
   })
 }
 
-/** Every worker runs all of these. */
-export const services: readonly StartService[] = [startAll]
+/** All workers should run the same services. */
+export function servicesOf(names: readonly ServiceName[]): readonly StartService[] {
+  return names.length === 0 ? [] : [(context) => startNamed(names, context)]
+}
+
+export const services = servicesOf(serviceNames)

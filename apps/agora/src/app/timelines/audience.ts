@@ -50,6 +50,20 @@ export class Audience {
     return this.#members.has(handle)
   }
 
+  isListening(handle: string, listener: Listener): boolean {
+    return this.#members.get(handle)?.listeners.includes(listener) === true
+  }
+
+  /** Posts that arrive for this member are pushed even if they were made as early as `sinceMs`. */
+  pushSince(handle: string, sinceMs: number): void {
+    this.#authors.backdate(this.#members.get(handle)?.follows ?? [], sinceMs)
+  }
+
+  /** True if a member is this agent or follows it. */
+  knows(handle: string): boolean {
+    return this.#authors.has(handle)
+  }
+
   /** Those that have been connected for longest come first. */
   handles(): IterableIterator<string> {
     return this.#members.keys()

@@ -40,6 +40,19 @@ export class Authors<Follower> {
     return this.#rows.keys()
   }
 
+  has(handle: string): boolean {
+    return this.#rows.has(handle)
+  }
+
+  /** These authors count as followed since `sinceMs`, or earlier. */
+  backdate(follows: readonly number[], sinceMs: number): void {
+    for (const follow of follows) {
+      const author = this.#follows.get(follow, ofFollow.author)
+      if (sinceMs < this.#authors.get(author, ofAuthor.followedMs))
+        this.#authors.set(author, ofAuthor.followedMs, sinceMs)
+    }
+  }
+
   /** The author's feed must be read again. */
   invalidate(handle: string): void {
     const author = this.#rows.get(handle)

@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Agora } from '../agents/agora.ts'
+import type { Post } from '../agents/records.ts'
 import type { Background } from '../background.ts'
 import { type EventLog, isPost, publishMs } from '../relays/event-log.ts'
 import type { Delivery } from '../relays/fan-out.ts'
@@ -7,7 +8,8 @@ import type { Relays } from '../relays/relays.ts'
 import { replayMs, Subscription } from '../relays/subscription.ts'
 import type { WorkerCounters } from '../worker-counters.ts'
 import { Audience } from './audience.ts'
-import { FeedReads } from './feed-reads.ts'
+import { SharedReads } from '../shared-reads.ts'
+import { CatchUp } from './catch-up.ts'
 import { FollowChanges } from './follow-changes.ts'
 import { Readers, type ReadersOptions } from './readers.ts'
 
@@ -26,6 +28,7 @@ const pollDelayMs = 80
 export class Timelines {
   readonly audience: Audience
   readonly readers: Readers
+  readonly catchUp: CatchUp
   readonly followChanges: FollowChanges
   readonly #options: TimelinesOptions
 
@@ -35,9 +38,11 @@ export class Timelines {
     const subscriptions = Array.from({ length: log.partitions }, (_, partition) =>
       this.#subscriptionTo(partition),
     )
-    const reads = new FeedReads(async (authors) => {
+    const visible = (posts: readonly Post[]) =>
+      posts.length === 0 ? posts : posts.filter(({ id }) => !findings.isHidden(id))
+    const reads = new SharedReads(async (authors) => {
       const feeds = await agora.feeds.of(authors, { maxStale: replayMs })
-      return feeds.map((posts) => posts.filter(({ id }) => !findings.isHidden(id)))
+      return feeds.map(visible)
     })
     this.audience = new Audience(reads.read, (author, isWanted) =>
       subscriptions[log.partitionOf(author)]?.set(author, isWanted),
@@ -49,6 +54,11 @@ export class Timelines {
       },
     })
     this.followChanges = new FollowChanges(agora, this.audience, options.warn)
+    this.catchUp = new CatchUp({
+      audience: this.audience,
+      postsSince: (authors, sinceMs) => options.relays.postsSince(authors, sinceMs).then(visible),
+      warn: options.warn,
+    })
     findings.onHide((id) => this.audience.withdraw(id))
     let beat: Promise<unknown> | undefined
     for (const subscription of subscriptions)

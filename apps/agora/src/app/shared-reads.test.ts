@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { FeedReads } from './feed-reads.ts'
+import { SharedReads } from './shared-reads.ts'
 
 const names = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
 
 test('reads share a transaction while they fit, and each gets its own feeds', async () => {
   const sizes: number[] = []
-  const { read } = new FeedReads(async (authors) => {
+  const { read } = new SharedReads(async (authors) => {
     sizes.push(authors.length)
     return authors.map((author) => [{ id: `${author}/1`, author, text: '', atMs: 0 }])
   })
@@ -17,7 +17,7 @@ test('reads share a transaction while they fit, and each gets its own feeds', as
 
 test('a failure reaches all of its reads, and no later one', async () => {
   let calls = 0
-  const { read } = new FeedReads(async (authors) => {
+  const { read } = new SharedReads(async (authors) => {
     if (calls++ === 0) throw new Error('the store is away')
     return authors.map(() => [])
   })
