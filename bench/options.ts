@@ -56,6 +56,7 @@ export const areas = [
   'start-up',
   'agora',
   'agora-size',
+  'agora-steps',
 ] as const
 export type Area = (typeof areas)[number]
 
@@ -102,6 +103,8 @@ interface QueueWork {
   readonly minutes: number | undefined
 }
 
+export type AgoraLayout = 'cluster' | 'single' | 'postgres'
+
 export interface AgoraOptions {
   readonly agents: number
   /** Interactions a second. */
@@ -109,8 +112,9 @@ export interface AgoraOptions {
   /** Counted, after the ramp. */
   readonly seconds: number
   readonly hasFaults: boolean
-  /** One process of each kind. */
-  readonly isSingle: boolean
+  readonly layout: AgoraLayout
+  /** Whether the floor is measured after the run. */
+  readonly hasFloor: boolean
   readonly isHttpOnly: boolean
   readonly hasProfiles: boolean
   /** Kept after the run. Default: a temporary one. */
@@ -148,7 +152,7 @@ export interface BenchOptions {
   readonly engines: readonly EngineName[] | undefined
   /** Of area `front-doors`. */
   readonly doors?: readonly DoorWork[]
-  /** Of areas `agora` and `agora-size`. */
+  /** Of Agora's areas. */
   readonly agora?: AgoraOptions
   /** Of areas `queue` and `queue-size`. */
   readonly queue?: QueueWork
@@ -222,8 +226,9 @@ Areas
   config-push         a configuration written: time until 1 and 1,000 readers have it (ours only)
   agora               Agora's agents on three nodes, two workers and two gateways: rate, latency, availability, CPU, memory
   agora-size          a hundredth, a tenth and all of the agents at one rate: time to fill and to start, memory, CPU
+  agora-steps         from bare processes to Agora, one part at a time: the CPU time that each adds (20000 agents, 1000 a second)
 
-Options of agora and agora-size
+Options of agora, agora-size and agora-steps
   --agents N         default 1000000
   --rate N           interactions a second (default 10000; agora-size 3000)
   --seconds N, --minutes N  counted after the ramp (default 60 s; agora-size 30 s)
@@ -231,7 +236,9 @@ Options of agora and agora-size
   --single           one node, one worker, one gateway and one load process
   --http             no links: every request is plain HTTP
   --data FOLDER      of agora: keep the cluster and the logs there, so that the next run need not fill it
-  --profile          of agora: write a CPU profile of each process to .cache/agora-profiles
+  --postgres         of agora: one PostgreSQL in place of the nodes
+  --floor            of agora: also measure nine bare processes at the same rate
+  --profile          of agora: write each process's CPU profile and event-loop stalls to .cache/agora-profiles
 
 Options of store-size
   --operation NAME[,NAME]  sizes; turns: the smallest and the largest store in turns; release: the smallest store beside the last release; member: two nodes join the middle one (default all)
@@ -283,12 +290,26 @@ const agoraFlags = {
   faults: { type: 'boolean' },
   single: { type: 'boolean' },
   http: { type: 'boolean' },
+  postgres: { type: 'boolean' },
+  floor: { type: 'boolean' },
   profile: { type: 'boolean' },
 } as const
 
+const agoraAreas: Partial<Record<Area, Record<'agents' | 'rate' | 'seconds', string> & { flags: string[] }>> =
+  {
+    agora: { agents: '1000000', rate: '10000', seconds: '60', flags: Object.keys(agoraFlags) },
+    'agora-size': {
+      agents: '1000000',
+      rate: '3000',
+      seconds: '30',
+      flags: ['agents', 'rate', 'faults', 'single', 'http'],
+    },
+    'agora-steps': { agents: '20000', rate: '1000', seconds: '30', flags: ['agents', 'rate'] },
+  }
+
 type AgoraValues = Partial<
   Record<'agents' | 'rate' | 'data' | 'seconds' | 'minutes', string> &
-    Record<'faults' | 'single' | 'http' | 'profile', boolean>
+    Record<'faults' | 'single' | 'http' | 'profile' | 'postgres' | 'floor', boolean>
 >
 
 interface Defaults {
@@ -400,24 +421,25 @@ function onlyOf(area: Area, given: string | undefined): Pick<BenchOptions, 'only
 }
 
 function agoraOf(area: Area, values: AgoraValues): Pick<BenchOptions, 'agora'> {
-  const isOfSizes = area === 'agora-size'
-  const foreign = area === 'agora' ? [] : isOfSizes ? ['data', 'profile'] : Object.keys(agoraFlags)
-  const misplaced = foreign.find((name) => name in values)
+  const defaults = agoraAreas[area]
+  const misplaced = Object.keys(agoraFlags).find((name) => name in values && !defaults?.flags.includes(name))
   if (misplaced !== undefined) throw new RangeError(`--${misplaced} is of area agora, not of ${area}`)
-  if (area !== 'agora' && !isOfSizes) return {}
-  const { agents = '1000000', rate = isOfSizes ? '3000' : '10000', seconds, minutes, faults = false } = values
+  if (defaults === undefined) return {}
+  const { agents = defaults.agents, rate = defaults.rate, seconds, minutes, faults = false } = values
   if (seconds !== undefined && minutes !== undefined)
     throw new RangeError('give --seconds or --minutes, not both')
   if (faults && values.single === true) throw new RangeError('give --faults or --single, not both')
-  const agora = {
-    agents: wholeNumber('--agents', agents, 10_000_000, isOfSizes ? 1_000 : 10),
+  if (values.postgres && values.single) throw new RangeError('give --postgres or --single, not both')
+  const agora: AgoraOptions = {
+    agents: wholeNumber('--agents', agents, 10_000_000, area === 'agora-size' ? 1_000 : 10),
     rate: wholeNumber('--rate', rate, 100_000, 10),
     seconds:
       minutes === undefined
-        ? wholeNumber('--seconds', seconds ?? (isOfSizes ? '30' : '60'), 3_600, faults ? 10 : 1)
+        ? wholeNumber('--seconds', seconds ?? defaults.seconds, 3_600, faults ? 10 : 1)
         : 60 * wholeNumber('--minutes', minutes, 1_440),
     hasFaults: faults,
-    isSingle: values.single ?? false,
+    layout: values.postgres ? 'postgres' : values.single ? 'single' : 'cluster',
+    hasFloor: values.floor ?? false,
     isHttpOnly: values.http ?? false,
     hasProfiles: values.profile ?? false,
     dataFolder: values.data,

@@ -1,34 +1,46 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { commitMs } from '../../apps/agora/src/app/api/beat.ts'
 import { agoraCluster, AgoraProcesses } from '../../src/cli/cluster/agora-processes.ts'
+import { type DemoServer, useServer } from '../../src/cli/cluster/demo-server.ts'
 import type { NodeStatus } from '../../src/cluster/node/node-status.ts'
 import { LocalCluster, statusOf } from '../../src/server/local-cluster.ts'
 import type { ProcessStatus } from '../../src/server/supervisor.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { eventually } from '../../test/engines/servers/server-process.ts'
+import { PostgresServer, postgresUnavailable } from '../../test/engines/servers/postgres-server.ts'
+import type { AgoraLayout } from '../options.ts'
 import type { Order } from './probe.ts'
 import { ProcessMeter, type Reading, sum } from './process-meter.ts'
 
 const patienceMs = 180_000
 const probe = `--import ${new URL('./probe.js', import.meta.url).href}`
 
-export function layoutText(isSingle: boolean): string {
-  return isSingle
-    ? 'One node, one worker, one gateway and one load process'
-    : 'Three nodes, two workers, two gateways and two load processes'
+export const postgresName = 'postgres'
+
+export const layoutTexts: Readonly<Record<AgoraLayout, string>> = {
+  cluster: 'Three nodes, two workers, two gateways and two load processes',
+  single: 'One node, one worker, one gateway and one load process',
+  postgres: 'PostgreSQL, two workers, two gateways and two load processes',
 }
 
 /** Nodes, workers and gateways on one folder, as real processes, and the means to measure them. */
 export class Field {
-  readonly cluster: LocalCluster
+  readonly cluster: DemoServer
+  /** In place of the nodes. */
+  readonly postgres: PostgresServer | undefined
   readonly agora: AgoraProcesses
   readonly #world: ReturnType<typeof createNodeWorld>
   readonly #probes: string
   readonly #meter = new ProcessMeter()
 
-  private constructor(cluster: LocalCluster, world: ReturnType<typeof createNodeWorld>, probes: string) {
+  private constructor(
+    cluster: DemoServer,
+    world: ReturnType<typeof createNodeWorld>,
+    probes: string,
+    postgres: PostgresServer | undefined,
+  ) {
+    this.postgres = postgres
     this.cluster = cluster
     this.agora = new AgoraProcesses(cluster)
     this.#world = world
@@ -38,7 +50,7 @@ export class Field {
   /** Starts the nodes, and stops every process when `use` ends. */
   static async with<Result>(
     dataFolder: string,
-    isSingle: boolean,
+    layout: AgoraLayout,
     use: (field: Field) => Promise<Result>,
   ): Promise<Result> {
     const probes = path.resolve(dataFolder, 'probes')
@@ -49,24 +61,31 @@ export class Field {
       NODE_OPTIONS: given.includes(probe) ? given : `${given} ${probe}`,
     })
     const world = createNodeWorld({ dataFolder, logger: new NodeLogger('warn') })
-    const cluster = await LocalCluster.start({
-      world,
-      nodes: isSingle ? 1 : 3,
-      dataFolder,
-      lingerMs: commitMs,
-      ...agoraCluster,
-    })
+    const missing = layout === 'postgres' ? postgresUnavailable() : undefined
+    if (missing !== undefined) throw new Error(missing)
+    const postgres = layout === 'postgres' ? await PostgresServer.start() : undefined
+    let cluster: DemoServer | undefined
     try {
+      cluster =
+        postgres === undefined
+          ? await LocalCluster.start({
+              world,
+              nodes: layout === 'single' ? 1 : 3,
+              dataFolder,
+              ...agoraCluster,
+            })
+          : await useServer(world, postgres.url, dataFolder)
       await cluster.ready(patienceMs)
-      return await use(new Field(cluster, world, probes))
+      return await use(new Field(cluster, world, probes, postgres))
     } finally {
-      await cluster.stop()
+      await cluster?.stop()
+      await postgres?.stop()
     }
   }
 
   /** The number of workers, of gateways and of load processes. */
   get width(): number {
-    return Math.min(2, this.cluster.places.length)
+    return this.cluster.places.length === 1 ? 1 : 2
   }
 
   /** Resolves when each gateway has served the agent's profile. */
@@ -82,7 +101,9 @@ export class Field {
   }
 
   read(): Reading {
-    return this.#meter.read(this.cluster.supervisor.list())
+    const server =
+      this.postgres === undefined ? [] : [{ name: postgresName, kind: 'node', pid: this.postgres.pid }]
+    return this.#meter.read([...server, ...this.cluster.supervisor.list()])
   }
 
   running(kind?: ProcessStatus['kind']): (ProcessStatus & { readonly pid: number })[] {

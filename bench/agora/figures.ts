@@ -1,18 +1,23 @@
 import type { LoadSummary } from '../../apps/agora/src/load/load-report.ts'
-import { sum } from './process-meter.ts'
+import { type Reading, sum, type Usage } from './process-meter.ts'
 import type { Measured } from './run.ts'
 
 export const kinds = ['node', 'worker', 'gateway', 'load'] as const
 
 export type RunFigures = ReturnType<typeof figuresOf>
 
+export type ByKind = Record<(typeof kinds)[number], number>
+
+export function totalsByKind(usage: Reading, figure: (process: Usage) => number): ByKind {
+  const totalOf = (kind: string): number =>
+    sum([...usage.values()].filter((each) => each.kind === kind).map(figure))
+  return Object.fromEntries(kinds.map((kind) => [kind, totalOf(kind)])) as ByKind
+}
+
 /** Shares are in percent. */
 export function figuresOf({ counted, usage, summaries }: Measured) {
   const { answered, due, failed, slow, seconds } = counted
-  const ofKind = (kind: string) => [...usage.values()].filter((each) => each.kind === kind)
-  const byKind = (figure: (kind: string) => number) =>
-    Object.fromEntries(kinds.map((kind) => [kind, figure(kind)])) as Record<(typeof kinds)[number], number>
-  const cpuSeconds = byKind((kind) => sum(ofKind(kind).map((each) => each.cpuSeconds)))
+  const cpuSeconds = totalsByKind(usage, (each) => each.cpuSeconds)
   const allSeconds = sum(Object.values(cpuSeconds))
   const total = (of: (summary: LoadSummary) => number): number => sum(summaries.map(of))
   const merged = (of: (summary: LoadSummary) => Readonly<Record<string, number>>): Record<string, number> => {
@@ -28,12 +33,12 @@ export function figuresOf({ counted, usage, summaries }: Measured) {
     errorShare: (100 * failed) / due,
     answeredWithinSecond: 100 * (1 - (failed + slow) / due),
     goodSeconds: 100 * (1 - counted.badSeconds / seconds),
-    cpuMicroseconds: byKind((kind) => (cpuSeconds[kind as keyof typeof cpuSeconds] * 1e6) / answered),
+    cpuMicroseconds: totalsByKind(usage, (each) => (each.cpuSeconds * 1e6) / answered),
     perCpuSecond: answered / allSeconds,
     perCpuSecondWithoutLoad: answered / (allSeconds - cpuSeconds.load),
     coresUsed: allSeconds / seconds,
-    anonymousMebibytes: byKind((kind) => sum(ofKind(kind).map((each) => each.anonymousBytes)) / 2 ** 20),
-    residentMebibytes: byKind((kind) => sum(ofKind(kind).map((each) => each.residentBytes)) / 2 ** 20),
+    anonymousMebibytes: totalsByKind(usage, (each) => each.anonymousBytes / 2 ** 20),
+    residentMebibytes: totalsByKind(usage, (each) => each.residentBytes / 2 ** 20),
     /** These are of the ramp too. */
     whole: {
       operations: merged(({ operations }) =>
@@ -63,6 +68,7 @@ export function goalsOf(figures: RunFigures, rate: number): Record<string, boole
     'errors under 0.1 %': figures.errorShare < 0.1,
     '99.9 % answered within 1 s': figures.answeredWithinSecond >= 99.9,
     '99.9 % of the seconds good': figures.goodSeconds >= 99.9,
+    'no sampled push missed': figures.whole.pushSample['missed'] === 0,
     'all sampled writes checked, and none lost or doubled': figures.whole.isAuditClean,
   }
 }

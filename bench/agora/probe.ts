@@ -4,11 +4,13 @@ import { Session } from 'node:inspector/promises'
 import path from 'node:path'
 import { isMainThread } from 'node:worker_threads'
 import { heapMebibytesInUse } from '../scale/heap-in-use.ts'
+import { recordStalls } from './stalls.ts'
 
 export type Order = 'weigh' | 'start-profile' | 'stop-profile'
 
 const folder = process.env['AGORA_PROBES']
 let session: Session | undefined
+let stopRecording: ReturnType<typeof recordStalls> | undefined
 
 async function answerTo(order: Order): Promise<unknown> {
   if (order === 'weigh') {
@@ -16,11 +18,13 @@ async function answerTo(order: Order): Promise<unknown> {
     heapMebibytesInUse()
     return heapMebibytesInUse() * 2 ** 20 + process.memoryUsage().arrayBuffers
   }
-  if (order === 'stop-profile') return (await session?.post('Profiler.stop'))?.profile ?? null
+  if (order === 'stop-profile')
+    return { stalls: stopRecording?.() ?? [], ...(await session?.post('Profiler.stop')) }
   session = new Session()
   session.connect()
   await session.post('Profiler.enable')
   await session.post('Profiler.start')
+  if (process.platform === 'linux') stopRecording = recordStalls()
   return null
 }
 

@@ -1,5 +1,4 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import type { ProcessStatus } from '../../src/server/supervisor.ts'
 
 interface Stat {
   readonly pid: number
@@ -8,8 +7,8 @@ interface Stat {
   readonly seconds: number
 }
 
-/** Writes are system calls, to sockets and files alike. */
-const counterNames = ['cpuSeconds', 'writeCalls', 'writtenBytes'] as const
+/** Wake-ups are those of main threads. Writes are system calls, to sockets and files alike. */
+const counterNames = ['cpuSeconds', 'wakeUps', 'writeCalls', 'writtenBytes'] as const
 
 type Counters = Readonly<Record<(typeof counterNames)[number], number>>
 
@@ -29,7 +28,9 @@ export class ProcessMeter {
   readonly #counted = new Map<string, Map<number, Counters>>()
 
   /** Read once more just before a kill: what a process has used since the last reading is lost with it. */
-  read(processes: readonly ProcessStatus[]): Reading {
+  read(
+    processes: readonly { readonly name: string; readonly kind: string; readonly pid?: number | undefined }[],
+  ): Reading {
     const stats = allStats()
     const reading = new Map<string, Usage>()
     for (const { name, kind, pid } of processes) {
@@ -40,6 +41,7 @@ export class ProcessMeter {
         sum(tree.map((each) => fieldOf(each.pid, file, field)))
       const now: Counters = {
         cpuSeconds: sum(tree.map((each) => each.seconds)),
+        wakeUps: total('status', 'voluntary_ctxt_switches'),
         writeCalls: total('io', 'syscw'),
         writtenBytes: total('io', 'wchar'),
       }

@@ -3,6 +3,7 @@ import { kinds, type RunFigures } from './figures.ts'
 import type { Percentiles, Span } from './ledger.ts'
 import { type Reading, sum } from './process-meter.ts'
 import type { Measured } from './run.ts'
+import { type explain, stallMs } from './stalls.ts'
 
 export const whole = (count: number): string => Math.round(count).toLocaleString('en-US')
 
@@ -29,7 +30,9 @@ export function resultText(measured: Measured, figures: RunFigures): string {
     name,
     whole((100 * each.cpuSeconds) / counted.seconds),
     ...[each.anonymousBytes, each.residentBytes].map((bytes) => whole(bytes / 2 ** 20)),
-    ...[each.writeCalls, each.writtenBytes / 1_024].map((count) => whole(count / counted.seconds)),
+    ...[each.wakeUps, each.writeCalls, each.writtenBytes / 1_024].map((count) =>
+      whole(count / counted.seconds),
+    ),
   ])
   const byFault = faults.map(({ name, atSecond, downSeconds, cost }) => [
     name,
@@ -57,7 +60,10 @@ export function resultText(measured: Measured, figures: RunFigures): string {
     `interactions for each CPU second: ${whole(figures.perCpuSecond)}, or ${whole(figures.perCpuSecondWithoutLoad)} without the load's own; ${figures.coresUsed.toFixed(2)} cores used`,
     ...(faults.length === 0 ? [] : ['', formatTable(faultHead, byFault)]),
     '',
-    formatTable(['process', 'CPU %', 'anonymous MiB', 'resident MiB', 'writes/s', 'KiB/s'], byProcess),
+    formatTable(
+      ['process', 'CPU %', 'anonymous MiB', 'resident MiB', 'wake-ups/s', 'writes/s', 'KiB/s'],
+      byProcess,
+    ),
     '',
     'With the ramp:',
     ...listed('answered', all.operations),
@@ -70,6 +76,15 @@ export function resultText(measured: Measured, figures: RunFigures): string {
     ...all.findings.map((finding) => `  ${finding}`),
     '',
   ].join('\n')
+}
+
+export function stallsLine(name: string, stalls: ReturnType<typeof explain>): string {
+  const causes = [...new Set(stalls.toSorted((a, b) => b.ms - a.ms).map(({ cause }) => cause))]
+  const items = causes.slice(0, 5).map((cause) => {
+    const times = stalls.filter((each) => each.cause === cause).map(({ ms }) => ms)
+    return `${cause}: ${times.length}, up to ${whole(times.reduce((a, b) => Math.max(a, b)))} ms`
+  })
+  return [`${name}: ${stalls.length} stalls over ${stallMs} ms`, ...items].join('; ')
 }
 
 function percentiles({ p50, p99, p999, max }: Percentiles): string {

@@ -1,12 +1,14 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
+import type { Profiler } from 'node:inspector'
 import path from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { LoadLine } from '../../apps/agora/src/load/load-line.ts'
 import type { LoadSummary } from '../../apps/agora/src/load/load-report.ts'
-import type { Field } from './field.ts'
+import { type Field, postgresName } from './field.ts'
 import { Ledger, type Span } from './ledger.ts'
 import { type Reading, since } from './process-meter.ts'
-import { progressLine } from './run-text.ts'
+import { progressLine, stallsLine } from './run-text.ts'
+import { explain, type Stall } from './stalls.ts'
 
 export interface RunOptions {
   readonly agents: number
@@ -45,6 +47,8 @@ const progressSeconds = 10
 /** When each kind is killed, as a share of the run. */
 const faultTimes = { node: 0.15, worker: 0.4, gateway: 0.7 } as const
 
+export const warmUpSeconds = (countedSeconds: number): number => Math.min(20, countedSeconds / 3)
+
 /** Puts the load on a field that serves, second by second of the wall clock. */
 export class Run {
   readonly #field: Field
@@ -52,7 +56,7 @@ export class Run {
   readonly #print: (text: string) => void
   readonly #ledger = new Ledger()
   readonly #summaries: LoadSummary[] = []
-  readonly #kills: { readonly name: string; readonly atMs: number }[] = []
+  readonly #kills: { readonly name: string; readonly atMs: number; readonly downSeconds: number }[] = []
   readonly #downSeconds: number
   /** The whole second that the run is at. */
   #nowMs = 0
@@ -82,10 +86,10 @@ export class Run {
     const awake = await field.awakeAgents()
     const awakeBytes = ((await field.weigh('worker')) - idleBytes) / awake
     await this.#stopLoads()
-    const faults = this.#kills.map(({ name, atMs }, i) => ({
+    const faults = this.#kills.map(({ name, atMs, downSeconds }, i) => ({
       name,
       atSecond: (atMs - fromMs) / 1_000,
-      downSeconds: this.#downSeconds,
+      downSeconds,
       cost: this.#ledger.span(atMs, Math.min(atMs + 60_000, this.#kills[i + 1]?.atMs ?? toMs)),
     }))
     const [ramp, counted] = [this.#ledger.span(begunMs, fromMs), this.#ledger.span(fromMs, toMs)]
@@ -121,7 +125,7 @@ export class Run {
         throw new Error(`the agents did not come online in ${joinSecondsMax} s`)
       await step()
     }
-    for (let i = 0; i < Math.min(20, this.#options.seconds / 3); i++) await step()
+    for (let i = 0; i < warmUpSeconds(this.#options.seconds); i++) await step()
     if (this.#options.profileFolder !== undefined)
       await this.#field.order('start-profile', this.#field.running())
     if (this.#shown.atMs < this.#nowMs) await this.#show('ramp')
@@ -135,8 +139,8 @@ export class Run {
     this.#shown = { atMs: fromMs, reading: first }
     for (let second = 1; second <= seconds; second++) {
       await this.#nextSecond()
-      for (const { name, atMs } of this.#kills)
-        if (this.#nowMs === atMs + this.#downSeconds * 1_000) await this.#revive(name)
+      for (const { name, atMs, downSeconds } of this.#kills)
+        if (this.#nowMs === atMs + downSeconds * 1_000) await this.#revive(name)
       for (const kind of ['node', 'worker', 'gateway'] as const)
         if (hasFaults && second === Math.ceil(seconds * faultTimes[kind])) await this.#kill(kind, first)
       if (second % progressSeconds === 0 || second === seconds) await this.#show(`${second} s`)
@@ -146,13 +150,21 @@ export class Run {
 
   /** The node that leads, or the busiest of its kind. */
   async #kill(kind: keyof typeof faultTimes, first: Reading): Promise<void> {
+    const { postgres } = this.#field
+    if (kind === 'node' && postgres !== undefined) {
+      this.#field.read()
+      this.#kills.push({ name: postgresName, atMs: this.#nowMs, downSeconds: 0 })
+      this.#print('SIGKILL to PostgreSQL, which has no standby and starts again at once')
+      await postgres.kill()
+      return await postgres.restart()
+    }
     const leader = kind === 'node' ? `node-${(await this.#field.leader()).id}` : undefined
     const [busiest] = [...since(first, this.#field.read())]
       .filter(([, usage]) => usage.kind === kind)
       .sort(([, a], [, b]) => b.cpuSeconds - a.cpuSeconds)
     const name = leader ?? (busiest?.[0] as string)
     this.#field.cluster.supervisor.kill(name)
-    this.#kills.push({ name, atMs: this.#nowMs })
+    this.#kills.push({ name, atMs: this.#nowMs, downSeconds: this.#downSeconds })
     this.#print(`SIGKILL to ${name}${leader === undefined ? '' : ', the leader'}`)
   }
 
@@ -189,9 +201,17 @@ export class Run {
     const processes = this.#field.running().filter(({ starts }) => starts === 1)
     const profiles = await this.#field.order('stop-profile', processes)
     mkdirSync(profileFolder, { recursive: true })
-    for (const [i, { name }] of processes.entries())
-      writeFileSync(path.join(profileFolder, `${name}.cpuprofile`), profiles[i] as string)
-    this.#print(`CPU profiles are in ${profileFolder}`)
+    for (const [i, { name }] of processes.entries()) {
+      const { profile, stalls } = JSON.parse(profiles[i] as string) as {
+        profile: Profiler.Profile
+        stalls: Stall[]
+      }
+      const explained = explain(stalls, profile)
+      writeFileSync(path.join(profileFolder, `${name}.cpuprofile`), JSON.stringify(profile))
+      writeFileSync(path.join(profileFolder, `${name}.stalls.json`), JSON.stringify(explained))
+      this.#print(stallsLine(name, explained))
+    }
+    this.#print(`CPU profiles and stalls are in ${profileFolder}`)
   }
 
   /** Each waits for its last replies, and checks its sample of writes. */

@@ -15,7 +15,7 @@ const settleMs = 15_000
 export async function workerBytes(workers: number, seconds: number): Promise<number> {
   const folder = temporaryFolder('worker-bytes')
   try {
-    return await Field.with(folder.path, true, (field) => measure(field, workers, seconds))
+    return await Field.with(folder.path, 'single', (field) => measure(field, workers, seconds))
   } finally {
     folder.remove()
   }

@@ -2,8 +2,9 @@ import { cpus } from 'node:os'
 import path from 'node:path'
 import { Population } from '../../apps/agora/src/load/population.ts'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import { Field, layoutText } from '../agora/field.ts'
-import { figuresOf, goalsOf, kinds } from '../agora/figures.ts'
+import { Field, layoutTexts } from '../agora/field.ts'
+import { measureStep, steps } from '../agora/floor/steps.ts'
+import { type ByKind, figuresOf, goalsOf, kinds } from '../agora/figures.ts'
 import { sum } from '../agora/process-meter.ts'
 import { Run } from '../agora/run.ts'
 import { resultText, whole } from '../agora/run-text.ts'
@@ -14,8 +15,9 @@ import { ownResult } from './ours-only.ts'
 
 type Print = (text: string) => void
 
-const oursOf = ({ isSingle }: AgoraOptions): string =>
-  `${layoutText(isSingle)} on ${cpus().length} cores, Node.js ${process.versions.node}`
+const oursOf = ({ layout }: AgoraOptions): string =>
+  `${layoutTexts[layout]} on ${cpus().length} cores, Node.js ${process.versions.node}`
+const totalOf = (cost: ByKind): number => sum(Object.values(cost))
 const mebibyte = 2 ** 20
 
 /** Agora under its load, with faults if they are asked for. */
@@ -24,7 +26,7 @@ export async function benchAgora(options: AgoraOptions, print: Print): Promise<A
   const profileFolder = options.hasProfiles ? path.resolve('.cache/agora-profiles') : undefined
   const stolen = watchStolenTime()
   const { filled, measured, store } = await inFolder(options.dataFolder, (folder) =>
-    Field.with(folder, options.isSingle, async (field) => ({
+    Field.with(folder, options.layout, async (field) => ({
       filled: await fill(field, agents, print),
       measured: await field
         .serve(lastOf(agents))
@@ -37,12 +39,14 @@ export async function benchAgora(options: AgoraOptions, print: Print): Promise<A
   const { awake, awakeBytes, ramp, counted, faults, usage } = measured
   print(resultText(measured, figures))
   print(`the machine's host stole ${formatNumber(100 * stolen())} % of the processor time`)
-  print(
-    `store: ${whole(store.keys)} keys, ${whole(store.bytes / mebibyte)} MiB; before the load ${whole(filled.keys)} keys, ${whole(filled.bytes / mebibyte)} MiB`,
-  )
+  const floor = options.hasFloor ? await besideFloor(options, figures.cpuMicroseconds, print) : undefined
+  if (options.layout !== 'postgres')
+    print(
+      `store: ${whole(store.keys)} keys, ${whole(store.bytes / mebibyte)} MiB; before the load ${whole(filled.keys)} keys, ${whole(filled.bytes / mebibyte)} MiB`,
+    )
   print(
     filled.sleepingBytes === undefined
-      ? 'a sleeping agent: measured only in a run that fills a new store'
+      ? 'a sleeping agent: measured only in a run that fills a new cluster'
       : `a sleeping agent: ${whole(filled.sleepingBytes)} bytes of memory on each node, none on a worker`,
   )
   print(
@@ -55,6 +59,7 @@ export async function benchAgora(options: AgoraOptions, print: Print): Promise<A
     ours: oursOf(options),
     options,
     figures,
+    floor,
     notMet,
     ramp,
     counted,
@@ -66,6 +71,38 @@ export async function benchAgora(options: AgoraOptions, print: Print): Promise<A
     awakeBytes,
   }
   return ownResult('agora', { headline: figures.rate, unit: 'interactions/s', setup })
+}
+
+async function besideFloor(options: AgoraOptions, ours: ByKind, print: Print): Promise<ByKind> {
+  const floor = await measureStep('floor', { ...options, seconds: 15 })
+  const parts = kinds.map((kind) => `${kind}s ${formatNumber(floor[kind])}`).join(', ')
+  print(
+    `the floor: ${whole(totalOf(floor))} µs (${parts}); Agora takes ${(totalOf(ours) / totalOf(floor)).toFixed(2)} times as much`,
+  )
+  return floor
+}
+
+/** What each of our parts adds to the floor. The last step is the whole of Agora. */
+export async function benchAgoraSteps(options: AgoraOptions, print: Print): Promise<AreaResult> {
+  const costs = new Map<string, ByKind>()
+  for (const step of steps) {
+    const cost = await measureStep(step, options)
+    costs.set(step, cost)
+    print(`${step}: ${whole(totalOf(cost))} µs`)
+  }
+  const { cpuMicroseconds } = (await measureSize(options, () => {})).figures
+  costs.set('load generator', cpuMicroseconds)
+  const totals = [...costs.values()].map(totalOf)
+  const rows = [...costs].map(([step, cost], i) => [
+    step,
+    ...[...kinds.map((kind) => cost[kind]), totalOf(cost), totalOf(cost) - (totals[i - 1] ?? 0)].map(whole),
+  ])
+  print(`\n${formatTable(['CPU µs', ...kinds.map((kind) => `${kind}s`), 'all', 'added'], rows)}\n`)
+  return ownResult('agora-steps', {
+    headline: totalOf(cpuMicroseconds) / (totals[0] as number),
+    unit: "times the floor's CPU time",
+    setup: { ours: oursOf(options), options, steps: Object.fromEntries(costs) },
+  })
 }
 
 /** The same rate on a hundredth of the agents, a tenth, and all. */
@@ -109,9 +146,9 @@ type Size = Awaited<ReturnType<typeof measureSize>>
 function measureSize(options: AgoraOptions, print: Print) {
   const { agents } = options
   return inFolder(undefined, async (folder) => {
-    const filled = await Field.with(folder, options.isSingle, (field) => fill(field, agents, print))
+    const filled = await Field.with(folder, options.layout, (field) => fill(field, agents, print))
     const begunMs = performance.now()
-    return await Field.with(folder, options.isSingle, async (field) => {
+    return await Field.with(folder, options.layout, async (field) => {
       await field.serve(lastOf(agents))
       const startSeconds = (performance.now() - begunMs) / 1_000
       const measured = await new Run(field, options, print).measure()
@@ -138,13 +175,14 @@ async function fill(field: Field, agents: number, print: Print) {
   const seconds = (performance.now() - begunMs) / 1_000
   print(`${whole(agents)} agents are in the store; ${whole(written)} were written in ${seconds.toFixed(1)} s`)
   const sleepingBytes =
-    written === agents
+    written === agents && field.postgres === undefined
       ? ((await field.weigh('node')) - emptyBytes) / field.cluster.places.length / agents
       : undefined
   return { written, seconds, sleepingBytes, ...(await storeOf(field)) }
 }
 
 async function storeOf(field: Field): Promise<{ readonly keys: number; readonly bytes: number }> {
+  if (field.postgres !== undefined) return { keys: Number.NaN, bytes: Number.NaN }
   const { keys, operations } = await field.leader()
   return { keys, bytes: operations?.store.bytes ?? Number.NaN }
 }

@@ -85,5 +85,6 @@ test('no acknowledged write is lost or doubled while the leader, a worker and a 
   expect(faults.map(({ name }) => name.split('-')[0])).toEqual(['node', 'worker', 'gateway'])
   const { audit } = figures.whole
   expect(audit, output).toMatchObject({ lost: 0, doubled: 0 })
+  expect(figures.whole.pushSample, output).toMatchObject({ missed: 0 })
   for (const checked of ['posts', 'follows']) expect(audit[checked], output).toBeGreaterThan(0)
 })

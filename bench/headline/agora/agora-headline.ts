@@ -1,5 +1,5 @@
-import { layoutText } from '../../agora/field.ts'
-import type { RunFigures } from '../../agora/figures.ts'
+import { layoutTexts } from '../../agora/field.ts'
+import type { ByKind, RunFigures } from '../../agora/figures.ts'
 import { sum } from '../../agora/process-meter.ts'
 import type { Fault } from '../../agora/run.ts'
 import { benchAgora } from '../../areas/agora.ts'
@@ -22,6 +22,7 @@ import {
 export interface AgoraResult {
   readonly figures: RunFigures
   readonly faults: readonly Fault[]
+  readonly floor?: ByKind | undefined
 }
 
 const rateRow = 'interactions per second'
@@ -37,7 +38,7 @@ export const agoraHeadline: Headline = {
     }
   },
   minutes: 6,
-  argsInAll: ['--minutes', '3', '--faults'],
+  argsInAll: ['--minutes', '3', '--faults', '--floor'],
   options: 'those of `npm run bench -- agora`, such as --minutes 30 --faults --data FOLDER',
   prepare: (args) => {
     const options = parseOptions(['agora', ...args]).agora as AgoraOptions
@@ -50,7 +51,7 @@ export const agoraHeadline: Headline = {
 }
 
 /** The goals are those of the whole product, whatever rate was asked for. */
-export function agoraComparison(options: AgoraOptions, { figures, faults }: AgoraResult): Comparison {
+export function agoraComparison(options: AgoraOptions, { figures, faults, floor }: AgoraResult): Comparison {
   const { agents, rate, seconds, hasFaults, isHttpOnly } = options
   const length = seconds % 60 === 0 ? `${seconds / 60} min` : `${seconds} s`
   const kills = faults.map(
@@ -60,9 +61,9 @@ export function agoraComparison(options: AgoraOptions, { figures, faults }: Agor
   return {
     summary: `${count(agents)} agents for ${length}, ${hasFaults ? 'while a node, a worker and a gateway die' : 'without faults'}`,
     rivals: [],
-    rows: [...goalRows(figures), ...detailRows(figures, faults)],
+    rows: [...goalRows(figures), ...floorRows(figures, floor), ...detailRows(figures, faults)],
     method: [
-      `${layoutText(options.isSingle)} share the machine. The load offers at least ${count(rate)} interactions per second, at random times, ${isHttpOnly ? 'all as plain HTTP' : 'mostly over multiplexed connections'}. After ramp-up, ${length} are measured.`,
+      `${layoutTexts[options.layout]} share the machine. The load offers at least ${count(rate)} interactions per second, at random times, ${isHttpOnly ? 'all as plain HTTP' : 'mostly over multiplexed connections'}. After ramp-up, ${length} are measured.`,
       'An interaction is a request that is answered through a gateway. Latency runs from the time a request was due, and includes retries and reconnects. A second is good if at least 99 % of its requests succeed.',
       ...(kills.length === 0 ? [] : [kills.join(' ')]),
       'For more than one machine, see the [capacity model](operations/scaling.md#capacity-model).',
@@ -97,6 +98,13 @@ function goalRows(figures: RunFigures): Row[] {
       isMet: whole.isAuditClean,
     }),
   ]
+}
+
+function floorRows({ cpuMicroseconds }: RunFigures, floor: ByKind | undefined): Row[] {
+  if (floor === undefined) return []
+  const ratio = sum(Object.values(cpuMicroseconds)) / sum(Object.values(floor))
+  const times = (value: number): string => `${value.toFixed(1)} times`
+  return [row('CPU time beside nine bare processes', times(ratio), atMost(ratio, 2.5, times))]
 }
 
 function detailRows(figures: RunFigures, faults: readonly Fault[]): Row[] {

@@ -93,6 +93,10 @@ export class PostgresServer {
     return started
   }
 
+  get pid(): number | undefined {
+    return this.#process.pid
+  }
+
   get url(): string {
     return urlAt(this.address)
   }
