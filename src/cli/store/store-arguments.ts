@@ -18,7 +18,7 @@ export const storeForm = {
   '--snapshot-entries <number>':
     'take a snapshot after this many log entries, and truncate the log to its last 10000 (default: 100000, or 64MiB)',
   '--linger <duration>':
-    'batch the commits of a busy store at this interval, to save CPU and disk syncs; at most 50ms (default: off)',
+    'batch the commits of a busy store at this interval, to save CPU and disk syncs; at most 50ms (default: adapts to the load)',
   '--max-leases <number>': 'maximum number of leases in a store (default: 200000)',
   '--leases-max <number>': 'older name of --max-leases',
   '--lease-reads <share>':

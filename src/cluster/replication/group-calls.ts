@@ -33,7 +33,9 @@ export class GroupCalls {
   constructor(options: GroupShellOptions, electionTimeoutMs: number, shell: Shell) {
     this.#world = options.world
     this.#shell = shell
-    this.#linger = new Linger(options.world, options.lingerMs ?? 0, () => this.#flush())
+    // The callers of an embedded store share its event loop, so they already arrive together.
+    const lingerMs = options.lingerMs ?? (options.transport === undefined ? 0 : undefined)
+    this.#linger = new Linger(options.world, lingerMs, () => this.#flush())
     this.proposals = new Proposals(
       options.waitingProposalsMax ?? 50_000,
       options.unwrittenBytesMax ?? 64 * 1024 * 1024,
@@ -44,7 +46,8 @@ export class GroupCalls {
   propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void {
     const refusal = this.#shell.refusal()
     if (refusal !== undefined) done({ ok: false, error: refusal })
-    else if (this.proposals.add(data, hint, done, this.#shell.unwrittenBytes())) this.#armFlush()
+    else if (this.proposals.add(data, hint, done, this.#shell.unwrittenBytes()))
+      this.#armFlush(this.proposals)
   }
 
   readBarrier(done: ReadCallback): void {
@@ -89,8 +92,8 @@ export class GroupCalls {
     for (const done of asked) done(error, undefined)
   }
 
-  #armFlush(): void {
-    this.#linger.arm(this.#shell.isLeader() && this.proposals.waitingBytes < fullBatchBytes)
+  #armFlush(writes?: Proposals): void {
+    this.#linger.arm(this.#shell.isLeader() && this.proposals.waitingBytes < fullBatchBytes, writes)
   }
 
   /** All that was asked for since the last round enters the machine as one proposal and one read. */

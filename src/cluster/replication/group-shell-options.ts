@@ -92,7 +92,8 @@ export interface GroupShellOptions {
   readonly keepEntries?: number
   /**
    * Batches a busy store's writes into one consensus round per this many milliseconds, at most 50. This saves
-   * CPU and disk syncs, but adds latency. Default: 0.
+   * CPU and disk syncs, but adds latency. 0 never waits. Default: a round waits up to 2 ms for concurrent
+   * writers, and a lone caller never waits.
    */
   readonly lingerMs?: number
   /** The maximum number of proposals queued for the log. Default: 50,000. */

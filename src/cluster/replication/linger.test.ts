@@ -46,6 +46,45 @@ test('a lone write and a full batch do not linger', async () => {
   )
 })
 
+/** A node's store, with the default batching. */
+const adaptive = { transport: { start() {}, send() {}, close() {}, isConnected: () => true } }
+
+/** Two writers, `gapMs` apart, on a disk that is slower than that. Returns the number of syncs. */
+async function writeInPairs(
+  { propose, sleep, storage }: Bench,
+  pairs: number,
+  gapMs: number,
+): Promise<number> {
+  const before = storage.writes.length
+  for (let i = 0; i < pairs; i++) {
+    propose('a')
+    await sleep(gapMs)
+    propose('b')
+    await sleep(3)
+    await storage.drain()
+  }
+  return storage.writes.length - before
+}
+
+test('by default, a lone caller never waits, and concurrent writers share a sync', async () => {
+  await withGroup(async (bench) => {
+    await lead(bench)
+    for (let i = 0; i < 30; i++) expect(await isAppliedAtOnce(bench, 'alone')).toBe(true)
+    await writeInPairs(bench, 10, 1)
+    expect(await writeInPairs(bench, 20, 1)).toBe(20)
+    await bench.sleep(101)
+    expect(await isAppliedAtOnce(bench, 'alone again')).toBe(true)
+  }, adaptive)
+})
+
+test('by default, rounds stop waiting for writers that come too late', async () => {
+  await withGroup(async (bench) => {
+    await lead(bench)
+    await writeInPairs(bench, 10, 5)
+    expect(await isAppliedAtOnce(bench, 'next')).toBe(true)
+  }, adaptive)
+})
+
 test.each([-1, 51, Number.NaN, '5'])('refuses a linger of %s', (ms) => {
   expect(() => checkedLingerMs('lingerMs', ms as number)).toThrow(/lingerMs.*from 0 to 50ms/)
 })

@@ -1,7 +1,10 @@
 import { untilBeatMs } from '../../core/contracts/beat.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
+import { ExpectedWriters } from './expected-writers.ts'
 
+/** Without a period, a round waits at most this long for the writers that it expects. */
+const gatherMs = 2
 const lingerMsMax = 50
 /** Of the period. Clients that batch at the same beat need this time to arrive. */
 const lagShare = 0.15
@@ -15,35 +18,53 @@ export function checkedLingerMs(field: string, ms: number | undefined, given: un
   throw invalidArgument(field, given, `from 0 to ${lingerMsMax}ms`)
 }
 
-/** Starts a group's rounds: at the end of the turn, or once in each period while the group is busy. */
+/**
+ * Starts a group's rounds. With a period, a busy group starts one in each, and 0 means at the end of the turn.
+ * Without one, a round waits briefly for the {@link ExpectedWriters}.
+ */
 export class Linger {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #periodMs: number
+  readonly #expected: ExpectedWriters | undefined
   readonly #start: () => void
   #isDue = false
   #timer: Timer | undefined
   #startedMs = -Infinity
 
-  constructor(world: Pick<World, 'clock' | 'timers'>, periodMs: number, start: () => void) {
+  constructor(world: Pick<World, 'clock' | 'timers'>, periodMs: number | undefined, start: () => void) {
     this.#world = world
-    this.#periodMs = periodMs
+    this.#periodMs = periodMs ?? 0
+    this.#expected = periodMs === undefined ? new ExpectedWriters() : undefined
     this.#start = start
   }
 
-  arm(mayWait: boolean): void {
-    if (this.#isDue) return
+  /** `writes` is absent for a read. */
+  arm(mayWait: boolean, writes?: { readonly waiting: number; readonly inFlight: number }): void {
     const { clock, timers } = this.#world
+    if (writes !== undefined) this.#expected?.arrived(writes.inFlight, clock.monotonicMs())
+    if (this.#isDue) return
+    const waitMs = mayWait ? this.#waitMs(writes?.waiting ?? Infinity) : 0
+    if (waitMs > 0) this.#timer ??= timers.after(waitMs, () => this.#endWait(true))
+    else this.#endWait(false)
+  }
+
+  #waitMs(waiting: number): number {
+    if (this.#expected !== undefined) return waiting < this.#expected.count ? gatherMs : 0
+    const { clock } = this.#world
     const periodMs = this.#periodMs
-    if (periodMs > 0 && mayWait && clock.monotonicMs() - this.#startedMs < 2 * periodMs) {
-      this.#timer ??= timers.after(untilBeatMs(clock, periodMs, lagShare * periodMs), () => this.arm(false))
-      return
-    }
+    const isBusy = periodMs > 0 && clock.monotonicMs() - this.#startedMs < 2 * periodMs
+    return isBusy ? untilBeatMs(clock, periodMs, lagShare * periodMs) : 0
+  }
+
+  #endWait(hasTimedOut: boolean): void {
+    if (this.#timer !== undefined) this.#expected?.waited(hasTimedOut)
     this.#timer?.cancel()
     this.#timer = undefined
     this.#isDue = true
-    timers.immediate(() => {
+    this.#world.timers.immediate(() => {
       this.#isDue = false
-      if (periodMs > 0) this.#startedMs = clock.monotonicMs()
+      if (this.#periodMs > 0) this.#startedMs = this.#world.clock.monotonicMs()
+      this.#expected?.roundStarted()
       this.#start()
     })
   }

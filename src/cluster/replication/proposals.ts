@@ -40,6 +40,14 @@ export class Proposals {
     return this.#waiting.length > 0
   }
 
+  get waiting(): number {
+    return this.#waiting.length
+  }
+
+  get inFlight(): number {
+    return this.#waiting.length + this.#inLog.size
+  }
+
   get waitingBytes(): number {
     return this.#waitingBytes
   }
