@@ -118,17 +118,22 @@ export class KeySpace {
   /** Takes `value` over: the caller must not change it afterwards. Returns the version before. */
   put(key: ByteString, value: Uint8Array, lease: LeaseId | 'keep'): KeyValue | undefined {
     const revision = this.#revision + 1
-    const before = this.#current.get(key)
-    const kv: KeyValue = {
+    const kv = {
       key,
       value,
-      createRevision: before?.createRevision ?? revision,
+      createRevision: revision,
       modRevision: revision,
-      version: (before?.version ?? 0) + 1,
-      lease: lease === 'keep' ? (before?.lease ?? 0) : lease,
+      version: 1,
+      lease: lease === 'keep' ? 0 : lease,
     }
+    // The map keeps this very object, so it is completed afterwards. That saves a second lookup.
     const previous = this.#current.set(key, kv)
-    if (previous !== undefined) this.#sums.remove(previous)
+    if (previous !== undefined) {
+      kv.createRevision = previous.createRevision
+      kv.version = previous.version + 1
+      if (lease === 'keep') kv.lease = previous.lease
+      this.#sums.remove(previous)
+    }
     this.#sums.add(kv)
     this.#pending.push(previous === undefined ? { type: 'put', kv } : { type: 'put', kv, previous })
     return previous
