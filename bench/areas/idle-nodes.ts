@@ -9,7 +9,7 @@ import type { AreaResult } from '../report.ts'
 import { type Sides, startSides, stopSides } from './sides.ts'
 
 /** For elections, leader balancing and the garbage collection that follows a start. */
-const settleMs = 20_000
+const settleMs = 45_000
 const partitions = 16
 const syncCount = /^(?:althing_disk_sync|etcd_disk_wal_fsync_duration)_seconds_count\S* (\S+)/m
 

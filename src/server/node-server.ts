@@ -1,3 +1,4 @@
+import { onTicks } from '../core/contracts/beat.ts'
 import { keeps } from '../core/contracts/compatibility.ts'
 import type { RateLimitOptions } from '../cluster/access/rate-limits.ts'
 import type { NodeLocation } from '../core/contracts/location.ts'
@@ -105,7 +106,7 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   const { tls, clusterId } = options
   const given = options.world ?? createNodeWorld({ dataFolder: options.dataFolder, tls })
   const vitals = new Vitals(
-    given.timers,
+    onTicks(given),
     new NodeLoopDelayMeter(),
     certificatesOf(options, given),
     processorUse(),

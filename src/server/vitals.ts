@@ -31,7 +31,7 @@ export class Vitals {
   #lastPeriod: LoopDelay | undefined
 
   constructor(
-    timers: Timers,
+    timers: Pick<Timers, 'after'>,
     meter: LoopDelayMeter,
     certificates: () => CertificateVitals,
     busyShare: () => number,
@@ -90,6 +90,7 @@ export class Vitals {
   }
 
   #endSecond(busyShare: () => number): void {
+    if (this.#newWaitsMs.length === 0) return
     const isSaturated = busyShare() > saturatedShare
     for (const waitMs of this.#newWaitsMs.splice(0))
       this.#waitsMs.add(isSaturated && waitMs < surelySlowMs ? 0 : waitMs)

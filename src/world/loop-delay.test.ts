@@ -14,8 +14,8 @@ function wakeUps(idleShare: number): number {
   return count
 }
 
-test('samples an idle loop ten times a second, and a busy one at full resolution', () => {
-  expect(wakeUps(0.99)).toBeLessThanOrEqual(21)
+test('samples an idle loop four times a second, and a busy one at full resolution', () => {
+  expect(wakeUps(0.99)).toBeLessThanOrEqual(10)
   expect(wakeUps(0.1)).toBeGreaterThan(150)
 })
 

@@ -3,8 +3,9 @@ import type { LoopDelay, LoopDelayMeter } from '../core/contracts/vitals.ts'
 import { NodeClock } from './clock.ts'
 
 const microsPerMs = 1_000
-/** The sampling interval of a healthy loop. Samples fall on its multiples, so they share a wake-up with heartbeats. */
-const calmIntervalMs = 100
+/** The sampling intervals of a healthy loop. Samples fall on their multiples, so they share a wake-up with heartbeats. */
+const intervalsMs = { idle: 250, calm: 50 }
+const idleUtilization = 0.05
 /** A longer delay, or a busier loop, is sampled at full resolution for `alertMs`. */
 const calmDelayMs = 20
 const calmUtilization = 0.5
@@ -12,7 +13,7 @@ const alertMs = 1_000
 
 /** {@link LoopDelayMeter} of this thread. It rarely wakes an idle process, and does not keep it alive. */
 export class NodeLoopDelayMeter implements LoopDelayMeter {
-  readonly #histogram = createHistogram()
+  readonly #histogram = createHistogram({ figures: 2 })
   readonly #clock = new NodeClock()
   readonly #resolutionMs: number
   readonly #idleMs: () => number
@@ -48,10 +49,10 @@ export class NodeLoopDelayMeter implements LoopDelayMeter {
     this.#timer = undefined
   }
 
-  #arm(): void {
+  #arm(intervalMs = intervalsMs.calm): void {
     const startMs = this.#clock.monotonicMs()
     const idleMs = this.#idleMs()
-    const untilBeatMs = Math.ceil(calmIntervalMs - (startMs % calmIntervalMs)) + 1
+    const untilBeatMs = Math.ceil(intervalMs - (startMs % intervalMs)) + 1
     const waitMs = Math.max(this.#resolutionMs, startMs < this.#alertUntilMs ? 0 : untilBeatMs)
     this.#timer = setTimeout(() => {
       const nowMs = this.#clock.monotonicMs()
@@ -65,7 +66,7 @@ export class NodeLoopDelayMeter implements LoopDelayMeter {
       // Percentiles count one sample for each `resolutionMs`, whatever the interval.
       for (let ms = 2 * this.#resolutionMs; ms <= waitMs; ms += this.#resolutionMs)
         this.#record(isStall ? 0 : lateMs)
-      this.#arm()
+      this.#arm(busyMs < idleUtilization * waitMs ? intervalsMs.idle : intervalsMs.calm)
     }, waitMs).unref()
   }
 

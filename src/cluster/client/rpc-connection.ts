@@ -1,6 +1,7 @@
+import { onTicks } from '../../core/contracts/beat.ts'
 import { SlotTable } from '../../core/base/slot-table.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Connection, Timer, World } from '../../core/contracts/world.ts'
+import type { Connection, Timer, Timers, World } from '../../core/contracts/world.ts'
 import type { Member } from '../transport/peer-transport.ts'
 import {
   decodeError,
@@ -179,9 +180,9 @@ export class RpcConnection {
     this.#closed(undefined)
   }
 
-  #armPing(): void {
+  #armPing(timers: Pick<Timers, 'after'> = this.#options.world.timers): void {
     if (this.#pingTimer !== undefined || this.#isClosed) return
-    this.#pingTimer = this.#options.world.timers.after(pingMs, () => {
+    this.#pingTimer = timers.after(pingMs, () => {
       this.#pingTimer = undefined
       this.#ping()
     })
@@ -199,7 +200,8 @@ export class RpcConnection {
     }
     if (this.#handlers.size === 0) return
     if (!isAlive) this.#connection.send(encodeRequest(this.#handlers.skip(), methods.ping, 0, 0, null))
-    this.#armPing()
+    // Only the wait for an answer must have its full length.
+    this.#armPing(isAlive ? onTicks(this.#options.world) : undefined)
   }
 
   #receive(frame: Uint8Array): void {

@@ -100,5 +100,5 @@ test('a hundred groups at rest write nothing, and share the frames of one', asyn
   // One node leads one group; three nodes lead a hundred: so each pair has heartbeats both ways, and nothing else is more.
   expect(alone.framesPerSecond).toBeGreaterThan(0)
   expect(crowd.framesPerSecond).toBeLessThan(alone.framesPerSecond * 3.5)
-  expect(crowd.bytesPerSecond, 'in all, of all three nodes').toBeLessThan(100_000)
+  expect(crowd.bytesPerSecond, 'in all, of all three nodes').toBeLessThan(40_000)
 })

@@ -1,3 +1,4 @@
+import { onTicks } from '../../core/contracts/beat.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { decodeSwimMessage, encodeSwimMessage } from '../../protocols/membership/message-codec.ts'
@@ -65,7 +66,7 @@ export class MemberWatch {
 
   start(): void {
     this.#follow()
-    this.#timer = this.#options.world.timers.after(timing.probeIntervalMs, () => this.start())
+    this.#timer = onTicks(this.#options.world).after(timing.probeIntervalMs, () => this.start())
   }
 
   /** What node `from` has sent. Anything that cannot be read is dropped: it may be of a later version. */

@@ -1,3 +1,4 @@
+import { onTicks } from '../../core/contracts/beat.ts'
 import { every } from '../../core/contracts/every.ts'
 import type { Credentials } from '../access/access-control.ts'
 import { anonymous, node, type PrincipalRef } from '../access/principal.ts'
@@ -151,7 +152,7 @@ export class ClusterDuties {
   start(): void {
     this.showViews()
     const { world, electionTimeoutMs } = this.#options
-    if (!this.#isClosed) this.#timer = every(world.timers, electionTimeoutMs / 2, () => this.#tick())
+    if (!this.#isClosed) this.#timer = every(onTicks(world), electionTimeoutMs / 2, () => this.#tick())
   }
 
   close(): void {

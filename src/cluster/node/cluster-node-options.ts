@@ -8,7 +8,12 @@ import {
 } from '../../protocols/consensus.ts'
 import type { Keyring } from '../../protocols/keyring.ts'
 import type { MachineOptions } from '../../protocols/machine.ts'
-import type { Configuration, NodeId, RaftOptions } from '../../protocols/raft/types.ts'
+import {
+  type Configuration,
+  type NodeId,
+  type RaftOptions,
+  raftDefaults,
+} from '../../protocols/raft/types.ts'
 import type { GroupId } from '../replication/group-id.ts'
 import type { Member } from '../transport/peer-transport.ts'
 import type { GroupBeginning } from '../storage/group-beginning.ts'
@@ -23,6 +28,8 @@ import type { DoorStatus, NodeVitals } from './node-status.ts'
 import type { LinkDelays } from '../serving/link-delays.ts'
 import { checkedLingerMs } from '../replication/linger.ts'
 import type { GroupObserver } from '../replication/group-shell-options.ts'
+
+const quietHeartbeatMsDefault = 250
 
 /** Options for running one node of a cluster. */
 export interface ClusterNodeOptions extends NodeLocation {
@@ -96,7 +103,8 @@ export interface ClusterNodeOptions extends NodeLocation {
   readonly keepEntries?: number
   /**
    * Batches a busy store's writes into one consensus round per this many milliseconds, at most 50. This saves
-   * CPU and disk syncs, but adds latency. Default: 0.
+   * CPU and disk syncs, but adds latency. 0 never waits. Default: a round waits up to 2 ms for concurrent
+   * writers, and a lone caller never waits.
    */
   readonly lingerMs?: number
   /** Limits for each store on this node. Use the same values on all nodes, since the leader's apply. */
@@ -157,7 +165,16 @@ export function machineOptionsOf(
   keyring: Keyring | undefined,
 ): MachineOptions {
   const hasLeases = !isConsensusProtocol(protocol) || protocolCapabilities[protocol].leaseReads
-  return { ...raft, id, ...(!hasLeases && { leaseDriftMax: 0 }), ...(keyring && { keyring }) }
+  const hasDefaultHeartbeat = (raft?.heartbeatMs ?? raftDefaults.heartbeatMs) === raftDefaults.heartbeatMs
+  const quietHeartbeatMs =
+    raft?.quietHeartbeatMs ?? (hasDefaultHeartbeat ? quietHeartbeatMsDefault : undefined)
+  return {
+    ...raft,
+    id,
+    quietHeartbeatMs,
+    ...(!hasLeases && { leaseDriftMax: 0 }),
+    ...(keyring && { keyring }),
+  }
 }
 
 export function storeOptionsOf({ world, keepRevisions, store }: ClusterNodeOptions): StoreHostOptions {

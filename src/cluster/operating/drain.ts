@@ -1,3 +1,4 @@
+import { onTicks } from '../../core/contracts/beat.ts'
 import { every } from '../../core/contracts/every.ts'
 import { pollUntil } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
@@ -45,7 +46,7 @@ export class Eligibility {
 
   start(): void {
     const { world, electionTimeoutMs } = this.#options
-    if (!this.#isClosed) this.#timer = every(world.timers, electionTimeoutMs, () => this.#tick())
+    if (!this.#isClosed) this.#timer = every(onTicks(world), electionTimeoutMs, () => this.#tick())
   }
 
   close(): void {

@@ -1,3 +1,4 @@
+import { onTicks } from '../../core/contracts/beat.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyRange, KeyValue, WatchBatch, WatchRequest } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -410,7 +411,7 @@ export class WatchHub {
 
   #armProgress(): void {
     if (this.#progressTimer !== undefined || this.#closed) return
-    this.#progressTimer = this.#world.timers.after(progressTickMs, () => {
+    this.#progressTimer = onTicks(this.#world).after(progressTickMs, () => {
       this.#progressTimer = undefined
       let wanted = false
       for (const group of [...this.#groups]) wanted = this.#tellProgress(group) || wanted

@@ -1,4 +1,4 @@
-import type { Clock } from './world.ts'
+import type { Clock, Timers, World } from './world.ts'
 
 /** Batches leave at multiples of their period on the wall clock. So reads and writes share a packet, and processes share a sync. */
 export function untilBeatMs(clock: Clock, periodMs: number, lagMs = 0): number {
@@ -13,4 +13,10 @@ export function untilTickMs(clock: Pick<Clock, 'monotonicMs'>, periodMs: number)
   // Rounding must not give the current tick again.
   const marginMs = 0.5
   return periodMs + marginMs - ((clock.monotonicMs() + marginMs) % periodMs)
+}
+
+/** Timers for `every`, whose pauses end on the ticks of {@link untilTickMs}. */
+export function onTicks({ clock, timers }: Pick<World, 'clock' | 'timers'>): Pick<Timers, 'after'> {
+  // A native timer may fire up to a millisecond early, which would cost a second wake-up.
+  return { after: (periodMs, callback) => timers.after(untilTickMs(clock, periodMs) + 1, callback) }
 }

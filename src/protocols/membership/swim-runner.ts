@@ -46,8 +46,7 @@ export class SwimRunner {
 
   #arm(): void {
     const { dueMs } = this.swim
-    // A timer that wakes too early looks again: it costs less than a new one with each message.
-    if (this.#timer !== undefined && this.#armedMs <= dueMs) return
+    if (this.#timer !== undefined && this.#armedMs === dueMs) return
     this.#timer?.cancel()
     this.#timer = undefined
     this.#armedMs = dueMs

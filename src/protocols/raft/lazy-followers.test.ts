@@ -8,7 +8,7 @@ class BusyLeader extends Driver {
   flag: number
 
   constructor(flag = mayLagFlag, writes = 210) {
-    super()
+    super({ options: { quietHeartbeatMs: 250 } })
     this.flag = flag
     this.answer([...this.becomeLeader().effects])
     this.nowMs = Math.ceil(this.nowMs / 100) * 100
@@ -88,6 +88,19 @@ test('the spare confirms a read only when the other follower does not', () => {
   expect([ofType(leader.effects, 'readReady').length, leader.sentTo(3).length]).toEqual([1, 0])
   leader.wait(10)
   expect(ofType(leader.effects, 'readReady')).toHaveLength(2)
+})
+
+test('a quiet group sends four heartbeats a second, and ten once a follower misses one', () => {
+  const leader = new BusyLeader()
+  const heartbeats = (): number => {
+    leader.wait(500)
+    leader.clear()
+    leader.wait(1_000)
+    return leader.sentTo(3).length
+  }
+  expect(heartbeats()).toBe(4)
+  leader.silent.add(3)
+  expect(heartbeats()).toBe(10)
 })
 
 test('a spare lags by fewer than 128 entries and 256 KiB', () => {

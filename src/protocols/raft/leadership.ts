@@ -90,6 +90,7 @@ export class Leadership extends RoundLeader {
     if (!admitProposal(this.#core, this.#tail, id, data, this.handOver.isUnderWay)) return
     this.#tail.append('command', data)
     this.#lazy.proposed()
+    this.endQuiet()
     for (const peer of this.peers.values()) this.#replicate(peer)
   }
 
@@ -127,6 +128,15 @@ export class Leadership extends RoundLeader {
     this.#replicator.matched(peer, index)
     this.#advanceCommit()
     this.#replicator.replicate(peer)
+  }
+
+  protected override heartbeatIntervalMs(): number {
+    const { log, options } = this.#core
+    const { heartbeatMs, quietHeartbeatMs = 0, electionTimeoutMs } = options
+    if (this.lease !== undefined || !(quietHeartbeatMs > heartbeatMs)) return heartbeatMs
+    for (const { matchIndex, toldCommitIndex, ackedRound } of this.peers.values())
+      if (Math.min(matchIndex, toldCommitIndex) < log.lastIndex || ackedRound < this.round) return heartbeatMs
+    return Math.max(heartbeatMs, Math.min(quietHeartbeatMs, electionTimeoutMs / 4))
   }
 
   protected sendRound(isForReads: boolean): void {

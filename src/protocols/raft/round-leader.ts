@@ -103,6 +103,7 @@ export abstract class RoundLeader {
   peerUnreachable(id: NodeId): void {
     const peer = this.peers.get(id)
     if (peer?.state === 'replicate') peer.becomeProbe()
+    this.endQuiet()
   }
 
   protected heardFrom(from: NodeId, round: number): Progress | undefined {
@@ -141,8 +142,23 @@ export abstract class RoundLeader {
 
   /** At multiples of the interval, so that all the groups of a node beat in one turn of its loop. */
   protected armHeartbeat(): void {
-    const { nowMs, options } = this.#core
-    this.#heartbeatDueMs = (Math.floor(nowMs / options.heartbeatMs) + 1) * options.heartbeatMs
+    this.#heartbeatDueMs = this.#nextMultipleOf(this.heartbeatIntervalMs())
+  }
+
+  protected heartbeatIntervalMs(): number {
+    return this.#core.options.heartbeatMs
+  }
+
+  /** Returns to the usual interval, so that a lost message is repeated as soon as ever. */
+  protected endQuiet(): void {
+    this.#heartbeatDueMs = Math.min(
+      this.#heartbeatDueMs,
+      this.#nextMultipleOf(this.#core.options.heartbeatMs),
+    )
+  }
+
+  #nextMultipleOf(intervalMs: number): number {
+    return (Math.floor(this.#core.nowMs / intervalMs) + 1) * intervalMs
   }
 
   /** A quorum that answers a round had followed no later leader when the round began. */

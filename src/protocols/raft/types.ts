@@ -368,6 +368,12 @@ export interface RaftOptions {
    * sequential writes, but delays watches and reads on followers. Default: 0.
    */
   readonly announceDelayMs: number
+  /**
+   * The heartbeat interval of a Raft group while nothing is written and every follower answers, in
+   * milliseconds. It is kept between `heartbeatMs` and a quarter of the election timeout, and ignored with lease
+   * reads. Default: 250 on a node with the default `heartbeatMs`, otherwise `heartbeatMs`.
+   */
+  readonly quietHeartbeatMs?: number | undefined
 }
 
 /** The `conflictIndex` of a successful reply from a follower that may lag. Older leaders ignore it. */
