@@ -1,12 +1,13 @@
 // Loaded into every process of a run. At SIGUSR2 it does what the file `order` in $AGORA_PROBES says, and answers in a file named by its process id.
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { console as inspectorConsole } from 'node:inspector'
 import { Session } from 'node:inspector/promises'
 import path from 'node:path'
 import { isMainThread } from 'node:worker_threads'
 import { heapMebibytesInUse } from '../scale/heap-in-use.ts'
 import { recordStalls } from './stalls.ts'
 
-export type Order = 'weigh' | 'start-profile' | 'stop-profile'
+export type Order = 'weigh' | 'prepare-profile' | 'start-profile' | 'stop-profile'
 
 const folder = process.env['AGORA_PROBES']
 let session: Session | undefined
@@ -20,10 +21,16 @@ async function answerTo(order: Order): Promise<unknown> {
   }
   if (order === 'stop-profile')
     return { stalls: stopRecording?.() ?? [], ...(await session?.post('Profiler.stop')) }
-  session = new Session()
-  session.connect()
-  await session.post('Profiler.enable')
-  await session.post('Profiler.start')
+  if (order === 'prepare-profile') {
+    // The first profile walks the whole heap, which would stall a process under load. Later ones share its work.
+    session = new Session()
+    session.connect()
+    await session.post('Profiler.enable')
+    await session.post('Profiler.setSamplingInterval', { interval: 2_000 })
+    inspectorConsole.profile('warm-up')
+    return null
+  }
+  await session?.post('Profiler.start')
   if (process.platform === 'linux') stopRecording = recordStalls()
   return null
 }

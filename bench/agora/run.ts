@@ -114,8 +114,13 @@ export class Run {
 
   /** Until all agents have joined, and most have read their first timeline. */
   async #ramp(begunMs: number): Promise<void> {
+    let isPrepared = this.#options.profileFolder === undefined
     const step = async (): Promise<void> => {
       await this.#nextSecond()
+      if (!isPrepared && this.#ledger.at(this.#nowMs - 2_000).length === this.#field.width) {
+        isPrepared = true
+        await this.#field.order('prepare-profile', this.#field.running())
+      }
       if (this.#nowMs - this.#shown.atMs >= progressSeconds * 1_000) await this.#show('ramp')
     }
     while (

@@ -37,6 +37,12 @@ export interface Replay {
 /** The position of a worker that has had no reply yet. */
 export const anywhere = -1
 
+/** The subject that stands for all authors. */
+export const everybody = '*'
+
+const wants = (subjects: ReadonlySet<string>, { author }: AgentEvent): boolean =>
+  subjects.has(everybody) || subjects.has(author)
+
 interface Session {
   readonly subjects: Set<string>
   version: number
@@ -80,7 +86,7 @@ export class FanOut {
     const isTrimmed = this.#entries.length >= 2 * keptEvents
     if (isTrimmed) this.#first = (this.#entries.splice(0, keptEvents).at(-1) as Entry).position + 1
     for (const { subjects: wanted, wake } of this.#sessions.values())
-      if (isTrimmed || wanted.has(event.author) || subjects.some((each) => wanted.has(each))) wake?.()
+      if (isTrimmed || wants(wanted, event) || subjects.some((each) => wanted.has(each))) wake?.()
   }
 
   /** Without changes or events, it waits for one. `null` asks the worker to start a new session. */
@@ -155,7 +161,7 @@ export class FanOut {
       }
       previous = entry.position
       const wanted = entry.position < from ? added : subjects
-      if (wanted.has(entry.event.author)) events.push(entry.event)
+      if (wants(wanted, entry.event)) events.push(entry.event)
       if (entry.subjects.some((each) => wanted.has(each))) shown.push(entry.event as Post)
     }
     const hasGap = [from, start].some((position) => position !== anywhere && position < this.#first)

@@ -8,6 +8,8 @@ export const sampleMax = 10
 /** What a page subscribes to. No handle starts with `#`. */
 export const subjectOf = (tag: string | undefined): string => (tag === undefined ? '#' : `##${tag}`)
 
+export const isOfPage = (subject: string): boolean => subject.startsWith('#')
+
 export function subjectsOf({ text }: Post): string[] {
   return [undefined, ...new Set(hashtagsIn(text).map(({ tag }) => tag))].map(subjectOf)
 }

@@ -8,6 +8,8 @@ class Pair {
   readonly authors: string[] = []
   readonly wanted = new Set<string>()
   readonly deliveries: Delivery[] = []
+  /** Like a worker, it drops the events of authors that it does not follow at that moment. */
+  readonly heard = new Set<number>()
   relay = new FanOut()
   travel = async (): Promise<unknown> => undefined
   readonly subscription = new Subscription({
@@ -17,18 +19,17 @@ class Pair {
       await this.travel()
       return delivery
     },
-    subjects: () => this.wanted,
-    deliver: (delivery) => void this.deliveries.push(delivery),
+    authors: () => this.wanted,
+    pageSubjects: () => [],
+    deliver: (delivery) => {
+      this.deliveries.push(delivery)
+      for (const each of delivery.events)
+        if (this.wanted.has(each.author) && 'version' in each) this.heard.add(each.version)
+    },
   })
 
   constructor() {
     this.relay.begin(0)
-  }
-
-  get heard(): Set<unknown> {
-    return new Set(
-      this.deliveries.flatMap(({ events }) => events.map((each) => 'version' in each && each.version)),
-    )
   }
 
   set(author: string, isWanted: boolean): void {
@@ -51,11 +52,12 @@ class Pair {
 }
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8])(
-  'a worker gets all events of its authors and no others, despite delays, losses and moves (seed %i)',
+  'a worker gets all events of its authors and others only while it has very many, despite delays, losses and moves (seed %i)',
   async (seed) => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date', 'performance'], now: 0 })
     onTestFinished(() => void vi.useRealTimers())
     const [random, pair] = [new SeededRandom(seed), new Pair()]
+    const hasCrowd = seed % 2 === 0
     let isOver = false
     pair.travel = () =>
       new Promise((resolve, reject) =>
@@ -66,6 +68,8 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     const times: number[] = []
     const wantedSince = new Map<string, number>()
     for (let step = 0; step < 600; step++) {
+      if (hasCrowd && (step === 100 || step === 350))
+        for (let i = 0; i < 6_000; i++) pair.set(`crowd${i}`, step === 100)
       const author = `a${Math.floor(step / 10) + random.below(3)}`
       times[pair.publish(random.below(4) === 0 ? 'stranger' : author)] = Date.now()
       if (random.below(5) === 0) {
@@ -83,7 +87,13 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     )
     expect(due.length).toBeGreaterThan(50)
     expect(due.filter((at) => !heard.has(at))).toEqual([])
-    expect(authors.filter((author, at) => heard.has(at) && !wantedSince.has(author))).toEqual([])
+    const unwanted = pair.deliveries.flatMap(({ events }) =>
+      events.filter(({ author }) => !wantedSince.has(author)),
+    )
+    expect(unwanted.length > 0).toBe(hasCrowd)
+    expect(unwanted.filter((each) => 'version' in each && (each.version < 50 || each.version > 500))).toEqual(
+      [],
+    )
     expect(pair.deliveries.filter(({ hasGap }) => hasGap)).toEqual([])
   },
 )

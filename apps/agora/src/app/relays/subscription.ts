@@ -1,17 +1,26 @@
 import { randomBytes } from 'node:crypto'
-import { anywhere, type Delivery, isFull, maxSubjects, type Poll } from './fan-out.ts'
+import { anywhere, type Delivery, everybody, isFull, maxSubjects, type Poll } from './fan-out.ts'
+import { RecentEvents } from './recent-events.ts'
+import { isOfPage } from './samples.ts'
 
 /** A feed that is read after subscribing may be this old. The relay replays the rest. */
 export const replayMs = 1_000
+/** A worker takes the whole partition while it has more subjects than the partition has events in this time. */
+const breakEvenSeconds = 100
+const rateWindowMs = 5_000
 
 export interface SubscriptionOptions {
   poll(poll: Poll): Promise<Delivery | null>
   /** All that this worker wants of the relay now. */
-  subjects(): Iterable<string>
+  authors(): Iterable<string>
+  pageSubjects(): Iterable<string>
   deliver(delivery: Delivery): void
 }
 
-/** A worker's side of its session with one relay. It delivers each wanted event at least once, or reports a gap. */
+/**
+ * A worker's side of its session with one relay. It delivers each wanted event at least once, or reports a gap. With very many
+ * authors it takes all events, which costs less than keeping their list on the relay and resending it after each failover.
+ */
 export class Subscription {
   readonly #options: SubscriptionOptions
   /** True adds a subject, and false removes it. */
@@ -22,6 +31,10 @@ export class Subscription {
   readonly #positions = [{ position: anywhere, atMs: Number.NEGATIVE_INFINITY }]
   #from = anywhere
   #session = ''
+  #size = 0
+  #window: { readonly position: number; readonly atMs: number } | undefined
+  /** Set while it takes the whole partition. It replays events for new authors, as the relay does otherwise. */
+  #recent: RecentEvents | undefined
   #version = 0
   #unanswered: Poll | undefined
   #interrupt: (() => void) | undefined
@@ -31,6 +44,12 @@ export class Subscription {
   }
 
   set(subject: string, isWanted: boolean): void {
+    this.#size += isWanted ? 1 : -1
+    if (this.#recent !== undefined && !isOfPage(subject)) {
+      const events = isWanted ? this.#recent.of(subject) : undefined
+      if (events !== undefined) queueMicrotask(() => this.#options.deliver({ next: this.#from, events }))
+      return
+    }
     this.#changes.set(subject, isWanted)
     if (!isWanted) return
     this.#replayFrom ??= this.#earlierPosition()
@@ -50,7 +69,9 @@ export class Subscription {
       if (delivery === null) this.#restart(poll)
       else if (delivery !== undefined) {
         this.#advance(delivery.next)
+        this.#recent?.add(delivery.events)
         this.#options.deliver(delivery)
+        this.#chooseBreadth()
         if (!isFull(delivery) && this.#changes.size < maxSubjects) return
       }
     }
@@ -69,15 +90,29 @@ export class Subscription {
     return { session: this.#session, version: ++this.#version, from, changes }
   }
 
-  /** The relay has moved, and knows nothing of this worker. */
-  #restart({ from, changes }: Poll): void {
+  #chooseBreadth(): void {
+    const [position, atMs] = [this.#from, performance.now()]
+    const before = (this.#window ??= { position, atMs })
+    if (atMs - before.atMs < rateWindowMs) return
+    this.#window = { position, atMs }
+    const eventsPerSecond = (1_000 * (position - before.position)) / (atMs - before.atMs)
+    const breakEven = Math.max(maxSubjects, breakEvenSeconds * eventsPerSecond)
+    const isWhole = this.#recent !== undefined
+    if (isWhole ? this.#size >= breakEven / 4 : this.#size <= breakEven) return
+    this.#recent = isWhole ? undefined : new RecentEvents(replayMs)
+    this.#restart({ from: position })
+  }
+
+  /** Starts a new session, for example because the relay has moved. */
+  #restart({ from, changes }: Pick<Poll, 'from' | 'changes'>): void {
     this.#replayFrom = Math.min(
       from,
       changes?.from ?? from,
       this.#replayFrom ?? from,
       this.#earlierPosition(),
     )
-    this.#changes = new Map(Array.from(this.#options.subjects(), (subject) => [subject, true]))
+    const authors = this.#recent === undefined ? this.#options.authors() : [everybody]
+    this.#changes = new Map([...this.#options.pageSubjects(), ...authors].map((subject) => [subject, true]))
     this.#version = 0
   }
 

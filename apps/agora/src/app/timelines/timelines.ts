@@ -81,7 +81,8 @@ export class Timelines {
     const authors = () => [...this.audience.authors()].filter((each) => log.partitionOf(each) === partition)
     return new Subscription({
       poll: (poll) => relays.poll(partition, poll),
-      subjects: () => [...this.readers.subjects(), ...authors()],
+      authors,
+      pageSubjects: () => this.readers.subjects(),
       deliver: (delivery) => {
         for (const author of delivery.hasGap === true ? authors() : []) {
           this.audience.invalidate(author)
