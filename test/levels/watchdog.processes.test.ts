@@ -6,7 +6,7 @@ afterAll(killAllChildren)
 
 function watched(limitMs: number, code: string): Child {
   const module = JSON.stringify(pathToFileURL(built('test/levels/watchdog.js')))
-  const program = `import { watchForHangs } from ${module}; watchForHangs('the test', ${limitMs}); ${code}`
+  const program = `import { watchForHangs } from ${module}; watchForHangs('the test', ${limitMs}, 2 ** 28); ${code}`
   return Child.program(process.execPath, ['--input-type=module', '-e', program])
 }
 
@@ -18,6 +18,12 @@ test.each(['for (;;);', 'for (;;) await 0'])(
     expect(child.errors).toContain('the test has blocked the event loop')
   },
 )
+
+test('a worker that fills the memory outside its heap is killed, even if it never yields', async () => {
+  const child = watched(30_000, 'globalThis.held = Buffer.alloc(2 ** 28, 1); for (;;);')
+  expect(await child.ended).toMatchObject({ signal: 'SIGKILL' })
+  expect(child.errors).toMatch(/the test uses over 268435456 bytes of memory.*arrayBuffers/)
+})
 
 test('a worker that only waits is left alone, and ends by itself', async () => {
   expect(await watched(3_000, 'setTimeout(() => {}, 3_500)').ended).toEqual({ code: 0, signal: null })
