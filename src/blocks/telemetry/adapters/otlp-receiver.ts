@@ -1,9 +1,9 @@
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import type { Agent } from 'undici'
 import { errorText } from '../../../core/base/error-text.ts'
 import { withoutCredentials } from '../../../core/base/url-text.ts'
 import { AlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { PostClient } from './post-client.ts'
 
 /** Takes OTLP, and what else is posted to it. */
 export interface Receiver {
@@ -24,8 +24,6 @@ export interface HttpReceiverOptions {
   readonly ca?: string | undefined
 }
 
-const timeoutMs = 10_000
-const answerBytesMax = 1_024 * 1_024
 /** By OTLP, what was refused so may be sent again. */
 const retryable: readonly number[] = [429, 502, 503, 504]
 /** Shorter bodies gain nothing. */
@@ -34,20 +32,23 @@ const pack = promisify(gzip)
 
 export class HttpReceiver implements Receiver {
   readonly #options: HttpReceiverOptions
-  #agent: Promise<Agent> | undefined
+  #client: Promise<PostClient> | undefined
 
   constructor(options: HttpReceiverOptions) {
     this.#options = options
   }
 
   async post(path: string, body: Uint8Array, type: string): Promise<string> {
-    const { url, isWhole = false, headers, isPacked } = this.#options
+    const { url, isWhole = false, headers, isPacked, ca } = this.#options
     const target = isWhole ? url : `${url.replace(/\/+$/, '')}${path}`
     const isPlain = !isPacked || type !== 'application/x-protobuf' || body.byteLength < packedBytesMin
-    this.#agent ??= createAgent(this.#options.ca)
-    const { status, text } = await this.#send(await this.#agent, target, {
-      body: isPlain ? body : await pack(body, { level: 1 }),
-      headers: { ...headers, 'content-type': type, ...(isPlain ? {} : { 'content-encoding': 'gzip' }) },
+    this.#client ??= import('./post-client.ts').then((module) => new module.PostClient(url, ca))
+    const client = await this.#client
+    const fields = { ...headers, 'content-type': type, ...(isPlain ? {} : { 'content-encoding': 'gzip' }) }
+    const bytes = isPlain ? body : await pack(body, { level: 1 })
+    const { status, text } = await client.post(target, fields, bytes).catch((cause: unknown) => {
+      const problem = `${withoutCredentials(target)} does not answer: ${errorText(cause)}`
+      throw new AlthingError('unavailable', problem, { cause })
     })
     if (status < 300) return text
     const message = `${withoutCredentials(target)} answered ${status}: ${text.slice(0, 200)}`
@@ -56,34 +57,9 @@ export class HttpReceiver implements Receiver {
   }
 
   async close(): Promise<void> {
-    await (await this.#agent)?.destroy()
+    const client = await this.#client
+    client?.close()
   }
-
-  async #send(
-    agent: Agent,
-    target: string,
-    request: { readonly body: Uint8Array; readonly headers: Record<string, string> },
-  ): Promise<{ readonly status: number; readonly text: string }> {
-    try {
-      const { origin, pathname, search } = new URL(target)
-      const reply = await agent.request({ origin, path: pathname + search, method: 'POST', ...request })
-      return { status: reply.statusCode, text: await reply.body.text() }
-    } catch (cause) {
-      const message = `${withoutCredentials(target)} does not answer: ${errorText(cause)}`
-      throw new AlthingError('unavailable', message, { cause })
-    }
-  }
-}
-
-async function createAgent(ca: string | undefined): Promise<Agent> {
-  const undici = await import('../../../world/http-agent.ts')
-  return new undici.Agent({
-    connections: 2,
-    connect: { timeout: 2_000, ...(ca === undefined ? {} : { ca }) },
-    headersTimeout: timeoutMs,
-    bodyTimeout: timeoutMs,
-    maxResponseSize: answerBytesMax,
-  })
 }
 
 export type Signal = 'traces' | 'logs' | 'metrics'

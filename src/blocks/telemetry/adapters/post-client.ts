@@ -1,0 +1,49 @@
+import { Agent, type IncomingMessage, request } from 'node:http'
+import { Agent as SecureAgent } from 'node:https'
+
+const connectMs = 2_000
+const silenceMs = 10_000
+/** Shorter than most servers keep an idle connection. */
+const idleMs = 4_000
+const maxAnswerBytes = 1_024 * 1_024
+
+/** Posts to one server. It uses Node's own client, because loading undici would block the application for about 40 ms. */
+export class PostClient {
+  readonly #agent: Agent
+  #isClosed = false
+
+  /** `ca`: the certificate authorities as PEM. Default: those of Node.js. */
+  constructor(url: string, ca: string | undefined) {
+    const options = { keepAlive: true, timeout: idleMs }
+    this.#agent = url.startsWith('https:') ? new SecureAgent({ ...options, ca }) : new Agent(options)
+  }
+
+  async post(
+    url: string,
+    headers: Readonly<Record<string, string>>,
+    body: Uint8Array,
+  ): Promise<{ readonly status: number; readonly text: string }> {
+    if (this.#isClosed) throw new Error('the client is closed')
+    const { origin, pathname, search } = new URL(url)
+    const reply = await new Promise<IncomingMessage>((resolve, reject) => {
+      const options = { method: 'POST', path: pathname + search, headers, agent: this.#agent }
+      const sent = request(origin, { ...options, timeout: connectMs }, resolve).on('error', reject)
+      // This timeout replaces the first once the socket has connected.
+      sent.setTimeout(silenceMs, () => sent.destroy(new Error('the request timed out'))).end(body)
+    })
+    const chunks: Buffer[] = []
+    let bytes = 0
+    for await (const chunk of reply as AsyncIterable<Buffer>) {
+      bytes += chunk.length
+      if (bytes > maxAnswerBytes) throw new Error(`the response is over ${maxAnswerBytes} bytes`)
+      chunks.push(chunk)
+    }
+    return { status: reply.statusCode as number, text: Buffer.concat(chunks).toString() }
+  }
+
+  /** Fails the requests in flight. */
+  close(): void {
+    this.#isClosed = true
+    this.#agent.destroy()
+  }
+}
