@@ -78,6 +78,7 @@ export class AdmissionQueue {
   #running = 0
   #waiting = 0
   #lastWaitMs = 0
+  #longestWaitMs = 0
   #sweeper: Timer | undefined
   #overloaded: AlthingError | undefined
   #expired: AlthingError | undefined
@@ -109,6 +110,11 @@ export class AdmissionQueue {
 
   get running(): number {
     return this.#running
+  }
+
+  /** The age of the oldest request at the last sweep. */
+  get longestWaitMs(): number {
+    return this.#longestWaitMs
   }
 
   get isOverloaded(): boolean {
@@ -183,16 +189,17 @@ export class AdmissionQueue {
   }
 
   /** Like {@link cancel}, and takes the caller's leaving as a sign of overload. */
-  abandon(ticket: Ticket): boolean {
+  abandon(ticket: Ticket, isTimeout = false): boolean {
     if (!this.cancel(ticket)) return false
     const nowMs = this.#world.clock.monotonicMs()
-    this.#detector.abandoned(nowMs, nowMs - ticket.sinceMs)
+    this.#detector.abandoned(nowMs, nowMs - ticket.sinceMs, isTimeout)
     return true
   }
 
   /** A caller has left after its request started. As waits near the callers' timeout, that is where they all leave. */
-  abandonStarted(): void {
-    if (this.#waiting > 0) this.#detector.abandoned(this.#world.clock.monotonicMs(), this.#lastWaitMs)
+  abandonStarted(afterMs: number, isTimeout: boolean): void {
+    const waitedMs = Math.min(afterMs, this.#lastWaitMs)
+    if (this.#waiting > 0) this.#detector.abandoned(this.#world.clock.monotonicMs(), waitedMs, isTimeout)
   }
 
   /** For closing. An empty queue holds no timer. */
@@ -264,8 +271,10 @@ export class AdmissionQueue {
     this.#sweepLater()
     const nowMs = this.#world.clock.monotonicMs()
     const staleMs = this.#detector.isOverloaded(nowMs) ? nowMs - 1.5 * targetMs : -Infinity
+    this.#longestWaitMs = 0
     for (const lane of this.#lanes.values())
       while (lane.oldest !== undefined) {
+        this.#longestWaitMs = Math.max(this.#longestWaitMs, nowMs - lane.oldest.sinceMs)
         if (lane.oldest.sinceMs < staleMs && this.#isGreedy(lane, 0.75)) {
           this.#detector.shedStale()
           this.#shed(this.#take(lane.oldest), nowMs)

@@ -82,7 +82,8 @@ export class InFlightLimit {
   #isCollapsing(latencyMs: number, end: RequestEnd): boolean {
     const isSlow = latencyMs > 2 * this.#bestMs + targetMs / 2
     if (end === 'answered') this.#lost = isSlow ? Math.max(0, this.#lost - 0.5) : 0
-    else if (end === 'abandoned' && isSlow && latencyMs > 5 * targetMs) this.#lost++
+    // A client that leaves early may just have cancelled.
+    else if (end === 'abandoned' && isSlow) this.#lost += latencyMs > 5 * targetMs ? 1 : 0.25
     return this.#lost > evidence.growth
   }
 

@@ -86,9 +86,12 @@ export class OverloadDetector {
     this.#isLate ||= leftMs < waitedMs / 10
   }
 
-  /** Callers that leave a growing queue after a long wait reveal the deadline that they did not send. */
-  abandoned(nowMs: number, waitedMs: number): void {
-    if (waitedMs <= 5 * targetMs || ++this.#abandoned <= 2 + this.room / 4) return
+  /**
+   * Callers that leave a growing queue after a long wait reveal the deadline that they did not send. After a short wait they
+   * may just have cancelled, so that counts only with `isTimeout`.
+   */
+  abandoned(nowMs: number, waitedMs: number, isTimeout: boolean): void {
+    if (waitedMs <= (isTimeout ? 1 : 5) * targetMs || ++this.#abandoned <= 2 + this.room / 4) return
     this.#isLate = true
     if (this.#isGrowing) this.#untilMs = nowMs + holdMs
   }

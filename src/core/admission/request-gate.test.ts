@@ -140,6 +140,26 @@ describe.each([{}, { restingLimit: 32 }])('with %o', (settings) => {
     },
   )
 
+  test.each([250, 500])('clients that wait only %d ms are served during overload', async (timeoutMs) => {
+    const server = new Server(singleWorker(), settings)
+    server.timeoutMs = timeoutMs
+    await server.run(1_000, { one: 100 })
+    await server.run(4_000, { one: 750 })
+    const steady = await server.run(3_000, { one: 750 })
+    expect(steady.length - failed(steady).length).toBeGreaterThan(0.85 * 750)
+  })
+
+  test.each([150, 300, 450])('clients that cancel after %d ms get no patient client refused', async (ms) => {
+    const server = new Server(singleWorker(), settings)
+    await server.run(1_000, { patient: 100 })
+    for (let step = 0; step < 300; step++) {
+      for (let each = 0; each < 3; each++) void server.call('hasty', ms)
+      await server.run(10, { patient: 500 })
+    }
+    await server.run(8_000)
+    expect(failed(server.calls).filter(({ caller }) => caller === 'patient').length).toBe(0)
+  })
+
   test.each([1, 4])('a burst of 10,000 that arrives over %d s succeeds', async (seconds) => {
     const server = new Server(singleWorker(1), settings)
     await server.run(1_000, { one: 100 })
@@ -169,20 +189,25 @@ test.each([
   { calmMs: 2_000, costMs: 12, rate: 750 },
   { calmMs: 2_000, costMs: 30, rate: 300 },
   { calmMs: 0, costMs: 4, rate: 750 },
-])('an upstream that starves new connections is protected: %o', async ({ calmMs, costMs, rate }) => {
-  const server = new NodeUpstream()
-  server.timeoutMs = 2_000
-  await server.run(calmMs, { one: 100 })
-  server.costMs = costMs
-  await server.run(10_000, { one: rate })
-  const steady = await server.run(5_000, { one: rate })
-  await server.run(2_000, { one: 500 / costMs })
-  const after = await server.run(1_000, { one: 500 / costMs })
-  await server.run(2_000)
-  expect(steady.length - failed(steady).length).toBeGreaterThan((0.85 * 5_000) / costMs)
-  expect(within(250, failed(steady))).toBeGreaterThan(0.9 * failed(steady).length)
-  expect(failed(after).length).toBe(0)
-})
+  { calmMs: 2_000, costMs: 4, rate: 750, timeoutMs: 500 },
+  { calmMs: 2_000, costMs: 4, rate: 750, timeoutMs: 250 },
+])(
+  'an upstream that starves new connections is protected: %o',
+  async ({ calmMs, costMs, rate, timeoutMs = 2_000 }) => {
+    const server = new NodeUpstream()
+    server.timeoutMs = timeoutMs
+    await server.run(calmMs, { one: 100 })
+    server.costMs = costMs
+    await server.run(10_000, { one: rate })
+    const steady = await server.run(5_000, { one: rate })
+    await server.run(2_000, { one: 500 / costMs })
+    const after = await server.run(1_000, { one: 500 / costMs })
+    await server.run(2_000)
+    expect(steady.length - failed(steady).length).toBeGreaterThan((0.85 * 5_000) / costMs)
+    expect(within(250, failed(steady))).toBeGreaterThan(0.9 * failed(steady).length)
+    expect(failed(after).length).toBe(0)
+  },
+)
 
 test('a route that hangs holds up no other', async () => {
   const server = new Server((_, caller) => (caller === 'hung' ? 60_000 : 10))

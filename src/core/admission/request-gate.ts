@@ -2,6 +2,7 @@ import { detached } from '../base/async-context.ts'
 import { type AlthingError, refusal } from '../contracts/errors.ts'
 import type { Timer, World } from '../contracts/world.ts'
 import { AdmissionQueue, type AdmissionSettings, type Waiter } from './admission-queue.ts'
+import { Disconnects } from './disconnects.ts'
 import { InFlightLimit, type RequestEnd } from './in-flight-limit.ts'
 import { targetMs } from './overload-detector.ts'
 
@@ -33,6 +34,9 @@ export class RequestGate {
   readonly #maxInFlight: number
   readonly #limit: InFlightLimit
   readonly #connections = new WeakSet<object>()
+  readonly #disconnects = new Disconnects()
+  /** How long the requests in flight have waited. Those that started at the same instant share the shortest wait. */
+  readonly #waits = new Map<Pass, number>()
   #busySinceMs = 0
   #leftMs = -Infinity
   #trial: Timer | undefined
@@ -69,19 +73,30 @@ export class RequestGate {
   /** Never rejects. The error is `overloaded`, `timeout` or `aborted`, and is shared between requests. */
   wait({ caller, deadlineMs, isFinishing = false, onGone }: GateRequest): Promise<Pass | AlthingError> {
     return new Promise((resolve) => {
-      const start = (): void => resolve(this.#world.clock.monotonicMs())
+      const start = (): void => {
+        const pass = this.#world.clock.monotonicMs()
+        this.#waits.set(pass, Math.min(pass - (ticket?.sinceMs ?? pass), this.#waits.get(pass) ?? Infinity))
+        resolve(pass)
+      }
       const ticket = this.#queue.wait({ caller, deadlineMs, isFinishing, start, refuse: resolve })
       if (ticket === undefined) return
       onGone(() => {
-        if (this.#queue.abandon(ticket)) resolve(gone)
+        if (ticket.lane === undefined) return
+        const nowMs = this.#world.clock.monotonicMs()
+        this.#disconnects.leftQueue(nowMs, nowMs - ticket.sinceMs, this.#queue.longestWaitMs)
+        this.#queue.abandon(ticket, this.#disconnects.areTimeouts(nowMs))
+        resolve(gone)
       })
       this.#adjustLater()
     })
   }
 
   leave(pass: Pass, end: RequestEnd = 'answered'): void {
-    if (end === 'abandoned') this.#queue.abandonStarted()
     this.#leftMs = this.#world.clock.monotonicMs()
+    this.#disconnects.ended(this.#leftMs, end === 'abandoned')
+    const totalMs = (this.#waits.get(pass) ?? 0) + this.#leftMs - pass
+    if (end === 'abandoned') this.#queue.abandonStarted(totalMs, this.#disconnects.areTimeouts(this.#leftMs))
+    this.#waits.delete(pass)
     this.#limit.ended(pass, this.#leftMs, this.#queue.running - 1, end)
     this.#adjust(this.#leftMs)
     this.#queue.leave()
@@ -93,7 +108,9 @@ export class RequestGate {
   }
 
   #adjust(nowMs: number): void {
-    this.#limit.review(nowMs, this.#queue.waiting > 0)
+    const { waiting, running } = this.#queue
+    // Requests that wait for the event loop are no reason to raise the limit.
+    if (waiting === 0 || 2 * running >= this.#limit.concurrency) this.#limit.review(nowMs, waiting > 0)
     this.#queue.concurrency = Math.min(this.#maxInFlight, this.#limit.concurrency)
   }
 

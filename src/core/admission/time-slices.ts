@@ -79,7 +79,9 @@ export class TimeSlices {
     let nowMs = clock.monotonicMs()
     if (this.#stepsLeft === steps) {
       // Reading and refusing must not crowd out the work: the longer they took, the longer the slice.
-      this.#endMs = nowMs + Math.max(this.#sliceMs, Math.min(50, 4 * (nowMs - this.#yieldedMs)))
+      // While connections still wait in the kernel, a long slice would let them time out there unseen.
+      const earnedMs = this.#postponedTurns > maxPostponedTurns ? 0 : 4 * (nowMs - this.#yieldedMs)
+      this.#endMs = nowMs + Math.max(this.#sliceMs, Math.min(50, earnedMs))
       this.#starts = 0
     }
     try {

@@ -1,10 +1,8 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import { getRequestListener } from '@hono/node-server'
 import { type Pass, RequestGate } from '../../core/admission/request-gate.ts'
-import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { httpStatusOf } from './http-status.ts'
-import { limitBodyTime } from './request-body.ts'
+import { Refusals } from './refusals.ts'
 import type { Route } from './route.ts'
 
 export const apiListenerLimits = {
@@ -15,18 +13,10 @@ export const apiListenerLimits = {
 }
 
 const settings = { place: 'http-api', concurrency: 2_048, maxBurst: 2_048, restingLimit: 32 }
-const refusalHeaders = {
-  'content-type': 'application/json',
-  'cache-control': 'no-store',
-  'retry-after': '1',
-  'x-content-type-options': 'nosniff',
-}
-/** Shed requests share their error. */
-const refusalBodies = new WeakMap<AlthingError, string>()
 
 type Fetch = (request: Request, bindings: object) => Response | Promise<Response>
 
-/** Serves `fetch` behind admission control. A refusal uses only Node's own objects: through the router it would cost several times as much. */
+/** Serves `fetch` behind admission control. */
 export function admittedListener(
   world: World,
   routes: readonly Route[],
@@ -34,6 +24,7 @@ export function admittedListener(
   options: { readonly hostname: string; readonly overrideGlobalObjects?: boolean },
 ): RequestListener {
   const gate = new RequestGate(world, settings)
+  const refusals = new Refusals(world.timers)
   const patterns = routes
     .filter(isVital)
     .map(({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, '[^/?]+')}`)
@@ -60,26 +51,13 @@ export function admittedListener(
         isFinishing: incoming.method === 'DELETE',
         onGone: (cancel) => outgoing.once('close', cancel),
       }))
-    if (typeof pass !== 'number') {
-      if (!incoming.destroyed) limitBodyTime(incoming, world.timers, () => false)
-      return refuse(outgoing, pass)
-    }
+    if (typeof pass !== 'number') return refusals.add(outgoing, pass)
     passes.set(outgoing, pass)
     // A malformed request never reaches `fetch`.
     await serve(incoming, outgoing).finally(() => leave(outgoing))
   }
   return (incoming, outgoing) =>
     void (exempt.test(`${incoming.method} ${incoming.url}`) ? serve : admit)(incoming, outgoing)
-}
-
-function refuse(outgoing: ServerResponse, error: AlthingError): void {
-  const body = refusalBodies.get(error) ?? JSON.stringify({ error })
-  refusalBodies.set(error, body)
-  outgoing.writeHead(httpStatusOf[error.code], {
-    'content-length': Buffer.byteLength(body),
-    ...refusalHeaders,
-  })
-  outgoing.end(body)
 }
 
 /** Renewals, health reports, and the calls that an operator needs during overload. */
