@@ -73,6 +73,8 @@ export interface Checkpoint {
   readonly firstFormatUntilMs?: number | undefined
   /** Events that wait in the state for their turn. */
   readonly held?: number | undefined
+  /** No window, timer or held event is due before this event time. Absent if unknown. */
+  readonly nextDueMs?: number | undefined
   /** See `KeyedState`. */
   readonly frontier: string
   readonly runs: readonly RunInfo[]

@@ -1,4 +1,5 @@
 import { createDeferred } from '../../../core/base/deferred.ts'
+import { untilTickMs } from '../../../core/contracts/beat.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { JobParts } from '../jobs/job-parts.ts'
 import {
@@ -23,6 +24,7 @@ import { isSameProgress, JointProgress, lowest, type Progress, progressAt } from
 import { isAheadOfOthers } from './source-alignment.ts'
 import { SourceInput } from './source-input.ts'
 import { StageWork } from './stage-work.ts'
+import { isTimeNeeded } from './time-demand.ts'
 
 export interface InstanceParts extends JobParts {
   readonly log: Log
@@ -40,6 +42,7 @@ export interface InstanceParts extends JobParts {
 }
 
 const tendEveryMs = 1_000
+const sharedCommitMsMax = 10_000
 const yieldEveryMs = 20
 const coldBatchMin = 4_000
 const figuresOverMs = 2_000
@@ -131,7 +134,7 @@ export class Instance {
     this.#changed = createDeferred()
     const { isPaused } = view()
     if (this.#nowMs >= this.#tendAtMs && !isPaused) {
-      this.#tendAtMs = this.#nowMs + tendEveryMs
+      this.#tendAtMs = this.#nowMs + untilTickMs(world.clock, tendEveryMs)
       for (const input of this.#inputs) await input.tend()
     }
     this.#advance()
@@ -222,7 +225,8 @@ export class Instance {
 
   async #wait(untilMs = this.#hasUncommitted ? this.#commitAtMs : Number.POSITIVE_INFINITY): Promise<void> {
     const beganMs = this.#nowMs
-    const waitMs = Math.min(tendEveryMs, untilMs - beganMs)
+    const tendMs = this.#tendAtMs > beganMs ? this.#tendAtMs - beganMs : tendEveryMs
+    const waitMs = Math.min(tendMs, untilMs - beganMs)
     // A job keeps its process alive, also on `memory:`.
     const timer = this.#parts.world.timers.after(Math.max(0, waitMs), () => this.wake(), true)
     await this.#changed.promise
@@ -240,12 +244,13 @@ export class Instance {
   }
 
   async #commit(): Promise<void> {
-    const { view, commits, settings, runs: stack } = this.#parts
-    const state = this.#state
+    const { view, commits, runs: stack } = this.#parts
+    const [state, beganMs] = [this.#state, this.#nowMs]
     const { watermarkMs, latestMs, firedAheadMs, firstFormatUntilMs, held, progress } = this.#work
     this.#hasUncommitted = false
     const inputs = this.#inputs.map((input) => input.checkpoint())
     const { appends, sentBytes } = await this.#outputs.take(progress)
+    const nextDueMs = await this.#work.nextDueMs()
     held.save()
     const { runs, committed } = await state.forCheckpoint()
     const { frontier } = state
@@ -256,13 +261,14 @@ export class Instance {
       firedAheadMs,
       firstFormatUntilMs,
       held: held.count,
+      nextDueMs,
       frontier,
       runs,
       sentBytes,
       figures: this.#measure(),
     }
     await commits.commit(appends, checkpoint)
-    this.#commitAtMs = this.#nowMs + settings.commitEveryMs
+    this.#planCommit(this.#nowMs - beganMs)
     for (const [i, saved] of inputs.entries()) this.#inputs[i]?.committed(saved)
     await committed()
     if (view().isPaused) return
@@ -270,6 +276,17 @@ export class Instance {
       this.#hasUncommitted = true
       this.wake()
     })
+  }
+
+  /** Lightly loaded sources that commit every few seconds do so on one tick, and share their packets and syncs. */
+  #planCommit(tookMs: number): void {
+    const { world, settings } = this.#parts
+    const everyMs = settings.commitEveryMs
+    const isShared =
+      everyMs >= Math.max(tendEveryMs, 10 * tookMs) && everyMs <= sharedCommitMsMax && this.#inputs.every(({ isSource }) => isSource)
+    this.#commitAtMs = this.#nowMs + (isShared ? untilTickMs(world.clock, everyMs) : everyMs)
+    // Nobody hears of a source's silence before the next commit.
+    if (isShared) this.#tendAtMs = this.#commitAtMs
   }
 
   #measure(): InstanceFigures {
@@ -316,6 +333,7 @@ export class Instance {
       settings: direct.source.settings,
       steps: direct.steps,
       lostEvents: this.#lostEvents,
+      isTimeNeeded: (wallMs) => isTimeNeeded(view(), wallMs),
       batchMax: () => this.#outputs.batchMax,
       end: job.ends?.find(([name]) => name === topic)?.[1][partition],
       keyedOver: stage.operator === undefined ? undefined : id.stage.partitions,

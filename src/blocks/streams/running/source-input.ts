@@ -1,4 +1,5 @@
 import { errorText } from '../../../core/base/error-text.ts'
+import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { keyToBytes } from '../../topics/binary-keys.ts'
 import type { MessageFormat } from '../../topics/message-format.ts'
@@ -21,6 +22,8 @@ export interface SourceParts extends InputParts {
   readonly lostEvents: LostEvents
   /** Of the steps that come after its own. */
   batchMax(): number
+  /** See `isTimeNeeded`. */
+  isTimeNeeded(wallMs: number): boolean
   /** Of a batch run. */
   readonly end: number | undefined
   /** Where an operator relies on it: the number of partitions that the messages are spread over by their keys. */
@@ -28,6 +31,8 @@ export interface SourceParts extends InputParts {
 }
 
 const batchSize = 1_000
+/** Each advance of time costs a commit in every stage. A partition that has been idle for a while advances rarely, unless the job waits for it. */
+const dormant = { afterMs: 5_000, everyMs: 30_000 }
 
 /** Stands for the data of a message that cannot be decoded. */
 class Undecoded {
@@ -54,6 +59,7 @@ export class SourceInput implements Input {
   readonly #waiting: WaitingStep[] = []
   #taken: StreamEvent[] = []
   #heardMs: number
+  #advanceAtMs = 0
 
   constructor(parts: SourceParts) {
     const { saved, settings, end, world, format, lostEvents, onChange } = parts
@@ -116,9 +122,13 @@ export class SourceInput implements Input {
   /** Silence counts only if the log confirms it: a reader is silent in an outage too. */
   async tend(): Promise<void> {
     const { world, log, of, end } = this.#parts
-    const silentMs = world.clock.monotonicMs() - this.#heardMs
+    const nowMs = world.clock.monotonicMs()
+    const silentMs = nowMs - this.#heardMs
     if (end !== undefined || silentMs < this.#time.patienceMs) return
     const wallMs = Math.floor(world.clock.wallMs())
+    const isDormant = silentMs >= this.#time.patienceMs + dormant.afterMs && nowMs < this.#advanceAtMs
+    if (isDormant && !this.#parts.isTimeNeeded(wallMs)) return
+    this.#advanceAtMs = nowMs + untilTickMs(world.clock, dormant.everyMs)
     const state = await log.state(of).catch(() => undefined)
     if (state?.highWatermark === this.#reader.position) this.#time.silence(silentMs, wallMs)
   }

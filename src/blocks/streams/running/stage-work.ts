@@ -5,7 +5,7 @@ import type { InstanceTime, Operator } from '../operators/operator.ts'
 import type { Cell, DueEntry, KeyedState } from '../state/keyed-state.ts'
 import { after, isBefore, type Position } from '../state/state-keys.ts'
 import { isStorable } from '../state/value-codec.ts'
-import { type KeyedEvent, madeAt, type StreamEvent } from '../stream-event.ts'
+import { endOfTime, type KeyedEvent, madeAt, type StreamEvent } from '../stream-event.ts'
 import { Agenda } from './agenda.ts'
 import type { LostEvents } from './bad-events.ts'
 import { HeldEvents } from './held-events.ts'
@@ -40,6 +40,8 @@ export class StageWork implements InstanceTime {
   #releaseMs = 0
   /** No timed entry before this is left to fire ahead of the watermark. */
   #aheadFrom = start
+  /** The time of the first timed entry. `changed`: an event or timer has run since the last checkpoint. */
+  #firstTimed: number | 'changed' | 'unknown' = 'changed'
 
   constructor(parts: WorkParts) {
     const { stage, state, outputs, lostEvents, saved } = parts
@@ -155,6 +157,25 @@ export class StageWork implements InstanceTime {
     else await this.#withAgenda(watermarkMs, undefined, (agenda) => this.#fireBefore(agenda, watermarkMs))
   }
 
+  /** See `Checkpoint`. Finding it takes a scan, so a busy instance leaves it unknown. */
+  async nextDueMs(): Promise<number | undefined> {
+    if (this.#operator?.fire === undefined) return Math.min(endOfTime, this.held.earliestMs)
+    if (this.#firstTimed === 'changed') {
+      this.#firstTimed = 'unknown'
+      return undefined
+    }
+    if (this.#firstTimed === 'unknown') {
+      const { entries } = await this.#parts.state.due(endOfTime, 1, this.#unfiredFrom)
+      this.#firstTimed = entries[0]?.timeMs ?? endOfTime
+    }
+    return Math.min(this.#firstTimed, this.held.earliestMs)
+  }
+
+  get #unfiredFrom(): Position {
+    const { passed } = this.#parts.state
+    return isBefore(passed, this.#aheadFrom) ? this.#aheadFrom : passed
+  }
+
   get #mayFireAhead(): boolean {
     const { aheadMs, watermarkMs } = this.#progress
     return aheadMs > watermarkMs && this.#operator?.fire !== undefined && this.#aheadFrom.timeMs < aheadMs
@@ -176,6 +197,7 @@ export class StageWork implements InstanceTime {
     })
     if (!state.isLoaded) await state.load()
     this.#aheadFrom = start
+    this.#firstTimed = 'changed'
     for (let i = 0; i < events.length; i++) {
       const event = events[i] as KeyedEvent
       if (agenda !== undefined) {
@@ -224,12 +246,11 @@ export class StageWork implements InstanceTime {
 
   /** Entries that fire here are deleted one by one, because the watermark stays: events may still come for their times. */
   async #fireAhead(): Promise<void> {
-    const { passed } = this.#parts.state
     const { aheadMs } = this.#progress
     this.firedAheadMs = Math.max(this.firedAheadMs, aheadMs)
     await this.#withAgenda(
       aheadMs,
-      isBefore(passed, this.#aheadFrom) ? this.#aheadFrom : passed,
+this.#unfiredFrom,
       async (agenda) => {
         const { until } = agenda
         for (let fired = 0, entry = agenda.next(until); entry !== undefined; entry = agenda.next(until)) {
@@ -245,6 +266,7 @@ export class StageWork implements InstanceTime {
   #fire(entry: DueEntry, isAhead: boolean): void | Promise<void> {
     const { state } = this.#parts
     const { timeMs, key } = entry
+    this.#firstTimed = 'changed'
     if (this.#operator?.isPassive?.(key) === true) return
     // An event may have changed it since the scan.
     const cached = state.cached(timeMs, key)?.value
