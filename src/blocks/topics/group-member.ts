@@ -10,6 +10,7 @@ import { lostError } from '../../core/leases/loss-cause.ts'
 import { randomId } from '../../core/block/names.ts'
 import { followRange } from '../../core/block/range-follower.ts'
 import { assign } from './assignment.ts'
+import { CommitTimer } from './commit-timer.ts'
 import type { Feed } from './feed.ts'
 import { GroupOffset } from './group-offset.ts'
 import { type GroupView, readGroup } from './group-view.ts'
@@ -54,6 +55,7 @@ export class GroupMember<Data> {
   readonly owned = new Map<number, OwnedPartition<Data>>()
   readonly #parts: MemberParts<Data>
   readonly #id: string
+  readonly #commitTimer: CommitTimer
   /** Fires with the reason why the membership ends. */
   readonly #over: LinkedSignal
   #topic: TopicSettings
@@ -63,6 +65,7 @@ export class GroupMember<Data> {
   constructor(parts: MemberParts<Data>) {
     this.#parts = parts
     this.#id = randomId(parts.world)
+    this.#commitTimer = new CommitTimer(parts.world.timers, parts.settings.commitEveryMs)
     this.#over = new LinkedSignal([parts.leaving, parts.lease.lost])
     this.#over.signal.addEventListener('abort', () => this.#changed.resolve())
     this.#topic = parts.topic
@@ -209,7 +212,16 @@ export class GroupMember<Data> {
       if (error !== undefined) this.#over.abort(error)
       this.#changed.resolve()
     }
-    this.owned.set(partition, new OwnedPartition({ ...parts, partitions: topic.partitions, offset, onEnd }))
+    this.owned.set(
+      partition,
+      new OwnedPartition({
+        ...parts,
+        partitions: topic.partitions,
+        offset,
+        commitTimer: this.#commitTimer,
+        onEnd,
+      }),
+    )
   }
 
   async #handOverAll(): Promise<void> {

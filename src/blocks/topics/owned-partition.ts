@@ -9,6 +9,7 @@ import { pause, settledWithin } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { handlingOf } from '../../core/messages/traced-handler.ts'
+import type { CommitTimer } from './commit-timer.ts'
 import type { Feed, Source } from './feed.ts'
 import { type GroupOffset, type GroupOffsetParts, notOwned, type Span } from './group-offset.ts'
 import type { MessageFormat } from './message-format.ts'
@@ -26,6 +27,7 @@ export interface OwnedParts<Data> extends GroupOffsetParts {
   readonly feed: Feed<GroupMessage<Data>>
   readonly lease: KeptLease
   readonly offset: GroupOffset
+  readonly commitTimer: CommitTimer
   /** It is not owned any more. With an error, the consumer cannot go on. */
   onEnd(error?: unknown): void
 }
@@ -220,11 +222,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
 
   #commitSoon(): void {
     if (this.#commitTimer !== undefined || this.#isOver) return
-    const { world, settings } = this.#parts
-    this.#commitTimer = world.timers.after(
-      settings.commitEveryMs,
-      () => void detached(() => this.#commitNow()),
-    )
+    this.#commitTimer = this.#parts.commitTimer.add(() => void detached(() => this.#commitNow()))
   }
 
   async #commitNow(): Promise<void> {

@@ -1,7 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
-import { untilTickMs } from '../../core/contracts/beat.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import {
@@ -144,7 +143,8 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
       bytesMax = Math.min(2 * bytesMax, fullBytes)
       const { highWatermark } = reply
       const isBusy = reply.next > offset && world.clock.monotonicMs() - beganMs < busyWaitMs
-      waitMs = reply.next < highWatermark ? stuckWaitMs : isBusy ? busyWaitMs : this.#idleWaitMs()
+      waitMs =
+        reply.next < highWatermark ? stuckWaitMs : isBusy ? busyWaitMs : (log.idleWaitMs?.() ?? idleWaitMs)
       const hasReadAll = reply.next >= highWatermark || reply.next === offset
       this.#hasReadAll &&= hasReadAll
       await this.#buffer(reply, until)
@@ -161,12 +161,6 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
         await this.#room.promise
       }
     }
-  }
-
-  /** Idle readers renew their reads together. */
-  #idleWaitMs(): number {
-    const { world, log } = this.#parts
-    return Math.ceil(untilTickMs(world.clock, log.idleWaitMs ?? idleWaitMs))
   }
 
   async #read(offset: number, bytesMax: number, waitMs: number): Promise<ReadReply> {

@@ -12,8 +12,8 @@ import type { CallOptions } from './store.ts'
 export interface Log {
   /** The engine's guarantees and features. */
   readonly capabilities: LogCapabilities
-  /** The longest `waitMs` with which consumers read an idle partition, in milliseconds. Default: 5,000. */
-  readonly idleWaitMs?: number
+  /** Returns the `waitMs` for a consumer's next read of an idle partition, in milliseconds. Default: 5,000. */
+  idleWaitMs?(): number
   /**
    * Creates a topic, or updates its settings. Rejects with `conflict` if it exists with a different number of
    * partitions.

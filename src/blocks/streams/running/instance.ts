@@ -283,7 +283,9 @@ export class Instance {
     const { world, settings } = this.#parts
     const everyMs = settings.commitEveryMs
     const isShared =
-      everyMs >= Math.max(tendEveryMs, 10 * tookMs) && everyMs <= sharedCommitMsMax && this.#inputs.every(({ isSource }) => isSource)
+      everyMs >= Math.max(tendEveryMs, 10 * tookMs) &&
+      everyMs <= sharedCommitMsMax &&
+      this.#inputs.every(({ isSource }) => isSource)
     this.#commitAtMs = this.#nowMs + (isShared ? untilTickMs(world.clock, everyMs) : everyMs)
     // Nobody hears of a source's silence before the next commit.
     if (isShared) this.#tendAtMs = this.#commitAtMs

@@ -248,19 +248,15 @@ export class StageWork implements InstanceTime {
   async #fireAhead(): Promise<void> {
     const { aheadMs } = this.#progress
     this.firedAheadMs = Math.max(this.firedAheadMs, aheadMs)
-    await this.#withAgenda(
-      aheadMs,
-this.#unfiredFrom,
-      async (agenda) => {
-        const { until } = agenda
-        for (let fired = 0, entry = agenda.next(until); entry !== undefined; entry = agenda.next(until)) {
-          await this.#fire(entry, true)
-          this.#aheadFrom = after(entry)
-          if (++fired > firedAtOnce) return
-        }
-        this.#aheadFrom = until
-      },
-    )
+    await this.#withAgenda(aheadMs, this.#unfiredFrom, async (agenda) => {
+      const { until } = agenda
+      for (let fired = 0, entry = agenda.next(until); entry !== undefined; entry = agenda.next(until)) {
+        await this.#fire(entry, true)
+        this.#aheadFrom = after(entry)
+        if (++fired > firedAtOnce) return
+      }
+      this.#aheadFrom = until
+    })
   }
 
   #fire(entry: DueEntry, isAhead: boolean): void | Promise<void> {

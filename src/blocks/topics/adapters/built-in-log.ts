@@ -1,3 +1,4 @@
+import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type {
   AppendReply,
@@ -57,7 +58,6 @@ export function builtInCapabilities(durability: LogCapabilities['durability']): 
 /** {@link Log} on the built-in engines. Records are packed into batches, and unpacked, on this side. */
 export class BuiltInLog implements Log {
   readonly capabilities: LogCapabilities
-  readonly idleWaitMs = readWaitMsMax
   readonly #world: World
   readonly #link: TopicLink
   #unheard = 0
@@ -98,6 +98,11 @@ export class BuiltInLog implements Log {
     const waitMs = Math.min(wantedMs, readWaitMsMax)
     const query = encodeQuery({ type: 'read', offset, bytesMax, waitMs })
     return decodeReadReply(await this.#ask(from, query, { ...options, kind: 'read', waitMs }), offset)
+  }
+
+  /** Idle readers renew their reads together. */
+  idleWaitMs(): number {
+    return Math.ceil(untilTickMs(this.#world.clock, readWaitMsMax))
   }
 
   async state(of: Partition, options: CallOptions = {}): Promise<PartitionState> {

@@ -1,5 +1,6 @@
 import { detached } from '../../../../core/base/async-context.ts'
 import { textFromBytes } from '../../../../core/base/bytes.ts'
+import { untilTickMs } from '../../../../core/contracts/beat.ts'
 import type { Partition, ReadReply, ReadRequest } from '../../../../core/contracts/log.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'
 import { ServerListener } from '../../../../engines/polling/server-listener.ts'
@@ -9,6 +10,7 @@ import { WaitingReads } from '../server-log/waiting-reads.ts'
 
 const notifyEveryMs = 20
 const pollMs = { min: 25, max: 250 }
+const probeEveryMs = 2_000
 
 /**
  * Wakes reads that wait. `NOTIFY` holds a server-wide lock while its transaction commits, so an append never sends one.
@@ -21,7 +23,7 @@ export class AppendNotices {
   readonly #channel: string
   readonly #reads: WaitingReads
   readonly #listener: ServerListener
-  readonly #waiting = new Set<Partition & { readonly offset: number }>()
+  readonly #waiting = new Set<Partition & { readonly offset: number; probeAtMs: number }>()
   readonly #unannounced = new Set<string>()
   #isAnnouncing = false
   #isPolling = false
@@ -57,7 +59,8 @@ export class AppendNotices {
     signal: AbortSignal,
     look: () => Promise<ReadReply>,
   ): Promise<ReadReply> {
-    const waiting = { ...from, offset: request.offset }
+    const probeAtMs = this.#tables.access.world.clock.monotonicMs() + probeEveryMs
+    const waiting = { ...from, offset: request.offset, probeAtMs }
     try {
       return await this.#reads.read(keyOf(from), request, signal, async () => {
         const reply = await look()
@@ -87,18 +90,28 @@ export class AppendNotices {
   async #poll(): Promise<void> {
     this.#isPolling = true
     this.#listener.start()
+    const { world } = this.#tables.access
     for (let delayMs = pollMs.min; ; ) {
-      await pause(this.#tables.access.world, delayMs, this.#closing)
-      const reads = [...this.#waiting]
-      if (reads.length === 0 || this.#closing.aborted) break
-      const columns = (['topic', 'partition', 'offset'] as const).map((name) =>
-        reads.map((read) => read[name]),
-      )
-      // After a failure all reads look for themselves, and so report it.
-      const due = await this.#tables.call<number[]>('log_poll', columns).catch(() => [...reads.keys()])
-      for (const index of due) this.#reads.wake(keyOf(reads[index] as Partition))
-      delayMs = due.length > 0 ? pollMs.min : Math.min(pollMs.max, delayMs * 1.25)
+      await pause(world, delayMs < pollMs.max ? delayMs : untilTickMs(world.clock, delayMs), this.#closing)
+      if (this.#waiting.size === 0 || this.#closing.aborted) break
+      delayMs = (await this.#wakeDue()) ? pollMs.min : Math.min(pollMs.max, delayMs * 1.25)
     }
     this.#isPolling = false
+  }
+
+  /** Also wakes reads that an open transaction blocks. A probe finds them: the following offset exists, but cannot be read either. */
+  async #wakeDue(): Promise<boolean> {
+    const nowMs = this.#tables.access.world.clock.monotonicMs()
+    const reads = [...this.#waiting]
+    const probed = reads.filter(({ probeAtMs }) => probeAtMs <= nowMs)
+    for (const read of probed) read.probeAtMs = nowMs + probeEveryMs
+    const asked = [...reads, ...probed.map((read) => ({ ...read, offset: read.offset + 1 }))]
+    const columns = (['topic', 'partition', 'offset'] as const).map((name) => asked.map((read) => read[name]))
+    // After a failure all reads look for themselves, and so report it.
+    const answered = new Set(await this.#tables.call<number[]>('log_poll', columns).catch(() => asked.keys()))
+    const due = reads.filter((_, i) => answered.has(i))
+    const blocked = probed.filter((_, i) => !answered.has(reads.length + i))
+    for (const read of [...due, ...blocked]) this.wake(read)
+    return due.length > 0
   }
 }

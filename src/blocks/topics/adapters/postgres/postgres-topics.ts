@@ -43,13 +43,17 @@ export async function postgresLog(access: PostgresAccess): Promise<Log> {
   const server = new PostgresTopics(tables)
   const log = new ServerLog(new LogCalls(access.world, access.timeoutMs, postgresError), server)
   access.closing.addEventListener('abort', () => void log.close(), { signal: server.closing })
-  return Object.assign(log, { sql: new PostgresSqlLog(tables, server.notices, server.closing) })
+  return Object.assign(log, {
+    sql: new PostgresSqlLog(tables, server.notices, server.closing),
+    // Reads that end together would each take a connection.
+    idleWaitMs: () => access.world.random.integer(server.lookEveryMs / 2, server.lookEveryMs),
+  })
 }
 
 /** Topics in tables of their own, changed by functions in the server. Start reading at `sql/tables.ts`. */
 class PostgresTopics implements LogServer {
   readonly capabilities: LogCapabilities
-  readonly lookEveryMs = 30_000
+  readonly lookEveryMs = 60_000
   readonly notices: AppendNotices
   readonly #closing = sharedAbortController()
   readonly #tables: BlockTables

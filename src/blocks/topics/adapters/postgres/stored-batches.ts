@@ -38,12 +38,23 @@ export async function readPage(
   offset: number,
   maxBytes: number,
 ): Promise<BatchPage> {
-  const statement = tables.statement('log_read', [from.topic, from.partition, offset, maxBytes])
+  const { name, schema } = tables.access.place
+  const statement = {
+    name: `${name}.log_page`,
+    // `pg` receives only text. Base64 is a third shorter than hex, and faster to decode.
+    text: `select low, high, time_ms, encode(data, 'base64') as data, next_offset from ${schema}.log_read($1, $2, $3, $4)`,
+    values: [from.topic, from.partition, offset, maxBytes],
+  }
   const rows = (await tables.exist()) ? await tables.run(statement) : []
   const last = rows.at(-1) as Record<'low' | 'high' | 'next_offset', number> | undefined
   if (last === undefined) throw noPartition(from)
   if (offset < last.low) throw beforeStart(from, offset, last.low)
   if (offset > last.high) throw pastEnd(from, offset, last.high)
-  const batches = rows.slice(0, -1) as unknown as StoredBatch[]
+  const batches = rows
+    .slice(0, -1)
+    .map(
+      ({ low, high, time_ms, data }) =>
+        ({ low, high, time_ms, data: Buffer.from(data as string, 'base64') }) as StoredBatch,
+    )
   return { batches, next: last.next_offset, highWatermark: last.high }
 }

@@ -26,6 +26,9 @@ import type { LogCalls } from './log-calls.ts'
 import type { LogServer } from './log-server.ts'
 import { RetentionUpkeep } from './retention-upkeep.ts'
 
+/** Behind an open transaction, a read ends after this long, so that the reader can check whether the writer has died. */
+const blockedWaitMs = 5_000
+
 /** {@link Log} on an outside server; see `log-server.ts`. */
 export class ServerLog implements Log {
   readonly capabilities: LogCapabilities
@@ -95,7 +98,8 @@ export class ServerLog implements Log {
         const leftMs = Math.max(0, Math.ceil(endMs - clock.monotonicMs()))
         const look = { offset, bytesMax, waitMs: Math.min(leftMs, this.#server.lookEveryMs ?? 1_000) }
         const reply = await this.#server.read(from, look, call)
-        if (reply.next > offset || leftMs === 0 || call.signal.aborted) return reply
+        const isBlocked = reply.highWatermark > offset && waitMs - leftMs >= blockedWaitMs
+        if (reply.next > offset || isBlocked || leftMs === 0 || call.signal.aborted) return reply
       }
     })
   }
