@@ -63,6 +63,22 @@ export const streamMutations: readonly Mutation[] = [
     test: 'blocks/streams/running/commits.test.ts',
   },
   {
+    name: 'stream-rests-past-its-window',
+    file: 'blocks/streams/running/source-input.ts',
+    find: 'isDormant && !this.#parts.isTimeNeeded(wallMs)',
+    replace: 'isDormant',
+    source: 'windows of a silent job close on time',
+    test: 'blocks/streams/event-time.test.ts',
+  },
+  {
+    name: 'stream-rests-while-event-time-runs-ahead',
+    file: 'blocks/streams/running/time-demand.ts',
+    find: 'isReached ? 0 : dueMs',
+    replace: 'dueMs',
+    source: 'an idle partition does not hold back the watermark',
+    test: 'blocks/streams/event-time.test.ts',
+  },
+  {
     name: 'stream-publishes-outside-its-commit',
     file: 'blocks/streams/running/commits.ts',
     find: '(await topics.commit({ appends, ',

@@ -281,3 +281,62 @@ test(
       expect(await streams.state('job', 'count', 'all')).toBe(200_200)
     }),
 )
+
+const revisionOf = async ({ raw }: Althing): Promise<number> => (await raw.range({ key: 'any' })).revision
+
+test.each([
+  ['event times', { idle: '2s' }],
+  ['storage times', { time: undefined }],
+] as const)('with %s, a silent job rests until its window is due, and closes it on time', (_, options) =>
+  simulated(async (althing) => {
+    const sizeMs = 187_000
+    const { send } = await running(
+      althing,
+      options,
+      (clicks) => clicks.window('w', { size: sizeMs }, count).map(textOf),
+      2,
+    )
+    const pauseUntil = (wallMs: number) => pause(althing.world, wallMs - nowOf(althing))
+    for (let windows = 1; windows <= 3; windows++) {
+      const endMs = (Math.floor(nowOf(althing) / sizeMs) + 1) * sizeMs + (windows === 1 ? sizeMs : 0)
+      await pauseUntil(endMs - 80_000)
+      await send([nowOf(althing)])
+      await pauseUntil(endMs - minute)
+      const before = await revisionOf(althing)
+      await pauseUntil(endMs)
+      expect((await revisionOf(althing)) - before).toBeLessThanOrEqual(10)
+      await pauseUntil(endMs + 4_000)
+      expect(await all(althing, 'results')).toHaveLength(windows)
+    }
+  }),
+)
+
+test('a resting partition does not hold back event time that is ahead of the clock', () =>
+  simulated(async (althing) => {
+    const { send } = await running(althing, { idle: '20s', maxAhead: '1h' }, minutes, 2)
+    await pause(althing.world, minute)
+    await send([nowOf(althing) + 10 * minute])
+    for (let windows = 1; windows <= 3; windows++) {
+      await pause(althing.world, 4_000)
+      await send([nowOf(althing) + (10 + windows) * minute])
+      await pause(althing.world, 4_000)
+      expect(await all(althing, 'results')).toHaveLength(windows)
+    }
+  }))
+
+test('small changes of state are stored and removed with their checkpoints', () =>
+  simulated(async (althing) => {
+    const { send, see } = await running(althing, {})
+    await pause(althing.world, 5_000)
+    const txn = vi.spyOn(althing.raw, 'txn')
+    for (let i = 0; i < 20; i++) await send([i]).then(() => pause(althing.world, 1_000))
+    await send([minute])
+    await see(['20'])
+    const withState = txn.mock.calls
+      .map(([request]) => JSON.stringify(request))
+      .filter((text) => text.includes('/streams/state/'))
+    expect(withState.length).toBeGreaterThan(20)
+    expect(withState.filter((text) => !text.includes('/checkpoints/'))).toEqual([])
+    const stored = await althing.raw.range({ key: '/althing/streams/state/', end: '/althing/streams/state0' })
+    expect(stored.count).toBeLessThanOrEqual(8)
+  }))

@@ -71,10 +71,20 @@ export class Commits {
     return this.#saved
   }
 
-  async commit(appends: Changes['appends'], checkpoint: Checkpoint): Promise<void> {
+  /** Whether a commit is one transaction. Only then can it carry further operations. */
+  get isAtomic(): boolean {
+    return this.#parts.log.capabilities.transactions === 'markers'
+  }
+
+  async commit(
+    appends: Changes['appends'],
+    checkpoint: Checkpoint,
+    operations: Changes['then'] = [],
+  ): Promise<void> {
     const { log, topics } = this.#parts
-    if (log.capabilities.transactions === 'markers') {
-      if ((await topics.commit({ appends, ...this.#saving(checkpoint) })) === undefined) throw notOwner()
+    if (this.isAtomic) {
+      if ((await topics.commit({ appends, ...this.#saving(checkpoint, operations) })) === undefined)
+        throw notOwner()
       return
     }
     const batches = appends.flatMap(({ records, ...to }) =>
@@ -125,11 +135,11 @@ export class Commits {
     this.#saved = checkpoint
   }
 
-  #saving(checkpoint: Checkpoint): Omit<Changes, 'appends'> {
+  #saving(checkpoint: Checkpoint, operations: Changes['then'] = []): Omit<Changes, 'appends'> {
     const { keys, id, token, jobRevision } = this.#parts
     return {
       compare: [writtenAt(keys.owner(id), token), writtenAt(keys.job, jobRevision)],
-      then: [putJson(keys.checkpoint(id), checkpoint)],
+      then: [putJson(keys.checkpoint(id), checkpoint), ...operations],
     }
   }
 }

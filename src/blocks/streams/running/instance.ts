@@ -252,7 +252,7 @@ export class Instance {
     const { appends, sentBytes } = await this.#outputs.take(progress)
     const nextDueMs = await this.#work.nextDueMs()
     held.save()
-    const { runs, committed } = await state.forCheckpoint()
+    const { runs, operations, committed } = await state.forCheckpoint(commits.isAtomic)
     const { frontier } = state
     const checkpoint: Checkpoint = {
       inputs,
@@ -267,7 +267,7 @@ export class Instance {
       sentBytes,
       figures: this.#measure(),
     }
-    await commits.commit(appends, checkpoint)
+    await commits.commit(appends, checkpoint, operations)
     this.#planCommit(this.#nowMs - beganMs)
     for (const [i, saved] of inputs.entries()) this.#inputs[i]?.committed(saved)
     await committed()

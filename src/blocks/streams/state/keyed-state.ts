@@ -1,9 +1,8 @@
 import { firstWhere } from '../../../core/base/first-where.ts'
 import { hashOfKey } from './bloom-filter.ts'
 import type { Run } from './run.ts'
-import type { RunInfo } from './run-format.ts'
 import { scanRuns, type Visit } from './run-scan.ts'
-import { type Expiry, isExpired, type RunStack } from './run-stack.ts'
+import { type CheckpointRuns, type Expiry, isExpired, type RunStack } from './run-stack.ts'
 import {
   after,
   isBefore,
@@ -193,8 +192,8 @@ export class KeyedState implements Expiry {
     }
   }
 
-  /** Makes the changes durable. They count once a checkpoint names the runs. */
-  async forCheckpoint(): Promise<{ runs: RunInfo[]; committed(): Promise<void> }> {
+  /** Writes the changes as a run. They count once a checkpoint names the runs. */
+  async forCheckpoint(isAtomic = false): Promise<CheckpointRuns> {
     this.forgetPassed()
     const changed = [...this.#young.values()].filter(({ dirty }) => dirty.length > 0)
     if (changed.length > 0) await this.#write(changed.sort(storedOrder))
@@ -205,7 +204,7 @@ export class KeyedState implements Expiry {
       this.#young = new Map()
       this.#youngBytes = 0
     }
-    return await this.#runs.forCheckpoint(this)
+    return await this.#runs.forCheckpoint(this, isAtomic)
   }
 
   /** Without those that have a young cell. */

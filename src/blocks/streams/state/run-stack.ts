@@ -1,3 +1,4 @@
+import type { Operation } from '../../../core/contracts/store.ts'
 import { Run, type Wanted } from './run.ts'
 import type { BlockReader, RunInfo } from './run-format.ts'
 import { scanRuns } from './run-scan.ts'
@@ -10,6 +11,14 @@ export interface Expiry {
   readonly frontier: string
   /** Entries that expire by then. */
   readonly passedMs: number
+}
+
+/** The state's part in a checkpoint. */
+export interface CheckpointRuns {
+  readonly runs: RunInfo[]
+  /** To be committed together with the checkpoint. */
+  readonly operations: readonly Operation[]
+  committed(): Promise<void>
 }
 
 const mergedMin = 4
@@ -71,19 +80,21 @@ export class RunStack {
     if (run !== undefined) this.#runs.unshift(run)
   }
 
-  /** The runs for a checkpoint, and what to do once that is committed. Rejects with the failure of a merge. */
-  async forCheckpoint({ frontier }: Expiry): Promise<{ runs: RunInfo[]; committed(): Promise<void> }> {
+  /** `isAtomic`: checkpoints are single transactions, which can carry `operations`. Rejects with the failure of a merge. */
+  async forCheckpoint({ frontier }: Expiry, isAtomic = false): Promise<CheckpointRuns> {
     while (this.#runs.length > runsMax && this.#merging.size > 0) await Promise.race(this.#merging.values())
     if (this.#failure !== undefined) throw this.#failure.error
     const isMerged = new Set([...this.#merging.keys()].flat())
     for (const run of this.all)
       if (run.lastKey < frontier && !isMerged.has(run)) this.#replace([run], undefined)
-    const obsolete = this.#obsolete
+    const obsolete = this.#obsolete.map(({ info }) => info.name)
     this.#obsolete = []
+    const { operations = [], left = obsolete } =
+      (isAtomic ? this.#shelf.joinCheckpoint?.(obsolete) : undefined) ?? {}
     const committed = async (): Promise<void> => {
-      await Promise.all(obsolete.map(({ info }) => this.#shelf.remove(info.name)))
+      await Promise.all(left.map((name) => this.#shelf.remove(name)))
     }
-    return { runs: this.#runs.map(({ info }) => info), committed }
+    return { runs: this.#runs.map(({ info }) => info), operations, committed }
   }
 
   /** Begins to merge the newest runs, when they are together as large as the next older one. `done` is called when that has ended in either way. */

@@ -71,7 +71,7 @@ export class RunWriter {
     await this.#shelf.write(this.#name, position, pieces)
   }
 
-  /** The run is durable when this resolves. Without entries there is none. */
+  /** The run is durable when this resolves, or with the next checkpoint (see `Shelf`). Without entries there is none. */
   async finish(): Promise<Run | undefined> {
     if (this.#entries === 0) return undefined
     this.#endBlock()

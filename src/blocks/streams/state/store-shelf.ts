@@ -6,11 +6,16 @@ import { storedNames } from '../../../core/messages/stored-names.ts'
 import { pieceBytesMax, type Shelf } from './shelf.ts'
 
 const piecesPerTxn = 100
+/** These bound a checkpoint's transaction. A run this small is written in one call. */
+const smallRuns = { maxBytes: 16 * 1024, maxUnwritten: 4, max: 32 }
 
 /** Each piece is a key: `PREFIX/RUN/POSITION`. */
 export class StoreShelf implements Shelf {
   readonly #store: Store
   readonly #prefix: string
+  /** Small runs stay in memory too, since they may be read before their checkpoint commits. */
+  readonly #small = new Map<string, Buffer>()
+  #unwritten: Map<string, Operation[]> | undefined
 
   constructor(store: Store, prefix: string) {
     this.#store = store
@@ -25,7 +30,10 @@ export class StoreShelf implements Shelf {
       then.push({ op: 'put', key: this.#keyOf(run, at), value })
       at += value.byteLength
       if (i < pieces.length - 1 && then.length < piecesPerTxn && at - from < pieceBytesMax) continue
-      await this.#store.txn({ then })
+      if (from === 0 && i === pieces.length - 1 && this.#mayDefer(at)) {
+        this.#small.set(run, Buffer.concat(pieces))
+        this.#unwritten?.set(run, then)
+      } else await this.#store.txn({ then })
       then = []
       from = at
     }
@@ -34,6 +42,9 @@ export class StoreShelf implements Shelf {
   async finish(): Promise<void> {}
 
   async read(run: string, position: number, length: number): Promise<Uint8Array> {
+    const small = this.#small.get(run)
+    // A copy, because decoded values may be views that the user changes.
+    if (small !== undefined) return Buffer.from(small.subarray(position, position + length))
     const range = { key: this.#keyOf(run, position), end: this.#keyOf(run, position + length) }
     const { kvs } = await readWholeRange(this.#store, range, {})
     const bytes = Buffer.concat(kvs.map(({ value }) => value))
@@ -49,7 +60,7 @@ export class StoreShelf implements Shelf {
   }
 
   async remove(run: string): Promise<void> {
-    await this.#store.txn({ then: [{ op: 'delete', ...prefixRange(`${this.#prefix}${run}/`) }] })
+    await this.#store.txn({ then: [this.#removal(run)] })
   }
 
   async clear(): Promise<void> {
@@ -57,6 +68,26 @@ export class StoreShelf implements Shelf {
   }
 
   async close(): Promise<void> {}
+
+  joinCheckpoint(obsolete: readonly string[]): { operations: Operation[]; left: string[] } {
+    const unwritten = this.#unwritten ?? new Map<string, Operation[]>()
+    this.#unwritten = new Map()
+    const [removals, left]: [Operation[], string[]] = [[], []]
+    for (const run of obsolete) {
+      if (!this.#small.delete(run)) left.push(run)
+      else if (!unwritten.delete(run)) removals.push(this.#removal(run))
+    }
+    return { operations: [...unwritten.values(), removals].flat(), left }
+  }
+
+  #mayDefer(bytes: number): boolean {
+    const { maxBytes, maxUnwritten, max } = smallRuns
+    return bytes <= maxBytes && (this.#unwritten?.size ?? Infinity) < maxUnwritten && this.#small.size < max
+  }
+
+  #removal(run: string): Operation {
+    return { op: 'delete', ...prefixRange(`${this.#prefix}${run}/`) }
+  }
 
   #keyOf(run: string, position: number): string {
     return `${this.#prefix}${run}/${position.toString(16).padStart(11, '0')}`
