@@ -298,6 +298,21 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     expect(await read(2)).toMatchObject({ records: [{ offset: 2 }], next: 3 })
   })
 
+  test('a long read ends when an open transaction blocks it, and not otherwise', {
+    tags: 'long',
+  }, async () => {
+    const log = (await (await openStore()).raw.openLog?.()) as Log
+    await log.create({ name: 't', partitions: 2 })
+    const read = (partition: number) => log.read({ topic: 't', partition }, { offset: 0, waitMs: 2 ** 30 })
+    const [blocked, idle] = [read(0), read(1)]
+    const records = [{ value: Buffer.from('a') }]
+    const producer = { id: 'p', epoch: 0, sequence: 1 }
+    await log.append({ topic: 't', partition: 0 }, { records, producer, transaction: 1 })
+    expect(await blocked).toEqual({ records: [], next: 0, highWatermark: 1 })
+    await log.append({ topic: 't', partition: 1 }, { records })
+    expect(await idle).toMatchObject({ next: 1 })
+  })
+
   test('racing writers, with and without a fence, each get one version', async () => {
     const stores = [await openStore(), await openStore(server.url, schemas)]
     await using lock = await stores[0]!.locks.acquire('l')

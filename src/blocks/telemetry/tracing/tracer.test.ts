@@ -211,6 +211,12 @@ test('says when the event loop was blocked meanwhile, and for how long', () => {
   expect(kept[0]?.attributes['althing.loop.blocked']).toBe('20+280')
 })
 
+test('notices a long block before the first request of an idle process', () => {
+  time.jump(1_000)
+  expect(() => traceOperation({ name: 'count' }, fail)).toThrowError('no')
+  expect(kept[0]?.attributes['althing.loop.blocked']).toBe('-750+750')
+})
+
 test('remembers so many traces that others know of, the newest', () => {
   const idOf = (i: number) => i.toString(16).padStart(32, '0')
   for (let i = 1; i <= 5_001; i++)
