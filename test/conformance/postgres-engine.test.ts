@@ -228,6 +228,34 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
     await pool.end()
   })
 
+  test('a watch misses nothing during or after a flood of other writes, which mutes its notifications', async () => {
+    const options = fresh()
+    const pool = new pg.Pool({ connectionString: server.url })
+    const mutes: boolean[] = []
+    pool.on('connect', (client) => {
+      const send = client.query.bind(client)
+      const query = async (config: pg.QueryConfig) => {
+        if (config.text.endsWith(`listen "althing_${options.schema}"`))
+          mutes.push(config.text.startsWith('un'))
+        return await send(config)
+      }
+      Object.assign(client, { query })
+    })
+    await using({ schema: options.schema, pool }, async (store) => {
+      const batches = store.watch({ key: 'watched' })[Symbol.asyncIterator]()
+      await batches.next()
+      for (const isOver of [false, true]) {
+        mutes.length = 0
+        while (!mutes.includes(true)) await Promise.all(['a', 'b', 'c'].map((key) => put(store, key, '')))
+        if (isOver) await expect.poll(() => mutes.at(-1)).toBe(false)
+        const modRevision = await put(store, 'watched', '')
+        expect((await batches.next()).value).toMatchObject({ events: [{ kv: { modRevision } }] })
+        await expect.poll(() => mutes.at(-1)).toBe(false)
+      }
+    })
+    await pool.end()
+  })
+
   test.each(['drop function NAME', 'revoke execute on function NAME from public'])(
     'a compare-and-swap works without its own function: %s',
     async (change) => {

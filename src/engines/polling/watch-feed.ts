@@ -18,8 +18,8 @@ const watchesMax = 10_000
 const untoldMax = 3
 /** Every write to the store prompts a reading. After so many in a row that found nothing, each is followed by a rest of some times its own length. */
 const idle = { readings: 8, restFactor: 10, restMsMax: 20 }
-/** If so many more readings each skip several revisions, notifications only cost wake-ups. The feed then reads after each rest without them. */
-const flood = { readings: 4, revisions: 3 }
+/** If so many more readings each skip several revisions, notifications only cost wake-ups. The feed then reads after each longest rest, without them. */
+const flood = { readings: 4, revisions: 2 }
 
 export interface WatchFeedParts {
   readonly calls: Calls<never, unknown>
@@ -142,9 +142,11 @@ export class WatchFeed {
         const startMs = this.#world.clock.monotonicMs()
         const before = this.#published
         await this.#round()
-        this.#muteFlood(this.#published - before)
+        const isMuted = this.#muteFlood(this.#published - before)
         this.#failures = 0
-        if (this.#emptyReadings >= idle.readings) await this.#rest(this.#world.clock.monotonicMs() - startMs)
+        if (isMuted) await this.#rest(Infinity)
+        else if (this.#emptyReadings >= idle.readings)
+          await this.#rest(this.#world.clock.monotonicMs() - startMs)
       }
       pauseMs = this.#nextPollMs()
     } catch (cause) {
@@ -163,13 +165,14 @@ export class WatchFeed {
     this.#poll = this.#world.timers.after(pauseMs, () => this.#wake())
   }
 
-  #muteFlood(revisions: number): void {
+  #muteFlood(revisions: number): boolean {
     const needed = this.#floodedReadings >= flood.readings ? 1 : flood.revisions
     const isFlooded = this.#emptyReadings >= idle.readings && revisions >= needed
     this.#floodedReadings = isFlooded ? this.#floodedReadings + 1 : 0
     const isMuted = this.#mute !== undefined && this.#floodedReadings >= flood.readings
     this.#mute?.(isMuted)
     if (isMuted) this.#wake(true)
+    return isMuted
   }
 
   #rest(readingMs: number): Promise<void> {

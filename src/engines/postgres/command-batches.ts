@@ -1,7 +1,7 @@
 import { storeLimits } from '../../core/contracts/store.ts'
 import type { Random } from '../../core/contracts/world.ts'
 import type { Batches } from '../polling/server.ts'
-import { type Command, jsonOf, sizeOf, type TxnReplyJson } from './command-json.ts'
+import { type Command, isPut, jsonOf, type Put, sizeOf, type TxnReplyJson } from './command-json.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import { plainTxnValues } from './plain-txn-values.ts'
@@ -32,10 +32,11 @@ export function commandBatches(
   return {
     bytesOf: sizeOf,
     callOf: (commands, number, isRepeat) => {
-      const puts = commands.filter((command) => typeof command !== 'string')
+      const puts = commands.filter(isPut)
       if (puts.length === commands.length) return putStatement(puts, number)
       const mayBePlain = hasPlainTxn && !isRepeat && commands.length === 1
-      const plain = mayBePlain ? plainTxnValues(commands[0] as string) : undefined
+      const [only] = commands
+      const plain = mayBePlain && typeof only === 'object' && !isPut(only) ? plainTxnValues(only) : undefined
       if (plain !== undefined)
         return { name: `althing_txn_${schema}`, text: applyPlain, values: [client, number, ...plain] }
       const json = `[${commands.map(jsonOf).join(',')}]`
@@ -48,8 +49,6 @@ export function commandBatches(
         : (row?.reply as readonly object[]),
   }
 }
-
-type Put = Exclude<Command, string>
 
 function repliesOfPuts(first: number, count: number): readonly TxnReplyJson[] {
   const replies: TxnReplyJson[] = []

@@ -4,25 +4,58 @@ import type { TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation } from '../../core/model/types.ts'
 import { boundsOf, bufferOf } from './key-bounds.ts'
 
-/** On its way to the server: the JSON of a command, or a transaction of one put as it is. Either is the caller's of this moment: what happens to its buffers afterwards does not matter. */
-export type Command = string | { readonly key: Buffer; readonly value: Buffer }
+/** A command on its way to the server: its JSON, a lone put, or another transaction. It shares no buffer with the caller. */
+export type Command = string | Put | TxnJson
+
+export interface Put {
+  readonly key: Buffer
+  readonly value: Buffer
+}
+
+/** Byte strings are hexadecimal text. See `sql/applying.ts`. */
+export interface TxnJson {
+  readonly compare: readonly CompareJson[]
+  readonly then: readonly OperationJson[]
+  readonly else: readonly OperationJson[]
+}
+
+export type CompareJson = readonly [target: string, key: string, op: string, value: string | number]
+
+export interface OperationJson {
+  readonly op: string
+  readonly from: string
+  readonly end: string
+  readonly value?: string
+  readonly lease?: number
+  readonly [option: string]: unknown
+}
 
 type CommandMutation = Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>
 
 export function commandOf(mutation: CommandMutation): Command {
-  const put = mutation.type === 'txn' ? lonePut(mutation) : undefined
-  return put === undefined
-    ? encodeCommand(mutation)
-    : { key: bufferOf(put.key), value: Buffer.from(put.value) }
+  if (mutation.type !== 'txn') return JSON.stringify(mutation)
+  const put = lonePut(mutation)
+  return put === undefined ? txnJson(mutation) : { key: bufferOf(put.key), value: Buffer.from(put.value) }
 }
 
-/** What it takes in a statement, in whichever form. */
+export function isPut(command: Command): command is Put {
+  return typeof command !== 'string' && 'key' in command
+}
+
+/** About its length in a statement, in whichever form. */
 export function sizeOf(command: Command): number {
-  return typeof command === 'string' ? command.length : 2 * (command.key.length + command.value.length) + 128
+  if (typeof command === 'string') return command.length
+  if (isPut(command)) return 2 * (command.key.length + command.value.length) + 128
+  let size = 48
+  for (const [, key, , value] of command.compare) size += key.length + String(value).length + 24
+  for (const branch of [command.then, command.else])
+    for (const { from, end, value = '' } of branch) size += from.length + end.length + value.length + 40
+  return size
 }
 
 export function jsonOf(command: Command): string {
   if (typeof command === 'string') return command
+  if (!isPut(command)) return JSON.stringify({ type: 'txn', ...command })
   const { key, value } = command
   const from = key.toString('hex')
   return `{"type":"txn","compare":[],"then":[{"op":"put","from":"${from}","value":"${value.toString('hex')}"}],"else":[]}`
@@ -37,16 +70,11 @@ function lonePut({ compare, then, else: otherwise }: TxnMutation): PutOperation 
 
 type PutOperation = Extract<Operation, { op: 'put' }>
 
-/** The form in which other commands go to the server (`sql/applying.ts`): JSON, byte strings as hexadecimal text. */
-function encodeCommand(mutation: CommandMutation): string {
-  return JSON.stringify(mutation.type === 'txn' ? { type: 'txn', ...txnJson(mutation) } : mutation)
-}
-
 export function encodeTxn(txn: TxnMutation): string {
   return JSON.stringify(txnJson(txn))
 }
 
-export function txnJson(txn: TxnMutation): object {
+export function txnJson(txn: TxnMutation): TxnJson {
   return {
     compare: txn.compare.map(compareJson),
     then: txn.then.map(operationJson),
@@ -54,12 +82,24 @@ export function txnJson(txn: TxnMutation): object {
   }
 }
 
-function compareJson(compare: Compare): unknown[] {
+function compareJson(compare: Compare): CompareJson {
   const value = compare.target === 'value' ? hexOfBytes(compare.value) : compare.value
   return [compare.target, hexOf(compare.key), compare.op, value]
 }
 
-function operationJson(operation: Operation): object {
+function operationJson(operation: Operation): OperationJson {
+  if (operation.op === 'put') {
+    const key = hexOf(operation.key)
+    const lease = operation.lease === 'keep' ? -1 : operation.lease || undefined
+    return {
+      op: 'put',
+      from: key,
+      end: `${key}00`,
+      value: hexOfBytes(operation.value),
+      lease,
+      previous: operation.previous === true || undefined,
+    }
+  }
   const { from, end } = boundsOf(operation)
   const range = { op: operation.op, from: hexOf(from), end: hexOf(end) }
   if (operation.op === 'range') {
@@ -73,10 +113,7 @@ function operationJson(operation: Operation): object {
       ...(operation.countOnly === true ? { countOnly: true } : {}),
     }
   }
-  const previous = operation.previous === true ? { previous: true } : {}
-  if (operation.op === 'delete') return { ...range, ...previous }
-  const lease = operation.lease === 'keep' ? -1 : (operation.lease ?? 0)
-  return { ...range, value: hexOfBytes(operation.value), ...(lease === 0 ? {} : { lease }), ...previous }
+  return operation.previous === true ? { ...range, previous: true } : range
 }
 
 /** `[key, value, createRevision, modRevision, version, lease]` */

@@ -42,11 +42,8 @@ export function historyStatement(
   options: { readonly after: number; readonly only?: number; readonly previous: boolean },
 ): Statement {
   const { after, only, previous } = options
-  const prefix = spans.length < minSpansForPrefix ? '' : commonPrefix(spans)
-  const arrays = ['$2::bytea[]', '$3::bytea[]'].map((each) =>
-    prefix === '' ? each : `array(select $6::bytea || unnest(${each}))`,
-  )
-  const concerned = `exists (select 1 from unnest(${arrays.join(', ')}) s(low, high) where h.key >= s.low and h.key < s.high)`
+  const { arrays, lows, highs, shared } = spanArguments(spans, '$6')
+  const concerned = `exists (select 1 from unnest(${arrays}) s(low, high) where h.key >= s.low and h.key < s.high)`
   // Without an upper bound the planner may expect a third of the table, and scan all of it.
   const which = only === undefined ? 'h.revision > $1 and h.revision <= m.revision' : 'h.revision = $1'
   const bounds = only === undefined ? [eventsMax + 1, bytesMax] : [null, Number.MAX_SAFE_INTEGER]
@@ -57,8 +54,7 @@ export function historyStatement(
 ) p on true`
     : ''
   return {
-    text: `select m.revision as newest, m.compact_revision as compacted,
-  greatest((select p.revision from ${schema}.purge p), ${lostBefore(schema)}) as purged, e.*${previous ? ', p.*' : ''}
+    text: `select ${momentColumns(schema)}, e.*${previous ? ', p.*' : ''}
 from ${metaRow(schema)}
 left join lateral (
   select * from (
@@ -71,13 +67,34 @@ left join lateral (
 ) e on true
 ${before}
 order by e.revision, e.key`,
-    values: [
-      only ?? after,
-      spans.map(({ from }) => bufferOf(from.slice(prefix.length))),
-      spans.map(({ end }) => bufferOf(end.slice(prefix.length))),
-      ...bounds,
-      ...(prefix === '' ? [] : [bufferOf(prefix)]),
-    ],
+    values: [only ?? after, lows, highs, ...bounds, ...shared],
+  }
+}
+
+/** One row. Unless its `found` is true, it stands for the empty result of `historyStatement`. */
+export function probeStatement({ schema }: Place, spans: readonly Span[], after: number): Statement {
+  const { arrays, lows, highs, shared } = spanArguments(spans, '$4')
+  return {
+    name: `althing_new${shared.length}_${schema}`,
+    text: `select ${momentColumns(schema)}, ${schema}.has_events($1, ${arrays}) as found from ${metaRow(schema)}`,
+    values: [after, lows, highs, ...shared],
+  }
+}
+
+const momentColumns = (schema: string): string => `m.revision as newest, m.compact_revision as compacted,
+  greatest((select p.revision from ${schema}.purge p), ${lostBefore(schema)}) as purged`
+
+/** The bounds are the parameters $2 and $3. Their shared prefix, if there is one, is the last parameter. */
+function spanArguments(spans: readonly Span[], last: string) {
+  const prefix = spans.length < minSpansForPrefix ? '' : commonPrefix(spans)
+  const arrays = ['$2::bytea[]', '$3::bytea[]'].map((each) =>
+    prefix === '' ? each : `array(select ${last}::bytea || unnest(${each}))`,
+  )
+  return {
+    arrays: arrays.join(', '),
+    lows: spans.map(({ from }) => bufferOf(from.slice(prefix.length))),
+    highs: spans.map(({ end }) => bufferOf(end.slice(prefix.length))),
+    shared: prefix === '' ? [] : [bufferOf(prefix)],
   }
 }
 

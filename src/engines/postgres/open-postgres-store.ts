@@ -25,6 +25,7 @@ import { postgresRenewal } from './renewal-thread.ts'
 import { asynchronousStandby, capabilitiesOf, replicationQuery, settingsQuery } from './server-settings.ts'
 import { warnOfSettings } from './setting-warnings.ts'
 import { isDirect } from './timeline.ts'
+import { canProbeEvents } from './sql/event-probe.ts'
 import { hasPlainTxnQuery } from './sql/plain-txn.ts'
 
 export type { PostgresStoreOptions }
@@ -86,7 +87,7 @@ async function openOn(
   const prepare = preparing(checked, onPrimary)
   try {
     const connection = new PostgresConnection({ world, pool, place, usesNames, release })
-    const { capabilities, host, isPooled, hasPlainTxn } = await onPrimary(async (client, settings) => {
+    const { capabilities, host, isPooled, ...functions } = await onPrimary(async (client, settings) => {
       const found = capabilitiesOf(settings)
       const features = await prepareSchema(world, client, checked)
       await connection.timeline.adopt(client)
@@ -99,7 +100,7 @@ async function openOn(
     })
     if (!capabilities.linearizable) warnOfStandby(world)
     const calls = new Calls(world, connection, timeoutMs)
-    const commands = new PostgresCommands(calls, place, connection.timeline, hasPlainTxn)
+    const commands = new PostgresCommands(calls, place, connection.timeline, functions)
     const renewal = 'config' in source ? await postgresRenewal({ source, place, timeoutMs, usesNames }) : {}
     const shared = { world, connection, place, timeoutMs, closing: closing.signal, prepare }
     const openJobs = (): Promise<JobStore> => postgresJobs?.({ ...shared, store }) ?? noAdapter('queues')
@@ -161,12 +162,13 @@ async function prepareSchema(
   world: World,
   client: PostgresClient,
   { place, mayMigrate }: CheckedOptions,
-): Promise<{ readonly hasPlainTxn: boolean }> {
+): Promise<{ readonly hasPlainTxn: boolean; readonly hasProbe: boolean }> {
   await migrate(client, place, storeSchema, mayMigrate)
   if (await adoptEarlierSchema(client, place, mayMigrate))
     warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')
-  const { rows } = await client.query({ text: hasPlainTxnQuery(place.schema), types })
-  return { hasPlainTxn: rows[0]?.found === true }
+  const text = `${hasPlainTxnQuery(place.schema)}, ${canProbeEvents(place.schema)} as probes`
+  const { rows } = await client.query({ text, types })
+  return { hasPlainTxn: rows[0]?.found === true, hasProbe: rows[0]?.probes === true }
 }
 
 /** Where a pooler before the server refuses connections that bring settings: again without them. */

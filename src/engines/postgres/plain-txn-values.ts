@@ -1,25 +1,12 @@
 // The client's side of `sql/plain-txn.ts`.
+import type { CompareJson, OperationJson, TxnJson } from './command-json.ts'
 import { queueKeys } from './sql/inlined-writes.ts'
 
-/** A command as `command-json.ts` encodes it. Only a transaction has these fields. */
-interface CommandJson {
-  readonly compare: readonly CompareJson[]
-  readonly then: readonly OperationJson[]
-  readonly else?: readonly OperationJson[]
-}
-
-type CompareJson = readonly [target: string, key: string, op: string, value: string | number]
-type OperationJson = Readonly<Partial<Record<'op' | 'from' | 'end' | 'value', string>> & { lease?: number }>
-
-/** A longer command has large values, and parsing it again costs more than the function saves. */
-const lengthMax = 512 * 1024
 const targets = ['modRevision', 'createRevision', 'value']
 
 /** The arguments of `apply_plain_txn` after the batch's number, or `undefined` if the command needs `apply_batch`. */
-export function plainTxnValues(command: string): (string | null)[] | undefined {
-  if (command.length > lengthMax) return undefined
-  const { compare, then, else: otherwise } = JSON.parse(command) as CommandJson
-  if (otherwise === undefined || !compare.every(isPlainCompare) || !then.every(isPlainWrite)) return undefined
+export function plainTxnValues({ compare, then, else: otherwise }: TxnJson): (string | null)[] | undefined {
+  if (!compare.every(isPlainCompare) || !then.every(isPlainWrite)) return undefined
   const leases = then.map(({ lease = 0 }) => lease)
   const arrays = [
     compare.map(([, key]) => key),
@@ -42,7 +29,9 @@ function isPlainCompare([target, key, op, value]: CompareJson): boolean {
 
 function isPlainWrite(write: OperationJson): boolean {
   return (
-    write.op !== 'range' && write.end === `${write.from}00` && !(write.lease === -1 || 'previous' in write)
+    write.op !== 'range' &&
+    write.end === `${write.from}00` &&
+    !(write.lease === -1 || write.previous === true)
   )
 }
 

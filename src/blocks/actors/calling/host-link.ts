@@ -1,6 +1,7 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
+import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { formatTraceparent } from '../../../core/contracts/trace-context.ts'
 import type { Connection, Timer, World } from '../../../core/contracts/world.ts'
@@ -148,7 +149,7 @@ export class HostLink {
   }
 
   #checkLater(): void {
-    this.#check = this.#world.timers.after(checkMs, () => {
+    this.#check = this.#world.timers.after(untilTickMs(this.#world.clock, checkMs), () => {
       // A large reply on a slow network is not silence.
       const receivedBytes = this.#connection?.receivedBytes ?? 0
       if (receivedBytes > this.#receivedBytes) this.#silentChecks = 0

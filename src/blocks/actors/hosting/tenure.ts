@@ -5,6 +5,7 @@ import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { textHash } from '../../../core/base/text-hash.ts'
 import { loopFailed, reportFailure } from '../../../core/contracts/background-failure.ts'
+import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
@@ -50,6 +51,8 @@ const stepMsMax = 10_000
 const briefMs = 20
 const pollMs = 5
 const figuresMs = 2_000
+/** A change of the awake actors by less than this share is published only every so many rounds. */
+const smallChange = { share: 0.02, rounds: 15 }
 
 /** A host for the time of one lease: it takes its share of the partitions, serves them, and hands them over. */
 export class Tenure implements Receiver {
@@ -497,7 +500,7 @@ export class Tenure implements Receiver {
       if (++ticks % Math.round(1_000 / tickMs) === 0) for (const postman of this.#postmen) postman.tick()
       this.#stage.tick(Math.ceil(idleMs / tickMs))
     })
-    void this.#every(receiptStepMs, () => this.#stage.ageReceipts(this.#partitions.values()))
+    void this.#every(receiptStepMs, () => this.#stage.ageReceipts(this.#partitions.values()), false)
     void this.#publishFigures()
   }
 
@@ -508,9 +511,11 @@ export class Tenure implements Receiver {
   async #publishFigures(): Promise<void> {
     const { store, kind } = this.#parts
     let published = 0
+    let rounds = 0
     await this.#every(figuresMs, async () => {
       const { awake } = this
-      if (awake === published) return
+      const isSmall = Math.abs(awake - published) < published * smallChange.share
+      if (awake === published || (isSmall && ++rounds % smallChange.rounds !== 0)) return
       const value = jsonBytes({ awake } satisfies FiguresRecord)
       const put = { op: 'put', key: kind.keys.figures + this.id, value, lease: this.#lease.id } as const
       published = await store.txn({ then: [put] }).then(
@@ -520,9 +525,11 @@ export class Tenure implements Receiver {
     })
   }
 
-  async #every(ms: number, work: () => unknown): Promise<void> {
+  /** Aligned work shares its wake-ups, but after a stall its next pause can be short. */
+  async #every(ms: number, work: () => unknown, isAligned = ms % 1_000 === 0): Promise<void> {
+    const { world } = this.#parts
     for (;;) {
-      await pause(this.#parts.world, ms, this.ended)
+      await pause(world, isAligned ? untilTickMs(world.clock, ms) : ms, this.ended)
       if (this.ended.aborted) return
       await work()
     }
