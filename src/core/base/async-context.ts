@@ -10,6 +10,10 @@ export type AsyncContext = <T>(work: () => T) => T
 
 const resourceOptions = { requireManualDestroy: true }
 const empty = emptyResource()
+/** Contexts are immutable frames, as they are by default from Node.js 24 on. */
+const hasFrames =
+  !('_propagate' in AsyncLocalStorage.prototype) &&
+  Object.getOwnPropertySymbols(empty).some(({ description }) => description === 'context_frame')
 const kept: AsyncLocalStorage<unknown>[] = []
 
 /** A storage that detached work keeps. For a server that gives each request services of its own. Call it once per module. */
@@ -38,7 +42,7 @@ export function captureContext(): AsyncContext {
 
 /** Before Node.js 24, `run` and `enterWith` write to the current resource. So the work gets a copy. */
 function runIn<T>(resource: AsyncResource, work: () => T): T {
-  return resource.runInAsyncScope(newResource).runInAsyncScope(work)
+  return (hasFrames ? resource : resource.runInAsyncScope(newResource)).runInAsyncScope(work)
 }
 
 function newResource(): AsyncResource {

@@ -38,6 +38,8 @@ const optionNames = ['key', 'timeoutMs', 'signal']
 const retryMs = { min: 10, max: 200 }
 /** Calls that are due within this time of each other time out together. */
 const sweepMsMin = 10
+/** A sweep visits every call, so a large backlog is swept less often. */
+const sweepMsPerCall = 0.005
 
 /** Brings each call to the host of its actor, and tries again while the actor moves. */
 export class Caller implements CallOwner {
@@ -251,7 +253,7 @@ export class Caller implements CallOwner {
         this.#giveUp(call, 'timeout', `timed out after ${call.timeoutMs} ms: ${this.#whyLate(call)}`)
       else nextMs = Math.min(nextMs, call.deadlineMs)
     }
-    this.#sweepAt(Math.max(nextMs, nowMs + sweepMsMin))
+    this.#sweepAt(Math.max(nextMs, nowMs + sweepMsMin, nowMs + this.#calls.size * sweepMsPerCall))
   }
 
   #whyLate(call: Call): string {

@@ -4,22 +4,17 @@ import { textHash } from '../../../core/base/text-hash.ts'
 import { TextTable } from '../../../core/base/text-table.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
-import type { KeyValue, Operation, RangeReply, TxnReply } from '../../../core/contracts/store.ts'
+import type { KeyValue, Operation, TxnReply } from '../../../core/contracts/store.ts'
+import { TimeSlices } from './time-slices.ts'
 
 /** Receipts are forgotten in steps of this length. */
 export const receiptStepMs = 15_000
 const stepCount = actorLimits.receiptMs / receiptStepMs + 1
 /** Keyed calls wait for every round trip, but a larger page would hold up the event loop. */
-const pageRecords = 1_000
-const pageBytes = 1024 * 1024
+const pageRecords = 2_500
+const pageBytes = 4 * 1024 * 1024
 /** The first page of a run of records, whose size and partitions are not known yet. */
 const probeRecords = 16
-/** Parsed in one turn of the event loop. */
-const sliceBytes = 64 * 1024
-
-interface Page extends Pick<RangeReply, 'kvs' | 'more'> {
-  readonly span: KeySpan
-}
 
 /** The results of one partition's recent calls, as JSON. */
 export class Receipts {
@@ -80,32 +75,33 @@ export async function recallReceipts(
   signal: AbortSignal,
 ): Promise<void> {
   const { key: root, end } = prefixRange(kind.keys.receipts)
-  const read = async (span: KeySpan, limit: number): Promise<Page> => {
+  const slices = new TimeSlices(world)
+  // A saturated host makes few round trips a second, so each run of records is read beside the search for the next.
+  const read = async (span: KeySpan, limit: number): Promise<void> => {
     const { kvs, more } = await insist(world, signal, () => store.range({ ...span, limit }, { signal }))
-    return { kvs, more, span }
-  }
-  const readAfter = ({ kvs, more, span }: Page): Promise<Page> | undefined => {
     const key = kvs.at(-1)?.key
-    if (!more || key === undefined)
-      return span.end === end ? undefined : read({ key: span.end, end }, probeRecords)
-    const [, run, owned] = /^([\da-f]+\/([\da-f]+)\/)\d+$/.exec(key.slice(root.length)) ?? []
-    const runEnd = run === undefined ? end : prefixRange(root + run).end
-    if (run !== undefined && (BigInt(`0x${owned}`) & BigInt(`0x${mask}`)) === 0n)
-      return read({ key: runEnd, end }, probeRecords)
-    const bytes = kvs.reduce((sum, { value }) => sum + value.length, 1)
-    return read(
-      { key: `${key}\0`, end: runEnd },
-      Math.min(pageRecords, Math.ceil((pageBytes * kvs.length) / bytes)),
-    )
+    const rest: Promise<void>[] = []
+    if (more && key !== undefined) {
+      const [, run, owned] = /^([\da-f]+\/([\da-f]+)\/)\d+$/.exec(key.slice(root.length)) ?? []
+      const runEnd = run === undefined ? span.end : prefixRange(root + run).end
+      const isUnrelated = run !== undefined && (BigInt(`0x${owned}`) & BigInt(`0x${mask}`)) === 0n
+      if (runEnd < span.end) rest.push(read({ ...span, key: runEnd }, probeRecords))
+      if (!isUnrelated) rest.push(read({ key: `${key}\0`, end: runEnd }, limitAfter(kvs)))
+    }
+    return Promise.all([...rest, readRecords(slices, kvs, wanted)]).then(() => {})
   }
-  let page: Page | undefined = await read({ key: root, end }, probeRecords)
-  while (page !== undefined)
-    [page] = await Promise.all([readAfter(page), readRecords(world, page.kvs, wanted)])
+  await read({ key: root, end }, probeRecords)
+}
+
+function limitAfter(kvs: readonly KeyValue[]): number {
+  const bytes = kvs.reduce((sum, { value }) => sum + value.length, 1)
+  return Math.min(pageRecords, Math.ceil((pageBytes * kvs.length) / bytes))
 }
 
 /** Reads one partition's receipts from its home. */
 export async function recallOwnReceipts(
-  { kind, world }: ActorParts,
+  { kind }: ActorParts,
+  slices: TimeSlices,
   { index, receipts }: { index: number; receipts: Receipts },
   read: (then: Operation[]) => Promise<TxnReply>,
 ): Promise<void> {
@@ -113,7 +109,7 @@ export async function recallOwnReceipts(
     for (let range = prefixRange(kind.keys.of(family, index)); ; ) {
       const [reply] = (await read([{ op: 'range', ...range, limit: pageRecords }])).replies
       if (reply?.op !== 'range') return
-      await readRecords(world, reply.kvs, new Map([[index, receipts]]))
+      await readRecords(slices, reply.kvs, new Map([[index, receipts]]))
       if (!reply.more) return
       range = { ...range, key: `${reply.kvs.at(-1)?.key}\0` }
     }
@@ -121,18 +117,12 @@ export async function recallOwnReceipts(
   await Promise.all([recall('recent'), recall('receipts/late')])
 }
 
-async function readRecords(
-  { timers }: ActorParts['world'],
+function readRecords(
+  slices: TimeSlices,
   kvs: readonly KeyValue[],
   wanted: ReadonlyMap<number, Receipts>,
 ): Promise<void> {
-  let bytes = 0
-  for (const { value } of kvs) {
-    readRecord(asBuffer(value), wanted)
-    if ((bytes += value.length) < sliceBytes) continue
-    bytes = 0
-    await new Promise<void>((resolve) => timers.immediate(resolve))
-  }
+  return slices.forEach(kvs, ({ value }) => readRecord(asBuffer(value), wanted))
 }
 
 const tab = 9

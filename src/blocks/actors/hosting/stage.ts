@@ -30,6 +30,7 @@ import { Packer } from './packer.ts'
 import { discardPendingTells } from './pending-tells.ts'
 import { receiptName } from './receipts.ts'
 import { Scheduler } from './scheduler.ts'
+import { TimeSlices } from './time-slices.ts'
 import { Turn } from './turn.ts'
 import { type Answer, Write } from './write.ts'
 import { Writer } from './writer.ts'
@@ -218,12 +219,10 @@ export class Stage {
   async dropAll(partitions: readonly Partition[]): Promise<void> {
     const closed = new Set(partitions)
     const cells = [...this.#cells.values()].filter(({ partition }) => closed.has(partition))
-    for (const [index, cell] of cells.entries()) {
-      if ((index + 1) % sleepsMax === 0)
-        await new Promise<void>((resolve) => this.#parts.world.timers.immediate(resolve))
+    await new TimeSlices(this.#parts.world).forEach(cells, (cell) => {
       if (cell.extras?.fence === undefined) this.#drop(cell)
       else for (const request of this.#mailboxes.takeAll(cell)) request.again(false)
-    }
+    })
   }
 
   /** For an actor that stayed behind. False while it still has work. */

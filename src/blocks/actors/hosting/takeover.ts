@@ -6,6 +6,7 @@ import { kvsOf } from '../homes/locator.ts'
 import type { Partition } from './cell.ts'
 import type { OwnerReads } from './owner-reads.ts'
 import { readRecord, recallOwnReceipts, recallReceipts } from './receipts.ts'
+import { TimeSlices } from './time-slices.ts'
 
 /** Reads the receipts of new partitions, and reports each as soon as its own home has answered. */
 export async function recallPartitions(
@@ -18,11 +19,12 @@ export async function recallPartitions(
   const wanted = new Map(partitions.map(({ index, receipts }) => [index, receipts]))
   // A spread type has none of these, except in its first minutes.
   const shared = reads.homes.unfenced(recallReceipts(parts, wanted, mask, reads.homes.signal))
+  const slices = new TimeSlices(parts.world)
   await Promise.all(
     partitions.map(async (partition) => {
       await Promise.all([
         shared,
-        partition.seat && recallOwnReceipts(parts, partition, (then) => reads.read(partition, then)),
+        partition.seat && recallOwnReceipts(parts, slices, partition, (then) => reads.read(partition, then)),
       ])
       onRecalled(partition)
     }),

@@ -304,8 +304,12 @@ export class Tenure implements Receiver {
       if (partition.seat !== undefined) void this.#outbox.sweep(partition)
     }
     const serve = (partition: Partition): void => {
-      for (const request of this.#takeEarly(partition))
-        this.receive(request, partition.index, partition.token)
+      const nowMs = this.#parts.world.clock.monotonicMs()
+      for (const request of this.#takeEarly(partition)) {
+        // A call that nobody awaits any more must not wake its actor.
+        if (request.deadlineMs <= nowMs) request.again(false)
+        else this.receive(request, partition.index, partition.token)
+      }
     }
     await this.#traced('takeOver', () =>
       recallPartitions(this.#parts, this.#reads, partitions, this.#maskOf(partitions), serve),
