@@ -74,7 +74,7 @@ function reconnectsOf(line: string): number {
 
 test('no acknowledged write is lost or doubled while the leader, a worker and a gateway are killed', async () => {
   const bench = Child.script(benchScript, [
-    ...['agora', '--agents', '2000', '--rate', '300', '--seconds', '12', '--faults', '--json'],
+    ...['agora', '--agents', '2000', '--rate', '300', '--seconds', '60', '--faults', '--json'],
     ...['--data', scratchFolder('agora-faults')],
   ])
   const { code } = await bench.ended
@@ -87,4 +87,4 @@ test('no acknowledged write is lost or doubled while the leader, a worker and a 
   expect(audit, output).toMatchObject({ lost: 0, doubled: 0 })
   expect(figures.whole.pushSample, output).toMatchObject({ missed: 0 })
   for (const checked of ['posts', 'follows']) expect(audit[checked], output).toBeGreaterThan(0)
-})
+}, 300_000)

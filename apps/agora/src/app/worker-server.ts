@@ -6,7 +6,7 @@ import type { MiddlewareHandler } from 'hono'
 import { getRequestListener } from '@hono/node-server'
 import { Agora } from './agents/agora.ts'
 import { type ActorHost, type ActorHostOptions, type Althing, isAlthingError } from '../althing.ts'
-import { Beat, commitMs } from './api/beat.ts'
+import { Beat } from './api/beat.ts'
 import { type Core, coreOperations } from './api/core-operations.ts'
 import { Findings } from './services/findings.ts'
 import { FrontDesk } from './api/front-desk.ts'
@@ -59,7 +59,7 @@ export interface WorkerServerOptions {
 }
 
 /** A killed worker's agents wake elsewhere after about `ttl`. An agent stays awake for about as long as a visit lasts. */
-const hosting = { ttl: '3s', idle: '5m', linger: commitMs, deliveryLinger: publishMs } as const
+const hosting = { ttl: '3s', idle: '5m', deliveryLinger: publishMs } as const
 
 /** The two actor types, and what they depend on. */
 interface Hosted extends Pick<ServiceContext, 'log' | 'relays' | 'findings' | 'onPost'> {

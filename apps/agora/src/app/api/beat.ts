@@ -1,6 +1,5 @@
-/** The actors commit at multiples of this on the wall clock. */
-export const commitMs = 20
-const beatMs = commitMs / 2
+/** Busy actor hosts commit at multiples of this, or of twice this, on the wall clock. */
+const beatMs = 10
 /** Requests start so long before the commit, to be in it. */
 const leadMs = 6
 /** A worker is busy for a second after it got so many frames and requests in this time. */

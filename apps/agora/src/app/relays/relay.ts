@@ -75,7 +75,9 @@ export class Relay implements EventReader {
   find({ words, tag, limit }: Query): Post[] {
     const isShown = (post: Post): boolean => this.#findings.isShown(post)
     if (words !== undefined) return this.#index.find(words, limit, isShown)
-    return this.#timeline.newest(tag).filter(isShown).slice(0, limit)
+    const found: Post[] = []
+    for (const post of this.#timeline.newest(tag)) if (found.length < limit && isShown(post)) found.push(post)
+    return found
   }
 
   activity(): Activity {
