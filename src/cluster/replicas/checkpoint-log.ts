@@ -77,7 +77,8 @@ export class CheckpointLog {
     let restMs: number = scrub.pauseMs
     const nextRestMs = (): number => {
       const writesPerSecond = (1_000 * (host.model.revision - revision)) / restMs
-      restMs = Math.max(scrub.pauseMs, Math.min(scrub.busyPauseMs, 10 * writesPerSecond))
+      // Writes come in bursts, so one pause without any does not mean that the load has ended.
+      restMs = Math.max(scrub.pauseMs, 0.9 * restMs, Math.min(scrub.busyPauseMs, 10 * writesPerSecond))
       revision = host.model.revision
       return restMs
     }

@@ -16,6 +16,8 @@ export const cacheShares = {
   unhurriedLast: 1 / 6,
   /** The history holds between one and two times this. */
   history: 3 / 8,
+  /** The same, while older history is on disk. The rest will follow it anyway, and each checkpoint until then would write it again. */
+  spilledHistory: 1 / 32,
   /** Values and pages that were read from disk. */
   reads: 1 / 16,
   /** The sections, which say where each key's version is. They take about seven bytes for a key. */

@@ -63,7 +63,8 @@ export class HistoryFiles {
 
   /** The newest revision whose record is to leave memory, or 0. All large deletes leave, since the flush removes their versions. */
   dueRevision(history: History): number {
-    const keptBytes = cacheShares.history * this.#options.cacheBytes
+    const share = history.stored.pages.length > 0 ? cacheShares.spilledHistory : cacheShares.history
+    const keptBytes = share * this.#options.cacheBytes
     let [bytes, due] = [0, 0]
     for (const { revision, events, removals } of history.records().toReversed()) {
       for (const event of events) bytes += wholeEventBytes(event)

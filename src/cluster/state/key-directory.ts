@@ -1,6 +1,5 @@
 import { crc32 } from 'node:zlib'
 import { asBuffer, type ByteString } from '../../core/base/bytes.ts'
-import { firstWhere } from '../../core/base/first-where.ts'
 import { type BinaryReader, BinaryWriter, readFlag, writeFlag } from '../../core/contracts/binary.ts'
 import type { EngineRecord, EngineView } from '../../core/contracts/world.ts'
 import { checked, damaged, readerOf, recordOf, seal } from './key-records.ts'
@@ -36,6 +35,7 @@ export class KeyDirectory {
   /** Records of the first format may be left in the engines. */
   isConverted = false
   readonly #firstKeys: ByteString[] = []
+  #lastSection = 0
 
   /** Throws `corrupt`. */
   static read(index: EngineView): KeyDirectory {
@@ -77,7 +77,22 @@ export class KeyDirectory {
   /** The last section that begins at or before `key`; -1 when there is none. */
   sectionOf(key: ByteString): number {
     const firstKeys = this.#firstKeys
-    return firstWhere(firstKeys.length, (at) => (firstKeys[at] as ByteString) > key) - 1
+    // The keys of one transaction are often neighbours.
+    const last = this.#lastSection
+    if (
+      last + 1 < firstKeys.length &&
+      (firstKeys[last] as ByteString) <= key &&
+      key < (firstKeys[last + 1] as ByteString)
+    )
+      return last
+    let low = 0
+    for (let high = firstKeys.length; low < high; ) {
+      const middle = (low + high) >>> 1
+      if ((firstKeys[middle] as ByteString) > key) high = middle
+      else low = middle + 1
+    }
+    this.#lastSection = Math.max(0, low - 1)
+    return low - 1
   }
 
   /** They leave the parts of the flush before as they are. */

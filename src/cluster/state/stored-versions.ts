@@ -32,6 +32,7 @@ interface MissingRecord {
 
 /** A section, a page and a version. */
 const lookupDepth = 3
+const absentKeysMax = 1_024
 
 /** The versions in the engines, as one flush has left them. With its section in memory, a key nearly always takes one read, and an absent key none. */
 export class StoredVersions implements FixedVersions {
@@ -39,8 +40,8 @@ export class StoredVersions implements FixedVersions {
   readonly size: number
   readonly #versions: RecentCache<ByteString, KeyValue>
   readonly #pages: RecentCache<Address, KeyList>
-  /** A put asks for its key twice. */
-  #absentKey: ByteString | undefined
+  /** A key is looked up several times in a row: by a prefetch, a comparison and a put. */
+  readonly #absent = new Set<ByteString>()
 
   constructor(options: StoredVersionsOptions) {
     this.options = options
@@ -50,11 +51,11 @@ export class StoredVersions implements FixedVersions {
   }
 
   get(key: ByteString): KeyValue | undefined {
-    if (key === this.#absentKey) return undefined
+    if (this.#absent.has(key)) return undefined
     const cached = this.#versions.get(key)
     if (cached !== undefined) return cached
     const kv = this.#reading(() => this.#version(key))
-    if (kv === undefined) this.#absentKey = key
+    if (kv === undefined) this.#noteAbsent(key)
     else this.#versions.add(key, kv)
     return kv
   }
@@ -151,7 +152,7 @@ export class StoredVersions implements FixedVersions {
     }
     const page = section.firstKeys.floor(key)
     let row = section.find(page, fingerprintOf(key))
-    if (row === noRow) return undefined
+    if (row === noRow) return this.#noteAbsent(key)
     if (row === severalRows) {
       const address = section.pageAddress(page)
       if (this.#pages.get(address) === undefined)
@@ -163,6 +164,11 @@ export class StoredVersions implements FixedVersions {
       if (kv !== undefined) this.#versions.add(key, kv)
     }
     return { address: section.address(row, directory.patches[at] as Buffer), isVersion: true, keep }
+  }
+
+  #noteAbsent(key: ByteString): undefined {
+    if (this.#absent.size >= absentKeysMax) this.#absent.clear()
+    this.#absent.add(key)
   }
 
   #rankIn(section: Section, key: ByteString): number {

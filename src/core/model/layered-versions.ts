@@ -64,14 +64,15 @@ const listedMax = 512
 export class LayeredVersions implements VersionMap, FixedVersions {
   #below: Below
   #changes: Changes
-  /** Has every key of `added` and `updated`. Absent where those were filled elsewhere. */
+  /** Has every key of `added`, `updated` and `removed`. Absent where those were filled elsewhere. */
   #written: ChangedKeys | undefined
 
   constructor(below: Below, changes: Changes = noChanges(), written?: ChangedKeys) {
     this.#below = below
     this.#changes = changes
     this.#written =
-      written ?? (changes.added.size + changes.updated.size === 0 ? new ChangedKeys() : undefined)
+      written ??
+      (changes.added.size + changes.updated.size + changes.removed.size === 0 ? new ChangedKeys() : undefined)
   }
 
   get changes(): Readonly<Changes> {
@@ -93,6 +94,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   }
 
   get(key: ByteString): KeyValue | undefined {
+    if (this.#isUntouched(key)) return this.#below.versions.get(key)
     return this.#own(key) ?? (this.#hides(key) ? undefined : this.#below.versions.get(key))
   }
 
@@ -106,10 +108,11 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   set(key: ByteString, kv: KeyValue): KeyValue | undefined {
     const changes = this.#changes
     changes.bytes += versionBytes(kv)
-    if (this.#written?.mayHave(key) === false) this.#written.add(key)
+    const isNew = this.#written?.mayHave(key) === false
+    if (isNew) this.#written?.add(key)
     else if (changes.added.has(key)) return this.#released(changes.added.set(key, kv))
     else if (changes.updated.has(key)) return this.#released(changes.updated.set(key, kv))
-    if (changes.removed.delete(key) === true) {
+    if (!isNew && changes.removed.delete(key) === true) {
       changes.bytes -= key.length + removalBytes
       return changes.updated.set(key, kv)
     }
@@ -153,6 +156,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
       return
     }
     changes.removed = keys.clone()
+    this.#written = undefined
     changes.bytes += largeDeleteBytes
     for (const key of removed.keys('', null)) changes.removed.set(key, true)
     for (const tree of [added, updated])
@@ -238,6 +242,10 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     }
   }
 
+  #isUntouched(key: ByteString): boolean {
+    return this.#changes.cleared.length === 0 && this.#written?.mayHave(key) === false
+  }
+
   #own(key: ByteString): KeyValue | undefined {
     if (this.#written?.mayHave(key) === false) return undefined
     return this.#changes.updated.get(key) ?? this.#changes.added.get(key)
@@ -249,6 +257,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     if (this.#released(changes.added.delete(key)) !== undefined) return
     this.#released(changes.updated.delete(key))
     if (this.#clearedAt(key) !== undefined) return
+    this.#written?.add(key)
     changes.removed.set(key, true)
     changes.bytes += key.length + removalBytes
   }
