@@ -79,7 +79,11 @@ export class GroupShell {
     const { world, storage, restored } = options
     this.#world = world
     this.#model = options.model
-    this.#tickTimer = new TickTimer(world, () => this.#tick())
+    this.#tickTimer = new TickTimer(
+      world,
+      () => this.#tick(),
+      (ms) => this.#disk.excuse(ms),
+    )
     this.#storage = storage
     this.#transport = options.transport
     this.#observer = options.observer ?? {}

@@ -103,6 +103,17 @@ describe('a follower whose loop stood still beyond its election timeout', () => 
     })
   })
 
+  test('does not blame its disk for the write that was in flight', async () => {
+    await withFollower(async (follower) => {
+      follower.heartbeat()
+      follower.nowMs = 8_000
+      follower.fire()
+      follower.endTurn()
+      await settle()
+      expect(follower.group.status().isEligible).toBe(true)
+    })
+  })
+
   test('campaigns when none has come', async () => {
     await withFollower(async (follower) => {
       follower.heartbeat()

@@ -51,6 +51,11 @@ export class PersistQueue {
     return this.#isWriting ? nowMs - this.#startedMs : 0
   }
 
+  /** The event loop has stalled for this long, which does not count as time of the disk. */
+  excuse(stallMs: number): void {
+    this.#startedMs = Math.min(this.#options.clock.monotonicMs(), this.#startedMs + stallMs)
+  }
+
   push(effect: PersistEffect): void {
     this.#effects.push(effect)
     this.#unwrittenBytes += bytesOf(effect.entries)

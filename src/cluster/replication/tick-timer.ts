@@ -17,12 +17,14 @@ interface Alarm {
 export class TickTimer {
   readonly #world: World
   readonly #tick: () => void
+  readonly #stalled: (ms: number) => void
   /** Always fires, so that ticks keep coming however often the deadline moves. */
   readonly #regular: Alarm = { atMs: Infinity }
   /** For a deadline before the regular one. It is cancelled if that deadline is withdrawn. */
   readonly #early: Alarm = { atMs: Infinity }
 
-  constructor(world: World, tick: () => void) {
+  constructor(world: World, tick: () => void, stalled: (ms: number) => void) {
+    this.#stalled = stalled
     this.#world = world
     this.#tick = tick
   }
@@ -47,9 +49,11 @@ export class TickTimer {
     // One ms more: a timer may fire a fraction early, and a tick before its deadline does nothing.
     alarm.timer = timers.after(Math.max(0, atMs - nowMs) + 1, () => {
       alarm.atMs = Infinity
+      const lateMs = clock.monotonicMs() - atMs
+      if (lateMs <= lateTickMs) return this.#tick()
+      this.#stalled(lateMs)
       // After a stall, the heartbeats that wait in the sockets are read before this node may doubt its leader.
-      if (clock.monotonicMs() - atMs > lateTickMs) timers.immediate(() => this.#tick())
-      else this.#tick()
+      timers.immediate(() => this.#tick())
     })
   }
 }
