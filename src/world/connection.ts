@@ -17,6 +17,8 @@ export const prefaceMsMax = 5_000
 const drainedBytesMin = 64 * 1024
 /** Smaller frames are copied together into one buffer: cheaper than a system vector of many pieces. */
 const copiedBytesMax = 32 * 1024
+/** A chunk of this size, a full TLS record, suggests a backlog. */
+const bulk = { chunkBytes: 16 * 1024, slowMs: 1 }
 /** What was sent before `close` may take this long to leave. */
 const lingerMs = 1_000
 /** After so long without a byte the system asks whether the other machine is still there. */
@@ -62,7 +64,11 @@ export class NodeConnection implements Connection {
     this.isLocal = socket.remoteAddress !== undefined && socket.remoteAddress === socket.localAddress
     socket.setNoDelay(true)
     socket.setKeepAlive(true, identity?.peerKeyId === undefined ? keepAliveMs : peerKeepAliveMs)
-    socket.on('data', (chunk: Buffer) => this.#receive(chunk))
+    socket.on('data', (chunk: Buffer) =>
+      chunk.length >= bulk.chunkBytes && this.#handler?.isBulk === true
+        ? this.#receiveBulk(chunk)
+        : this.#receive(chunk),
+    )
     socket.on('error', (error) => {
       this.#error ??= error
     })
@@ -109,6 +115,15 @@ export class NodeConnection implements Connection {
     this.#socket.destroySoon()
     const linger = setTimeout(() => this.#socket.destroy(), lingerMs)
     this.#socket.once('close', () => clearTimeout(linger))
+  }
+
+  /** Node.js reads up to 2 MiB from a socket before it turns to anything else. */
+  #receiveBulk(chunk: Buffer): void {
+    const startMs = performance.now()
+    this.#receive(chunk)
+    if (performance.now() - startMs < bulk.slowMs) return
+    this.#socket.pause()
+    setImmediate(() => this.#socket.resume())
   }
 
   #receive(chunk: Buffer): void {

@@ -30,6 +30,8 @@ import { checkedLingerMs } from '../replication/linger.ts'
 import type { GroupObserver } from '../replication/group-shell-options.ts'
 
 const quietHeartbeatMsDefault = 250
+/** A Raft follower that is catching up applies each message in one turn of its event loop. */
+const raftMessageBytes = 128 * 1024
 
 /** Options for running one node of a cluster. */
 export interface ClusterNodeOptions extends NodeLocation {
@@ -172,6 +174,7 @@ export function machineOptionsOf(
     ...raft,
     id,
     quietHeartbeatMs,
+    ...(protocol === undefined && { messageBytesMax: raft?.messageBytesMax ?? raftMessageBytes }),
     ...(!hasLeases && { leaseDriftMax: 0 }),
     ...(keyring && { keyring }),
   }

@@ -24,7 +24,7 @@ export interface ApplierOptions {
   fail(cause: unknown): void
 }
 
-const sliceBytes = 256 * 1024
+const sliceBytes = 64 * 1024
 
 /** Brings committed entries to the model, in order, and snapshots in place of them. */
 export class Applier {

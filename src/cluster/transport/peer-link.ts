@@ -36,7 +36,7 @@ const replaceAgeMsMin = 3_000
 /** Calls that are further apart have different causes. */
 const callsApartMs = 30_000
 /** Bytes of messages, about, past which a frame is sent without waiting for more. */
-const frameBytesFull = 1024 * 1024
+const frameBytesFull = 128 * 1024
 
 /**
  * The connection that this node dialled to one peer, made anew whenever it breaks. Messages that are sent by one piece of work share a frame: it leaves when the microtasks

@@ -107,6 +107,7 @@ export class PeerTransport {
     this.#accepted.set(peer, connection)
     before?.close()
     connection.handle({
+      isBulk: true,
       frame: (frame) => this.#receive(peer, connection, frame),
       closed: () => {
         if (this.#accepted.get(peer) === connection) this.#accepted.delete(peer)

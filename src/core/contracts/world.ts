@@ -175,6 +175,8 @@ export interface Connection {
 }
 
 export interface ConnectionHandler {
+  /** Lets other work run between the parts of a backlog that is slow to handle. Default: false. */
+  readonly isBulk?: boolean
   /** Called for each frame received. */
   frame(frame: Uint8Array): void
   /** Called once when the connection closes. `error` is absent after a clean close. */

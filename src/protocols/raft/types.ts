@@ -344,7 +344,7 @@ export interface RaftOptions {
   readonly electionTimeoutMs: number
   /** The heartbeat interval in milliseconds. Keep it well below the election timeout. Default: 100. */
   readonly heartbeatMs: number
-  /** The maximum bytes of entries per message, though one entry is always sent. Default: 1 MiB. */
+  /** The maximum bytes of entries per message, though one entry is always sent. Default: 1 MiB, or 128 KiB for Raft on a node. */
   readonly messageBytesMax: number
   /** The maximum number of unacknowledged append messages per follower. Default: 64. */
   readonly inflightMessagesMax: number
