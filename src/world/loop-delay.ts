@@ -6,8 +6,9 @@ const microsPerMs = 1_000
 /** The sampling intervals of a healthy loop. Samples fall on their multiples, so they share a wake-up with heartbeats. */
 const intervalsMs = { idle: 250, calm: 50 }
 const idleUtilization = 0.05
-/** A longer delay, or a busier loop, is sampled at full resolution for `alertMs`. */
 const calmDelayMs = 20
+/** A longer delay, or a busier loop, is sampled at full resolution for `alertMs`. */
+const alertDelayMs = 100
 const calmUtilization = 0.5
 const alertMs = 1_000
 
@@ -59,7 +60,7 @@ export class NodeLoopDelayMeter implements LoopDelayMeter {
       const lateMs = nowMs - startMs - waitMs
       const busyMs = nowMs - startMs - (this.#idleMs() - idleMs)
       const isStall = lateMs > calmDelayMs
-      if (isStall || busyMs > Math.max(calmDelayMs, calmUtilization * waitMs))
+      if (lateMs > alertDelayMs || busyMs > Math.max(calmDelayMs, calmUtilization * waitMs))
         this.#alertUntilMs = nowMs + alertMs
       // A stall began before the timer was due. The loop's busy time tells how long before.
       this.#record(isStall ? Math.max(lateMs, busyMs - this.#resolutionMs) : lateMs)

@@ -39,7 +39,7 @@ import { WatchHub, type WatchHubBounds, type Watcher, type WatchSink } from './w
 import { type ReserveShare, withoutBlocks } from '../../core/contracts/store-reserve.ts'
 
 /** After a read, a follower asks for prompt updates for this long. */
-const readerStaysMs = 500
+const readerStaysMs = 200
 
 export type Consistency = 'linearizable' | 'serializable'
 

@@ -5,10 +5,8 @@ import type { Progress } from './progress.ts'
 const busy = { proposals: 16, forMs: 1_000, pauseMs: 1_000 }
 /** The most that is withheld from a follower. */
 const lagMax = { ms: 100, entries: 128, bytes: 256 * 1024 }
-/** When a commit or a read waits this long, the spare followers are asked too. */
-const hedgeMs = 10
-/** After a hedge, all followers get everything for this long. */
-const afterHedgeMs = 100
+/** When a commit or a read takes this many times as long as a usual commit, the spare followers are asked too. */
+const hedge = { factor: 4, minMs: 10, maxMs: 40 }
 /** All followers race this often, so that the quorum stays the fastest one. */
 const raceEveryMs = 1_000
 
@@ -28,6 +26,9 @@ export class LazyFollowers {
   /** An entry that was sent to all followers at once. Those that lack it at its commit become spares. */
   #raceIndex = Infinity
   #raceDueMs = 0
+  /** A moving average, sampled one proposal at a time. */
+  #commitMs = 0
+  #sample: { readonly index: number; readonly atMs: number } | undefined
   #lagDueMs = Infinity
   #commitHedgeMs = Infinity
   #readHedgeMs = Infinity
@@ -49,6 +50,7 @@ export class LazyFollowers {
       this.#busySinceMs = nowMs
     }
     this.#proposals++
+    this.#sample ??= { index: log.lastIndex, atMs: nowMs }
     this.#proposedMs = nowMs
     if (nowMs < this.#raceDueMs || this.#raceIndex !== Infinity) return
     // A spare first gets its backlog, so the race begins with the next proposal.
@@ -58,8 +60,12 @@ export class LazyFollowers {
 
   committed(peers: Iterable<Progress>): void {
     const { nowMs, commitIndex, log, quorum } = this.#core
+    if (this.#sample !== undefined && commitIndex >= this.#sample.index) {
+      this.#commitMs += (Math.min(hedge.maxMs, nowMs - this.#sample.atMs) - this.#commitMs) / 8
+      this.#sample = undefined
+    }
     if (this.#commitHedgeMs !== Infinity)
-      this.#commitHedgeMs = commitIndex < log.lastIndex ? nowMs + hedgeMs : Infinity
+      this.#commitHedgeMs = commitIndex < log.lastIndex ? nowMs + this.#hedgeMs : Infinity
     if (commitIndex < this.#raceIndex) return
     this.#raceIndex = Infinity
     for (const peer of peers)
@@ -80,13 +86,14 @@ export class LazyFollowers {
     const count = log.lastIndex + 1 - peer.nextIndex
     if (count === 0 || count >= lagMax.entries || peer.nextIndex < log.firstIndex) return false
     if (log.bytesAfter(peer.nextIndex - 1) >= lagMax.bytes || !this.postponesAnnouncement(peer)) return false
-    if (commitIndex < log.lastIndex) this.#commitHedgeMs = Math.min(this.#commitHedgeMs, nowMs + hedgeMs)
+    if (commitIndex < log.lastIndex)
+      this.#commitHedgeMs = Math.min(this.#commitHedgeMs, nowMs + this.#hedgeMs)
     return true
   }
 
   postponesReadRound(peer: Progress): boolean {
     if (!this.#spares.has(peer) || !this.postponesAnnouncement(peer)) return false
-    this.#readHedgeMs = this.#core.nowMs + hedgeMs
+    this.#readHedgeMs = this.#core.nowMs + this.#hedgeMs
     return true
   }
 
@@ -101,11 +108,15 @@ export class LazyFollowers {
   endSpares(): void {
     this.#spares.clear()
     this.#raceIndex = Infinity
-    this.#raceDueMs = this.#core.nowMs + afterHedgeMs
+    this.#raceDueMs = 0
   }
 
   #hedgeDueMs(isConfirmingReads: boolean): number {
     return Math.min(this.#commitHedgeMs, isConfirmingReads ? this.#readHedgeMs : Infinity)
+  }
+
+  get #hedgeMs(): number {
+    return Math.max(hedge.minMs, Math.min(hedge.maxMs, hedge.factor * this.#commitMs))
   }
 
   get #isBusy(): boolean {

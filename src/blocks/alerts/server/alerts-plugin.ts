@@ -14,7 +14,7 @@ export const plugin: HttpPlugin = {
       clusterId,
       secrets: nodeSecrets,
       node: node.id,
-      leader: () => node.status().leader,
+      leader: () => node.host.group.leader,
       everyMs: alertsEveryMs,
       samples: (names) => samplesOfAll({ ownId: node.id, members, here }, names),
     })

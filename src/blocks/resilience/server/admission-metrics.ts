@@ -10,7 +10,7 @@ type Field = Exclude<keyof PlaceReport['places'][number], 'name'>
 async function read({ node, store, world, timeoutMs }: Scrape): Promise<PlaceReport[]> {
   const range = prefixRange(placeReportsPrefix)
   if (node === undefined) return reportsIn((await store.range(range, { timeoutMs })).kvs)
-  const kvs = node.status().role === 'leader' ? node.host.model.range(range).kvs : []
+  const kvs = node.host.group.role === 'leader' ? node.host.model.range(range).kvs : []
   return [placeReport(world.clock, `node ${node.id}`), ...reportsIn(kvs)]
 }
 
