@@ -10,7 +10,7 @@ import type { StoreContext } from '../http/http-context.ts'
 import { loadHttpPlugins } from '../http/http-plugin.ts'
 import { StreamSlots } from '../http/live/stream-slots.ts'
 import type { Route } from '../http/route.ts'
-import { type BlockMetrics, blockMetrics, loadBlockMetrics, readGauges } from '../metrics/block-metrics.ts'
+import { blockMetrics, loadBlockMetrics, readGauges } from '../metrics/block-metrics.ts'
 import { findingMetrics } from '../metrics/cluster-metrics.ts'
 import { MetricRegistry } from '../metrics/metric-registry.ts'
 import { type ConsoleAccess, ConsoleGuard } from './console-guard.ts'
@@ -110,9 +110,7 @@ async function metricsOf({ parts }: OpenedStore, monitor: EngineMonitor) {
     metrics,
     text: async (accept?: string) => await metrics.text(await readGauges(sources, scrape), accept),
     samples: async (names: readonly string[]) => {
-      const isNeeded = ({ table }: BlockMetrics): boolean =>
-        Object.keys(table).some((key) => names.includes(`althing_${key.replace(/\{.*/, '')}`))
-      return await metrics.samples(names, await untraced(() => readGauges(sources.filter(isNeeded), scrape)))
+      return await metrics.samples(names, await untraced(() => readGauges(sources, { ...scrape, names })))
     },
   }
 }

@@ -147,8 +147,9 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     accepted: () => acceptedWeaknesses(own, { consistency: 'serializable' }),
   })
   const snapshots = new LiveSnapshots({ ...asked, health, history }, plugins)
-  const gauges = () => readGauges(blocks, { node, store: own, world, openHome, timeoutMs: blocksTimeoutMs })
-  const here = samples && (async (names: readonly string[]) => await samples(names, await gauges()))
+  const gauges = (names?: readonly string[]) =>
+    readGauges(blocks, { names, node, store: own, world, openHome, timeoutMs: blocksTimeoutMs })
+  const here = samples && (async (names: readonly string[]) => await samples(names, await gauges(names)))
   return {
     ...shared,
     health,

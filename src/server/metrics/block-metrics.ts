@@ -18,6 +18,8 @@ export interface Scrape {
   readonly world: World
   /** A scrape does not wait for a store that cannot answer. */
   readonly timeoutMs: number
+  /** The full names of the metrics that are wanted. Default: all. */
+  readonly names?: readonly string[] | undefined
 }
 
 /** What a block declares as `metrics`. */
@@ -44,11 +46,16 @@ export function loadBlockMetrics(): Promise<BlockMetrics[]> {
 }
 
 export async function readGauges(blocks: readonly BlockMetrics[], scrape: Scrape): Promise<BlockGauges> {
-  const { node } = scrape
+  const { node, names } = scrape
   const isLeader = node === undefined || node.status().role === 'leader'
   const isUnused = (prefix: string) =>
     node?.host.model.range({ ...prefixRange(prefix), countOnly: true }).count === 0
-  const sourceOf = async ({ isOfEveryNode = false, prefix, read }: BlockMetrics) => {
+  const sourceOf = async ({ isOfEveryNode = false, prefix, read, table }: BlockMetrics) => {
+    if (
+      names !== undefined &&
+      !Object.keys(table).some((key) => names.includes(`althing_${key.split('{')[0]}`))
+    )
+      return undefined
     if (!(isLeader || isOfEveryNode) || (prefix !== undefined && isUnused(prefix))) return undefined
     return await read(scrape)
   }

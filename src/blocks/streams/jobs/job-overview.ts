@@ -36,8 +36,25 @@ export async function listJobs({ store }: JobParts, call: CallOptions): Promise<
 
 export async function describeJob(parts: JobParts, name: string, call: CallOptions): Promise<JobDescription> {
   const view = await JobView.read(parts.store, name, call)
+  return await describeView({
+    view,
+    log: await parts.topics.catalog.log(),
+    wallMs: parts.world.clock.wallMs(),
+    call,
+  })
+}
+
+interface Seen {
+  readonly view: JobView
+  /** Without it, lags are 0. */
+  readonly log?: Log
+  readonly wallMs: number
+  readonly call: CallOptions
+}
+
+export async function describeView(seen: Seen): Promise<JobDescription> {
+  const { view } = seen
   const { stages, checkpoints } = view.job
-  const seen = { view, log: await parts.topics.catalog.log(), wallMs: parts.world.clock.wallMs(), call }
   const ids = instancesOf(stages)
   const slowest = slowestPartitions(view)
   const described = stages.map(async (stage): Promise<StageDescription> => {
@@ -126,7 +143,7 @@ function pressureOf(view: JobView, stage: StageRecord): StageDescription['pressu
 }
 
 async function describeInstance(
-  { view, log, wallMs, call }: { view: JobView; log: Log; wallMs: number; call: CallOptions },
+  { view, log, wallMs, call }: Seen,
   id: InstanceId,
 ): Promise<InstanceDescription> {
   const { stage, partition } = id
@@ -135,7 +152,7 @@ async function describeInstance(
   const lately =
     owner !== undefined && figures !== undefined && wallMs - figures.atMs < staleMs ? figures : undefined
   const lags = stage.inputs.map(async (from, i) => {
-    if (!('topic' in from)) return 0
+    if (!('topic' in from) || log === undefined) return 0
     const { start, highWatermark } = await log.state({ topic: from.topic, partition }, call)
     const end = view.job.ends?.find(([topic]) => topic === from.topic)?.[1][partition] ?? highWatermark
     return Math.max(0, end - Math.max(start, inputs[i]?.offset ?? 0))

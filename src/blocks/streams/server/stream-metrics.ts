@@ -1,16 +1,22 @@
 import { seconds } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
-import { jobsPrefix } from '../jobs/job-records.ts'
+import { describeView } from '../jobs/job-overview.ts'
+import { jobsPrefix, JobView } from '../jobs/job-records.ts'
 import { serveStreams } from '../operating/serve-streams.ts'
 
 export const plugin = blockMetrics({
   prefix: jobsPrefix,
-  read: async ({ store, world, timeoutMs }) => {
+  read: async ({ store, world, timeoutMs, names }) => {
     const call = { timeoutMs: timeoutMs / 2 }
     return await serveStreams({ store, world }, async (streams) => {
+      // Only the lag needs a connection to each partition's leader.
+      const describe = async (job: string) =>
+        names?.includes('althing_stream_lag') === false
+          ? describeView({ view: await JobView.read(store, job, call), wallMs: world.clock.wallMs(), call })
+          : streams.describe(job, call)
       const jobs = await streams.list(call)
       const described = jobs.map(async ({ name: job }) => {
-        const { stages = [] } = (await streams.describe(job, call).catch(() => undefined)) ?? {}
+        const { stages = [] } = (await describe(job).catch(() => undefined)) ?? {}
         return stages.map((stage) => ({ job, stage: stage.name, ...stage.totals }))
       })
       return { jobs, stages: (await Promise.all(described)).flat() }

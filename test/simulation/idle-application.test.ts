@@ -1,9 +1,11 @@
 import { expect, test, vi } from 'vitest'
-import { RpcConnection } from '../cluster/client/rpc-connection.ts'
-import { simulate, sleep } from '../core/block/test-bed.test-support.ts'
-import { type Althing, open } from './althing.ts'
-import { aggregates } from './streams/aggregates.ts'
-import { collect } from './topics/topic-bed.test-support.ts'
+import { RpcConnection } from '../../src/cluster/client/rpc-connection.ts'
+import { simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
+import { loadBlockMetrics, readGauges } from '../../src/server/metrics/block-metrics.ts'
+import { type Althing, open } from '../../src/blocks/althing.ts'
+import { aggregates } from '../../src/blocks/streams/aggregates.ts'
+import { plugin as streamMetrics } from '../../src/blocks/streams/server/stream-metrics.ts'
+import { collect } from '../../src/blocks/topics/topic-bed.test-support.ts'
 
 const seconds = 60
 
@@ -67,3 +69,20 @@ test('an idle application makes few requests, commits and wake-ups, and still re
     await sleep(world, 50)
     expect(consumed).toHaveLength(2)
   }))
+
+test('alert rules connect to topics only for metrics that need them', async () => {
+  const blocks = await loadBlockMetrics()
+  await simulate(async ({ world, store }) => {
+    await using althing = await open('althing://node:7400', { world })
+    await useBlocks(althing)
+    await sleep(world, 2_000)
+    const openLog = vi.spyOn(store, 'openLog')
+    const read = (name: string) => readGauges(blocks, { store, world, timeoutMs: 2_000, names: [name] })
+    const gauges = await read('althing_stream_dropped_events_total')
+    expect(gauges.get(streamMetrics.table)).toMatchObject({ stages: [{ eventsIn: 1 }, { eventsIn: 1 }] })
+    expect(openLog).not.toHaveBeenCalled()
+    await read('althing_stream_lag')
+    await read('althing_topic_lag')
+    expect(openLog).toHaveBeenCalledTimes(2)
+  })
+})
