@@ -80,7 +80,7 @@ export class TimeSlices {
     if (this.#stepsLeft === steps) {
       // Reading and refusing must not crowd out the work: the longer they took, the longer the slice.
       // While connections still wait in the kernel, a long slice would let them time out there unseen.
-      const earnedMs = this.#postponedTurns > maxPostponedTurns ? 0 : 4 * (nowMs - this.#yieldedMs)
+      const earnedMs = (this.#postponedTurns > maxPostponedTurns ? 0.25 : 4) * (nowMs - this.#yieldedMs)
       this.#endMs = nowMs + Math.max(this.#sliceMs, Math.min(50, earnedMs))
       this.#starts = 0
     }
