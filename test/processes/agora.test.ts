@@ -87,4 +87,4 @@ test('no acknowledged write is lost or doubled while the leader, a worker and a 
   expect(audit, output).toMatchObject({ lost: 0, doubled: 0 })
   expect(figures.whole.pushSample, output).toMatchObject({ missed: 0 })
   for (const checked of ['posts', 'follows']) expect(audit[checked], output).toBeGreaterThan(0)
-}, 300_000)
+})
