@@ -88,7 +88,11 @@ async function addGroups(cluster: Cluster): Promise<void> {
     await althing.close()
   }
   const sharded = await open(`${url}?shards=idle&by=range&boundaries=g,n,t`, { timeout: '30s' })
-  await sharded.store.put('key', 'value').finally(() => sharded.close())
+  try {
+    await sharded.store.put('key', 'value')
+  } finally {
+    await sharded.close()
+  }
 }
 
 /** Sums a counter in /proc over all threads of the processes. */
