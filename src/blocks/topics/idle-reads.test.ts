@@ -33,7 +33,7 @@ test('an idle read leaves a frozen leader before its wait is over', async () => 
   )
   let tookMs: number | undefined
   simulation.process('app', async (world) => {
-    const openLog = async () => (await openClusterStore(world, { endpoints })).openLog?.() as Log
+    const openLog = async () => (await openClusterStore(world, { endpoints }).openLog?.()) as Log
     const [reader, writer] = [await openLog(), await openLog()]
     await writer.create({ name: 't', partitions: 1 })
     await sleep(world, 20_000)
