@@ -32,3 +32,14 @@ test('a compensation that is deployed after a crash undoes a first step whose st
   expect([program.body[0], program.crashes]).toMatchObject([{ type: 'step', undoFrom: 2 }, [5, 1]])
   expect(ledger.violations).toEqual([])
 })
+
+test.each([45_419, 84_451])(
+  'a workflow that is cancelled as it ends, with a next run due, still hears of its child (seed %i)',
+  async (seed) => {
+    const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed)
+    expect(program.events.map(({ type }) => type)).toEqual(
+      expect.arrayContaining(['cancel', 'signalWithStart']),
+    )
+    expect(ledger.violations).toEqual([])
+  },
+)

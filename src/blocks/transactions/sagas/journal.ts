@@ -209,7 +209,10 @@ export class Journal {
     // The sender of an update gets an error instead.
     for (const [, { signal }] of dropped ?? mailbox)
       if (signal !== undefined && !signal.startsWith(updatePrefix)) noteUnreadSignal(record, signal)
+    // A cancellation may still overtake this end, and its rollback waits for these. The next run discards them.
+    const awaited = new Set(dropped && record.steps.map(({ child }) => child?.mail))
     for (const [id, mail] of dropped ?? []) {
+      if (awaited.has(id)) continue
       if (mailbox.isFull) await this.#store()
       mailbox.take(id, mail)
     }
