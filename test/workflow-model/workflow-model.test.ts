@@ -43,3 +43,9 @@ test.each([45_419, 84_451])(
     expect(ledger.violations).toEqual([])
   },
 )
+
+test('after a crash, each parallel first step counts as attempted, and is reported if it loses a race', async () => {
+  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 44_596)
+  expect([program.body[0]?.type, program.crashes]).toEqual(['race', [1]])
+  expect(ledger.violations).toEqual([])
+})

@@ -59,6 +59,7 @@ export class Journal {
   written: Uint8Array | undefined
   /** No worker has written the record. */
   isUntouched: boolean
+  #hasBegunWriting = false
   #isUnchanged!: Compare
   #indexed: readonly IndexedState[]
   /** The store has it as running, so a cancellation may come. */
@@ -78,7 +79,7 @@ export class Journal {
 
   /** This process has just started the saga, and has neither read nor written it since. */
   get isFresh(): boolean {
-    return !this.hasWritten && this.isUntouched
+    return !this.hasWritten && this.isUntouched && !this.#hasBegunWriting
   }
 
   /** False only in the first pass of the process that started the saga. */
@@ -285,7 +286,7 @@ export class Journal {
   }
 
   #inTurn<T>(write: () => Promise<T>): Promise<T> {
-    this.isUntouched = false
+    this.#hasBegunWriting = true
     const written = this.#writing.then(write)
     this.#writing = written
     return written
@@ -327,6 +328,7 @@ export class Journal {
     const revision = await this.#send({ compare, then, wake: commit.wake }, isAlone)
     if (revision === undefined) return await this.#whyRefused(guards, commit.compare.length > 0)
     this.#isUnchanged = writtenAt(key, revision)
+    this.isUntouched = false
     this.#indexed = indexed
     this.#isRunning = staysRunning
     history.unwritten.length = 0
