@@ -65,7 +65,7 @@ describe.for(releases)('beside release $commit', ({ commit, path, tags }) => {
     })
   })
 
-  test('with one home, a call sends the store no more requests or bytes than it did', {
+  test('with one home, a call sends the store the same requests and bytes as it did, plus the partition mask in its receipt key', {
     tags,
   }, async (context) => {
     const sizesOf = (Service: typeof ActorService) =>
@@ -74,6 +74,7 @@ describe.for(releases)('beside release $commit', ({ commit, path, tags }) => {
         const note = (request: object) =>
           sizes.push(
             JSON.stringify(request)
+              .replaceAll(/(receipts\/\w+)\/[\da-f]{1,16}\//g, '$1/')
               .replaceAll(/\d+/g, '0')
               .replaceAll(/(gates|receipts)\/\w+/g, '$1').length,
           )

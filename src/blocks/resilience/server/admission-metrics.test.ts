@@ -11,7 +11,7 @@ test('the leader reports the places of an application, from its first shed reque
   simulate(async ({ store, world }, bed) => {
     const scrape = async (role: string) => {
       const stored = await store.range(prefixRange(placeReportsPrefix))
-      const node = { id: 1, status: () => ({ role }), host: { model: { range: () => stored } } }
+      const node = { id: 1, host: { group: { role }, model: { range: () => stored } } }
       const source = await plugin.read({ node, world: bed.process('node') } as unknown as Scrape)
       return plugin.table['place_shed_total{place,program}']?.[1](source)
     }
