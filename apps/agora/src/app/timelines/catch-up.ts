@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Post } from '../agents/records.ts'
 import { asciiJson } from '../api/operations.ts'
+import { limits } from '../limits.ts'
 import type { Audience, Listener, SharedPost } from './audience.ts'
 
 /** An agent that has reconnected, and wants the pushes since it lost its connection. */
@@ -35,7 +36,8 @@ export class CatchUp {
   /** Call it after the agent has joined the audience, which brings all later posts. */
   add(returned: Return): void {
     this.#options.audience.pushSince(returned.handle, returned.sinceMs)
-    this.#due.push(returned)
+    if (this.#due.length < limits.onlineMax) this.#due.push(returned)
+    else this.#options.warn(new Error(`${limits.onlineMax} agents await missed posts; further ones get none`))
     if (!this.#isRunning) void this.#work()
   }
 
