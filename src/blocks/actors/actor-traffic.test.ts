@@ -62,6 +62,77 @@ test('a lone caller never waits for a batch', async () => {
   expect(await elapsedMs(undefined)).toBe(await elapsedMs(0))
 })
 
+test('under an uneven load, commits keep their beat and waking actors are read with them', async () => {
+  await simulate(async (plain) => {
+    const { app, sent } = recorded(plain, 4)
+    const counters = openCounters(app)
+    await counters.host()
+    const calls = []
+    const hot = idsOf(50)
+    for (let step = 0; step < 600; step++) {
+      if (step === 200) sent.length = 0
+      for (let left = Math.floor(5 * app.world.random.float()); left > 0; left--)
+        calls.push(counters.call(hot[calls.length % hot.length] as string, 'add', 1))
+      calls.push(counters.call(`sleeper-${step}`, 'get'))
+      await sleep(app.world, 9)
+    }
+    await Promise.all(calls)
+    const beats = (400 * 9) / 20
+    expect(sent.length).toBeLessThan(2.1 * beats)
+  })
+})
+
+test.each([1, 16])(
+  '%i callers that await each answer leave the beat once the load has ended',
+  async (count) => {
+    const elapsedMs = (linger: number | undefined) =>
+      simulate(async (app) => {
+        const counters = openCounters(recorded(app, 4).app)
+        await counters.host({ linger })
+        const callAll = (round: string) =>
+          Promise.all(
+            idsOf(count).map(async (caller) => {
+              for (const id of idsOf(60)) await counters.call(round + caller + id, 'add', 1)
+            }),
+          )
+        await Promise.all(
+          idsOf(400).map((_, index) =>
+            sleep(app.world, 2 * index).then(() => counters.call(`hot-${index % 30}`, 'add', 1)),
+          ),
+        )
+        await callAll('first')
+        const startMs = app.world.clock.monotonicMs()
+        await callAll('second')
+        return app.world.clock.monotonicMs() - startMs
+      })
+    expect((await elapsedMs(undefined)) / (await elapsedMs(0))).toBeLessThan(count === 1 ? 1.01 : 1.25)
+  },
+)
+
+test("a read of a collection waits only for the actor's writes to the same keys", async () => {
+  await simulate(async (plain) => {
+    const gate = createDeferred<void>()
+    const txn: Store['txn'] = async (request, options) => {
+      if (request.then?.some(({ op, key }) => op === 'put' && key.includes('/data/'))) await gate.promise
+      return await plain.store.txn(request, options)
+    }
+    const { inside } = await hostScripted({ ...plain, store: overriding(plain.store, { txn }) })
+    const seen: unknown[] = []
+    const calls: Promise<unknown>[] = []
+    for (const key of ['first', 'second']) {
+      calls.push(inside('a', (self) => self.map('m').set(key, key)))
+      await sleep(plain.world, 100)
+    }
+    for (const key of ['other', 'first', 'second'])
+      calls.push(inside('a', async (self) => seen.push(await self.map('m').get(key))))
+    await sleep(plain.world, 100)
+    expect(seen).toEqual([undefined])
+    gate.resolve()
+    await Promise.all(calls)
+    expect(seen).toEqual([undefined, 'first', 'second'])
+  })
+})
+
 test('a tell counts once if the watch reports it after a read has delivered it', async () => {
   await simulate(async (app) => {
     const [reads, events] = [createDeferred<void>(), createDeferred<void>()]

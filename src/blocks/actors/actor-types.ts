@@ -208,9 +208,9 @@ export interface ActorHostOptions {
    */
   readonly awakeMax?: number
   /**
-   * How long a write may wait to be batched under load; loading an actor waits half as long. Higher values
-   * save CPU time. At most `'1s'`. Default: 10 ms, and 20 ms for writes while commits take more than
-   * 2.5 ms. A lone caller never waits.
+   * How long a write, or the loading of an actor, may wait to be batched under load. Higher values save CPU
+   * time. At most `'1s'`. Default: 10 ms, or 20 ms while commits take more than 2.5 ms. A lone caller never
+   * waits.
    */
   readonly linger?: Duration
   /**

@@ -5,15 +5,20 @@ import type { Timer, World } from '../../../core/contracts/world.ts'
 
 export interface BatcherOptions<Item> {
   readonly world: Pick<World, 'clock' | 'timers'>
+  readonly lanes?: number
   /** With so many items a batch starts at once, beside those under way. */
   readonly fullCount: number
   /** Under load, batches start this far apart. `undefined` adapts to the time that a batch takes. */
   readonly lingerMs: number | undefined
+  /** While that batcher is under load, this one's batches leave with its batches, and share their packets. */
+  leader?(): Beat | undefined
   /** How many of the first items fit into one batch: at least one. */
   fit(items: readonly Item[]): number
   /** Never rejects. A lane has one batch at a time. */
   run(items: Item[], lane: number): Promise<void>
 }
+
+export type Beat = Pick<Batcher<never>, 'isLoaded' | 'lead'>
 
 export const laneCount = 4
 /** Fewer items than this in one round trip are no load. */
@@ -21,6 +26,10 @@ const loadCountMin = 3
 /** After so many lingers in a row that gathered little late, there is none for a while. The rest doubles with each further miss. */
 const missesMax = 3
 const restMs = { min: 200, max: 1_600 }
+/** Each linger that shows load extends the beat by so many periods, so that a few thin batches do not end it. */
+const credit = { periods: 3, maxMs: 300 }
+/** How far a timer may miss its beat. */
+const slackMs = 1.5
 /** One divides the other, so hosts that choose differently still share the store's syncs. */
 export const beatsMs = { short: 10, long: 20 }
 /** Slower batches get the long beat. */
@@ -43,16 +52,21 @@ export class Batcher<Item> {
   #runMs = 0
   #misses = 0
   #restUntilMs = 0
+  #isFollowing = false
+  #releaseFollower: (() => void) | undefined
+  #followerCount = 0
+  #wasEmpty = false
 
   constructor(options: BatcherOptions<Item>) {
     this.#options = options
     this.#items = new SharedBatcher({
-      lanes: laneCount,
+      lanes: options.lanes ?? laneCount,
       countMax: (items) => options.fit(items),
       // A batch serves many calls, and belongs to none.
       defer: (start) => detached(() => options.world.timers.immediate(start)),
       isHeld: (inFlight) =>
-        this.#items.length < options.fullCount && (inFlight > 0 || this.#linger !== undefined),
+        this.#items.length < options.fullCount &&
+        (inFlight > 0 || this.#isFollowing || this.#linger !== undefined),
       run: (items, lane) => this.#run(items, lane),
     })
   }
@@ -62,30 +76,71 @@ export class Batcher<Item> {
     return this.#options.world.clock.monotonicMs() < this.#loadedUntilMs
   }
 
+  /** Call it for each item of the one follower. It does not wait for a batch that overruns the beat. */
+  lead(release: () => void): void {
+    this.#followerCount++
+    this.#noteArrival()
+    if (this.#releaseFollower !== undefined) return
+    const { clock, timers } = this.#options.world
+    const delayMs = untilBeatMs(clock, this.#periodMs) + slackMs
+    const timer = detached(() => timers.after(delayMs, () => this.#releaseFollower?.()))
+    this.#releaseFollower = () => {
+      this.#releaseFollower = undefined
+      this.#followerCount = 0
+      timer.cancel()
+      release()
+    }
+  }
+
   add(item: Item): void {
+    this.#follow()
     this.#items.add(item)
-    if (this.#linger !== undefined && this.#options.world.clock.monotonicMs() > this.#halfwayMs)
-      this.#lateCount++
+    this.#noteArrival()
   }
 
   clear(): void {
     this.#items.clear()
     this.#linger?.cancel()
+    this.#loadedUntilMs = 0
+    this.#releaseFollower?.()
   }
 
   get #periodMs(): number {
     return this.#options.lingerMs ?? (this.#runMs > slowRunMs ? beatsMs.long : beatsMs.short)
   }
 
+  #noteArrival(): void {
+    if (this.#linger !== undefined && this.#options.world.clock.monotonicMs() > this.#halfwayMs)
+      this.#lateCount++
+  }
+
+  #follow(): void {
+    const leader = this.#options.leader?.()
+    if (leader?.isLoaded !== true) return
+    // Items that a beat has released must not wait for another.
+    this.#isFollowing ||= this.#items.length === 0
+    leader.lead(() => {
+      this.#isFollowing = false
+      this.#items.schedule()
+    })
+  }
+
+  /** A timer that fires early must not get the same beat again. */
+  #untilNextBeatMs(): number {
+    const ms = untilBeatMs(this.#options.world.clock, this.#periodMs)
+    return ms < slackMs && this.isLoaded ? ms + this.#periodMs : ms
+  }
+
   async #run(items: Item[], lane: number): Promise<void> {
     const { clock } = this.#options.world
     const startMs = clock.monotonicMs()
-    const beatMs = startMs + untilBeatMs(clock, this.#periodMs)
+    const beatMs = startMs + this.#untilNextBeatMs()
     this.#linger?.cancel()
     this.#linger = undefined
     await this.#options.run(items, lane)
     this.#runMs += (Math.min(beatsMs.long, clock.monotonicMs() - startMs) - this.#runMs) / 16
-    if (this.#items.length + items.length >= loadCountMin) this.#lingerUntil(beatMs)
+    if (this.#options.leader?.()?.isLoaded === true) return
+    if (this.isLoaded || this.#items.length + items.length >= loadCountMin) this.#lingerUntil(beatMs)
   }
 
   #lingerUntil(endMs: number): void {
@@ -96,11 +151,26 @@ export class Batcher<Item> {
     this.#lateCount = 0
     this.#linger = timers.after(endMs - nowMs, () => {
       this.#linger = undefined
-      this.#misses = this.#lateCount > this.#items.length / 8 ? 0 : this.#misses + 1
-      if (this.#misses === 0) this.#loadedUntilMs = endMs + restMs.min
-      if (this.#misses >= missesMax)
-        this.#restUntilMs = endMs + Math.min(restMs.max, restMs.min * 2 ** (this.#misses - missesMax))
-      this.#items.schedule()
+      this.#judgeLinger(endMs)
+      this.#releaseFollower?.()
+      if (this.#items.length > 0) this.#items.schedule()
+      else if (this.isLoaded) this.#lingerUntil(clock.monotonicMs() + this.#untilNextBeatMs())
     })
+  }
+
+  #judgeLinger(endMs: number): void {
+    // Not their sum, because one call can be an item of both.
+    const length = Math.max(this.#items.length, this.#followerCount)
+    if (length === 0 && this.#wasEmpty) this.#loadedUntilMs = 0
+    this.#wasEmpty = length === 0
+    if (this.#lateCount > length / 8) {
+      this.#misses = 0
+      if (length < loadCountMin) return
+      const earnedMs = credit.periods * this.#periodMs
+      const savedMs = Math.min(credit.maxMs, Math.max(0, this.#loadedUntilMs - endMs))
+      this.#loadedUntilMs = endMs + savedMs + earnedMs - slackMs
+    } else if (this.isLoaded) this.#misses = Math.min(missesMax - 1, this.#misses + 1)
+    else if (++this.#misses >= missesMax)
+      this.#restUntilMs = endMs + Math.min(restMs.max, restMs.min * 2 ** (this.#misses - missesMax))
   }
 }

@@ -101,10 +101,13 @@ export class Draft {
     return this.#loaded.get(key)
   }
 
-  /** Reads committed keys, in as many pages as it takes. */
+  /** Reads keys once the actor's earlier changes to them are stored, in as many pages as it takes. */
   async read(request: RangeRequest): Promise<KeyValue[]> {
     this.owner.changes()
-    await this.cell.lastWrite?.ended
+    const span = { key: request.key, end: request.end ?? `${request.key}\0` }
+    let unstored = this.cell.lastWrite
+    while (unstored?.touches(span) === false) unstored = unstored.previous
+    await unstored?.ended
     const { limit = Infinity, order } = request
     const kvs: KeyValue[] = []
     for (let range = request, bytes = 0; ; ) {

@@ -7,7 +7,7 @@ import type { SchemaRecord } from '../actor-keys.ts'
 import { type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import { inTraceOf } from './batch-trace.ts'
-import { Batcher, laneCount } from './batcher.ts'
+import { Batcher, type Beat } from './batcher.ts'
 import type { Cell } from './cell.ts'
 import type { OtherVersion } from './migration.ts'
 import type { OwnerReads } from './owner-reads.ts'
@@ -17,6 +17,7 @@ import { kvsOf } from '../homes/locator.ts'
 export interface LoaderOptions {
   readonly reads: OwnerReads
   readonly lingerMs: number
+  commits(): Beat | undefined
   schema(): SchemaRecord | undefined
   loaded(cell: Cell, state: AnyState, other: OtherVersion | undefined): void
   /** Without an error, its calls are sent again. */
@@ -25,6 +26,8 @@ export interface LoaderOptions {
 
 /** A home that takes longer does not hold up the actors of the others. */
 const slowHomeMs = 250
+/** A transaction loads only a few dozen actors, and after a takeover nearly every call wakes one. */
+const lanes = 8
 
 /** Reads the parts of waking actors, many in one transaction. The rest wait for admission, as after a takeover. */
 export class Loader {
@@ -40,8 +43,10 @@ export class Loader {
     const fullCount = Math.max(1, Math.floor(txnOperationsMax / Math.max(1, parts.kind.parts.size)))
     this.#batcher = new Batcher({
       world: parts.world,
+      lanes,
       fullCount,
       lingerMs: options.lingerMs,
+      leader: options.commits,
       fit: () => {
         const former = this.#formerParts()
         return former === undefined
@@ -55,7 +60,7 @@ export class Loader {
     })
     this.#queue = new AdmissionQueue(parts.world, {
       place: `actors ${parts.kind.name} waking`,
-      concurrency: 2 * laneCount * fullCount,
+      concurrency: 2 * lanes * fullCount,
       sliceMs: Infinity,
     })
   }

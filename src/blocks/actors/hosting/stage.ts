@@ -124,6 +124,7 @@ export class Stage {
     this.#loader = new Loader(parts, {
       reads,
       lingerMs: (lingerMs ?? beatsMs.short) / 2,
+      commits: () => this.#writer.beat,
       loaded: (cell, state, other) => this.#wake(cell, state, other),
       schema: () => options.rules.schema(),
       failed: (cell, error) => this.#failWake(cell, error),

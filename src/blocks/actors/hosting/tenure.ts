@@ -52,7 +52,7 @@ const briefMs = 20
 const pollMs = 5
 const figuresMs = 2_000
 /** A change of the awake actors by less than this share is published only every so many rounds. */
-const smallChange = { share: 0.02, rounds: 15 }
+const smallChange = { share: 0.2, rounds: 15 }
 
 /** A host for the time of one lease: it takes its share of the partitions, serves them, and hands them over. */
 export class Tenure implements Receiver {

@@ -67,6 +67,8 @@ export class Write implements Size {
   isWatched = false
   /** The same actor's next write, which starts when this one is stored. */
   next: Write | undefined
+  /** The same actor's write before this one, until that has ended. */
+  previous: Write | undefined
   /** Ranges to delete. They overlap neither each other nor `values`. */
   spans: KeySpan[] | undefined
   /** Replaces the comparison of the partition's owner. */
@@ -93,7 +95,13 @@ export class Write implements Size {
   }
 
   end(): void {
+    if (this.next !== undefined) this.next.previous = undefined
     this.#ended?.resolve()
+  }
+
+  touches({ key, end }: KeySpan): boolean {
+    for (const each of this.values.keys()) if (key <= each && each < end) return true
+    return this.spans?.some((span) => span.key < end && key < span.end) === true
   }
 
   /** Deletes a range, with this write's earlier changes in it. */

@@ -5,7 +5,7 @@ import { beginOperation } from '../../../core/contracts/tracing.ts'
 import { actorLimits, type ActorParts, type Request, shownMethod } from '../actor-parts.ts'
 import { messageJson } from '../wire.ts'
 import { inTraceOf } from './batch-trace.ts'
-import { Batcher, laneCount } from './batcher.ts'
+import { Batcher, type Beat, laneCount } from './batcher.ts'
 import { Cell, type Partition } from './cell.ts'
 import { Committer, type CommitterOptions } from './committer.ts'
 import { keepMsOf, keptKeyOf } from './kept-keys.ts'
@@ -58,6 +58,11 @@ export class Writer {
     this.#kind = parts.kind
     this.#options = options
     this.#room = roomOf(limitsOf(parts.store.capabilities))
+  }
+
+  /** Of the commits to the main store. */
+  get beat(): Beat | undefined {
+    return this.#batchers.get(this.#main)
   }
 
   tick(): void {
@@ -151,6 +156,7 @@ export class Writer {
     }
     this.unstoredBytes += write.bytes
     cell.lastWrite = write
+    write.previous = last
     if (last !== undefined) last.next = write
     else {
       cell.partition.unstoredCount++
