@@ -11,6 +11,7 @@
 //     gates/HOST/LANE          the number of the last write               on the host's lease
 //     receipts/HOST/MASK/WRITE keys and results of the calls in a write   on a lease that nobody renews
 //                              MASK names the host's partitions. Hosts of 0.1 and 0.2 omit and ignore it
+//     receipts/-HOST/MASK/WRITE  a summary of the records from there on   on a lease that nobody renews
 //     results/HASH             the result of a call whose key must last   on a lease that nobody renews
 //     mail/PARTITION/ORDER     a tell, until its method's changes are stored
 //

@@ -1,4 +1,5 @@
 import { isRequest } from '../../../src/blocks/actors/hosting/host-port.ts'
+import { readSummary } from '../../../src/blocks/actors/hosting/receipt-summary.ts'
 import { readRecord, receiptLine, Receipts } from '../../../src/blocks/actors/hosting/receipts.ts'
 import { Channel, errorJson, errorOfWire } from '../../../src/blocks/actors/wire.ts'
 import { refusal } from '../../../src/core/contracts/errors.ts'
@@ -24,9 +25,15 @@ export function actorTargets(): FuzzTarget[] {
     return receipts.get('a.1') === undefined ? 'absent' : 'found'
   }
   const record = receiptLine(3, 'b.2', '') + receiptLine(12, 'a.1', '{"größe":1}')
+  const matchSummary = (value: Buffer): string =>
+    String(readSummary('r/', { key: 'r/-a/1/00000000001', value })?.mayHave('a.1') ?? 'refused')
+  const summaries = [0, 255].map((byte) =>
+    Buffer.from(`00000000075 ${Buffer.alloc(32, byte).toString('base64')}`),
+  )
   const like = { area: 'wire', share: 1, inputBytesMax: 400 } as const
   return [
     { ...like, name: 'actor-frame', seeds: frames.map((frame) => Buffer.from(frame)), run: readFrame },
     { ...like, name: 'actor-receipts', seeds: [Buffer.from(record)], run: readReceipts },
+    { ...like, name: 'actor-receipt-summary', seeds: summaries, run: matchSummary },
   ]
 }

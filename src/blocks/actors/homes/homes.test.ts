@@ -333,7 +333,8 @@ test("the directory's traffic does not grow with the load, and a handover reads 
     expect([await traffic(1), await traffic(20)]).toEqual([1, 1])
     const read = new Set<string>()
     const noting = intercepting(({ then = [] }, send) => {
-      for (const { key } of then) if (key.includes('/recent/')) read.add(key)
+      for (const { key } of then)
+        if (key.includes('/recent/')) read.add(key.slice(0, key.lastIndexOf('/') + 1))
       return send()
     })
     const second = await spawnHost(bed, 'second', { change: (own) => bed.connect(own, noting) })

@@ -4,8 +4,10 @@ import { type AlthingError, asAlthingError } from '../../../core/contracts/error
 import type { Compare, LeaseId, Operation, TxnRequest } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { EntryLeases } from '../../../core/leases/entry-leases.ts'
+import { sortable } from '../actor-keys.ts'
 import { actorLimits, type ActorParts } from '../actor-parts.ts'
 import type { OwnerReads } from './owner-reads.ts'
+import { Summarizer, summaryLimits } from './receipt-summary.ts'
 import { receiptStepMs } from './receipts.ts'
 import type { Write } from './write.ts'
 import { kvsOf } from '../homes/locator.ts'
@@ -43,6 +45,7 @@ export class Committer {
   readonly #gates: Gates
   readonly #resultLeases: EntryLeases
   #receiptLease: { readonly id: LeaseId; readonly askedMs: number; keysLeft: number } | undefined
+  #summarizer: Summarizer | undefined
   #granting: Promise<LeaseId> | undefined
 
   constructor(parts: ActorParts, options: CommitterOptions, home: HomeLink) {
@@ -58,6 +61,7 @@ export class Committer {
     const { store, world, kind } = this.#parts
     const home = this.#home
     const resultCount = countUnder(kind.keys.results, writes)
+    const summaries = this.#summarize(writes, number)
     let backoff: Backoff | undefined
     let mayBeStored = false
     const endMs = world.clock.monotonicMs() + actorLimits.timeoutMsMax
@@ -70,6 +74,7 @@ export class Committer {
             ? await this.#resultLeases.leaseFor(Math.max(...writes.map(({ keepMs }) => keepMs)), resultCount)
             : undefined
         const receipts = this.#freshReceiptLease(writes) ?? (await home.timed(this.#grantReceiptLease()))
+        for (const send of summaries.splice(0)) send(receipts)
         isSent = true
         let gate = await this.#send(
           lane,
@@ -104,6 +109,39 @@ export class Committer {
     return 'ended'
   }
 
+  /**
+   * Returns functions that send the summaries that are due. A summary names every receipt that its records may hold,
+   * so it is true whichever of them are stored. Losing one only makes the next takeover read more.
+   */
+  #summarize(writes: readonly Write[], number: number): ((lease: LeaseId) => void)[] {
+    const { world, kind } = this.#parts
+    const { host } = this.#options
+    const nowMs = world.clock.monotonicMs()
+    const run = `${host}/${this.#options.mask()}/`
+    const due: ((lease: LeaseId) => void)[] = []
+    if (this.#summarizer?.run !== run) this.#summarizer = undefined
+    for (const { cell, fence, receiptBytes, answers } of writes) {
+      if (receiptBytes === 0 || fence !== undefined) continue
+      const { index, seat } = cell.partition
+      const summarizer =
+        seat === undefined
+          ? (this.#summarizer ??= new Summarizer(kind.keys.receipts, run, summaryLimits.host))
+          : (seat.summarizer ??= new Summarizer(
+              kind.keys.of('recent', index),
+              `${host}.`,
+              summaryLimits.partition,
+            ))
+      const summary = summarizer.begin(number, receiptBytes, nowMs)
+      for (const { receipt } of answers) if (receipt !== undefined) summarizer.add(receipt)
+      if (summary === undefined) continue
+      const compare = seat && [seat.isOwned]
+      due.push(
+        (lease) => void this.#home.txn({ compare, then: [{ op: 'put', ...summary, lease }] }).catch(() => {}),
+      )
+    }
+    return due
+  }
+
   /** Returns the number in the gate afterwards. */
   async #send(
     lane: number,
@@ -132,7 +170,7 @@ export class Committer {
       )
     const then: Operation[] = []
     const receipts = new Map<string, string>()
-    const sharedKey = `${keys.receipts}${host}/${this.#options.mask()}/${number}`
+    const sharedKey = `${keys.receipts}${host}/${this.#options.mask()}/${sortable(number)}`
     for (const write of writes) {
       const { fence, spans } = write
       const { index, seat } = write.cell.partition
@@ -140,7 +178,7 @@ export class Committer {
       if (write.receipts !== '') {
         const key =
           fence?.receiptKey ??
-          (seat === undefined ? sharedKey : keys.of('recent', index, `${host}.${number}`))
+          (seat === undefined ? sharedKey : keys.of('recent', index, `${host}.${sortable(number)}`))
         receipts.set(key, (receipts.get(key) ?? '') + write.receipts)
       }
       if (spans !== undefined) for (const span of spans) then.push({ op: 'delete', ...span })

@@ -14,6 +14,7 @@ import { homeOf, mainHome } from '../homes/home-map.ts'
 import { kvsOf } from '../homes/locator.ts'
 import { type HomeLink, stallMs } from './home-link.ts'
 import type { HostHomes } from './host-homes.ts'
+import type { Summarizer } from './receipt-summary.ts'
 
 interface Owned {
   readonly index: number
@@ -35,6 +36,8 @@ export class Seat {
   epoch = 0
   /** The host has given the partition up. Only its stragglers still use the seat. */
   isReleased = false
+  /** Of the partition's receipts, which move with it between homes. */
+  summarizer: Summarizer | undefined
   readonly #parts: ActorParts
   readonly #homes: HostHomes
   readonly #partition: Owned

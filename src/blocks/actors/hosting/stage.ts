@@ -454,11 +454,17 @@ export class Stage {
     if (this.lastCalls?.admits(request) === false) return request.again(false)
     if (this.#isReader(cell, request)) return this.#invoke(cell, request, true)
     if (request.isRepeat || request.key !== undefined) {
-      const json = cell.partition.receipts.get(receiptName(request))
+      const { partition } = cell
+      const name = receiptName(request)
+      const json = partition.receipts.get(name)
       if (json !== undefined) return this.#answerAgain(cell, request, json)
+      const unread = partition.receipts.unreadWith(name)
+      if (unread !== undefined)
+        return this.#lookUp(cell, request, () => unread.read().then(() => undefined), isLookedUp)
       const isNew = isLookedUp || (!request.isRepeat && isLongCall(request))
       const keptKey = isNew ? undefined : keptKeyOf(this.#parts.kind, request)
-      if (keptKey !== undefined) return this.#lookUp(cell, request, keptKey)
+      if (keptKey !== undefined)
+        return this.#lookUp(cell, request, () => this.#kept.get(partition, keptKey), true)
     }
     this.#invoke(cell, request, false)
   }
@@ -527,7 +533,7 @@ export class Stage {
   }
 
   /** The actor is busy meanwhile, so no call overtakes this one or stores the same key. */
-  #lookUp(cell: Cell, request: Request, keptKey: string): void {
+  #lookUp(cell: Cell, request: Request, find: () => Promise<string | undefined>, isLookedUp: boolean): void {
     cell.phase = 'busy'
     const running = this.#note(cell, request)
     const end = (next: () => void): void => {
@@ -538,10 +544,10 @@ export class Stage {
       this.#runQueued(cell)
     }
     const { signal } = this.#options
-    detached(() => this.#kept.get(cell.partition, keptKey)).then(
+    detached(find).then(
       (json) =>
         end(() =>
-          json === undefined ? this.#run(cell, request, true) : this.#answerAgain(cell, request, json),
+          json === undefined ? this.#run(cell, request, isLookedUp) : this.#answerAgain(cell, request, json),
         ),
       (error: unknown) => end(() => (signal.aborted ? request.again(false) : request.refuse(error))),
     )
