@@ -2,9 +2,10 @@ import type { ByteString } from '../base/bytes.ts'
 import { firstWhere } from '../base/first-where.ts'
 import { merged } from '../base/merged.ts'
 import type { WatchEvent } from '../contracts/store.ts'
+import { PackedEvents } from './packed-events.ts'
 import type { Removal } from './removal.ts'
 import { eventBytes } from './store-size.ts'
-import { eventKey, eventRevision, isEarlier, isInRange, type KeySpan, overlap } from './key-span.ts'
+import { eventKey, eventRevision, everyKey, isEarlier, isInRange, type KeySpan, overlap } from './key-span.ts'
 
 /** The key changes made by one revision. Each key appears at most once. */
 export interface RevisionChanges {
@@ -40,6 +41,31 @@ export interface StoredHistory {
   read(page: HistoryPage): readonly WatchEvent[]
 }
 
+/** Reading `events` unpacks them each time. */
+class PackedRecord implements RevisionRecord {
+  readonly revision: number
+  readonly packed: PackedEvents
+  readonly bytesTotal: number
+
+  constructor({ revision, bytesTotal }: RevisionRecord, packed: PackedEvents) {
+    this.revision = revision
+    this.packed = packed
+    this.bytesTotal = bytesTotal
+  }
+
+  get events(): WatchEvent[] {
+    return this.packed.within(everyKey)
+  }
+}
+
+/** The events of a revision, or fewer that include all those of the span. */
+export function eventsCovering(changes: RevisionChanges, span: KeySpan): readonly WatchEvent[] {
+  return changes instanceof PackedRecord ? changes.packed.within(span) : changes.events
+}
+
+/** A smaller history costs the garbage collector little, and is faster to read unpacked. */
+const packedFromBytes = 16 * 1024 * 1024
+
 const nothingStored: StoredHistory = { pages: [], read: () => [] }
 
 /**
@@ -49,7 +75,7 @@ const nothingStored: StoredHistory = { pages: [], read: () => [] }
 export class History {
   #stored = nothingStored
   #storedBytes = 0
-  /** Only ever appended to, so views share it. The first `#count` belong to this history. */
+  /** Only ever appended to or packed, so views share it. The first `#count` belong to this history. */
   #records: RevisionRecord[] = []
   #count = 0
   /** The records with removals. */
@@ -101,6 +127,7 @@ export class History {
     if (removals !== undefined) this.#large = [...this.#large, record]
     // A clone has appended first.
     if (this.#records.length > this.#count) this.#records = this.#records.slice(0, this.#count)
+    if (bytesTotal - this.#droppedBytes > packedFromBytes) this.#packLast()
     this.#count = this.#records.push(record)
     return record
   }
@@ -183,7 +210,9 @@ export class History {
     for (const page of this.pages(span, from, to))
       for (const event of this.#stored.read(page))
         if (eventRevision(event) >= from && eventRevision(event) <= to && isWanted(event)) yield event
-    for (const { revision, events, removals } of this.records(from, to)) {
+    for (const record of this.records(from, to)) {
+      const { revision, removals } = record
+      const events = eventsCovering(record, span)
       if (removals !== undefined)
         yield* merged(
           [events.filter(isWanted), ...removals.map((each) => each.events(span, revision, wantsPrevious))],
@@ -204,6 +233,14 @@ export class History {
       ({ revision, removals = [] }) => revision >= from && removals.some((each) => each.count(span) > 0),
     )
     return large && { from: large.revision, to: large.revision }
+  }
+
+  /** Packs a record while its objects are young, and so cheap to collect. A history with pages moves it to disk instead. */
+  #packLast(): void {
+    const last = this.#records.at(-1)
+    if (last === undefined || last instanceof PackedRecord || this.needsDisk) return
+    const packed = PackedEvents.of(last.revision, last.events)
+    if (packed !== undefined) this.#records[this.#count - 1] = new PackedRecord(last, packed)
   }
 
   get #bytesTotal(): number {

@@ -129,6 +129,8 @@ export class KeySpace {
     // The map keeps this very object, so it is completed afterwards. That saves a second lookup.
     const previous = this.#current.set(key, kv)
     if (previous !== undefined) {
+      // All versions of a key share one string.
+      kv.key = previous.key
       kv.createRevision = previous.createRevision
       kv.version = previous.version + 1
       if (lease === 'keep') kv.lease = previous.lease

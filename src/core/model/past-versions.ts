@@ -1,7 +1,7 @@
 import { BTree } from '../base/btree.ts'
 import type { ByteString } from '../base/bytes.ts'
 import type { KeyValue, RangeRequest, WatchEvent } from '../contracts/store.ts'
-import type { History, RevisionChanges } from './history.ts'
+import { eventsCovering, type History, type RevisionChanges } from './history.ts'
 import { eventKey, eventRevision, isInRange, type KeySpan, keyValueBytes, spanOf } from './key-span.ts'
 import type { VersionMap, VersionReader, VersionVisitor } from './version-map.ts'
 
@@ -76,8 +76,9 @@ export class PastVersions implements VersionReader {
     this.scan(from, end, visit)
   }
 
-  #undoRevision({ events, removals }: RevisionChanges): void {
-    this.#undoEvents(events)
+  #undoRevision(changes: RevisionChanges): void {
+    const { removals } = changes
+    this.#undoEvents(eventsCovering(changes, this.#span))
     if (removals === undefined) return
     for (const removal of removals) {
       this.#lost += removal.count(this.#span)
