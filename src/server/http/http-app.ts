@@ -47,6 +47,9 @@ interface AppContext {
   readonly access: RouteGuard
 }
 
+/** Hono copies a response into a web stream if a header is added later, or if `context.res` was read before. */
+const jsonHeaders = { 'Content-Type': 'application/json', 'X-Content-Type-Options': 'nosniff' }
+
 /** Every route of a node's API. */
 export async function apiRoutes(http: HttpContext): Promise<readonly Route[]> {
   const callerName = (): string => http.access.control.principal(currentCaller().principal).name
@@ -107,7 +110,8 @@ export function createHttpApp(http: AppContext, routes: readonly Route[], option
     if (incoming !== undefined)
       limitBodyTime(incoming, http.world.timers, () => takesStream(context.get('route') ?? {}))
     await next()
-    context.header('X-Content-Type-Options', 'nosniff')
+    if (!context.res.headers.has('X-Content-Type-Options'))
+      context.header('X-Content-Type-Options', 'nosniff')
     const seconds = (http.world.clock.monotonicMs() - startedMs) / 1_000
     options.onRequest?.(
       context.get('route')?.path ?? 'console',
@@ -138,8 +142,9 @@ function mount(app: App, route: Route, http: AppContext): void {
     try {
       const value = await serve(route, context, http, changesState)
       if (value instanceof Response) return value
-      if (!context.res.headers.has('Cache-Control')) context.header('Cache-Control', 'no-store')
-      return context.body(exactJson(value, 'shared'), undefined, { 'Content-Type': 'application/json' })
+      const response = context.body(exactJson(value, 'shared'), undefined, jsonHeaders)
+      if (!response.headers.has('Cache-Control')) response.headers.set('Cache-Control', 'no-store')
+      return response
     } catch (error) {
       const failure = asAlthingError(error)
       if (changesState && failure.outcome === undefined) throw withOutcome(failure, 'unknown')

@@ -20,7 +20,7 @@ export async function readInput(
     ? bodyStream(context)
     : route.body === undefined
       ? undefined
-      : await readBody(route.body, context.req.raw)
+      : await readBody(route.body, context)
   return { params, query, body, signal: context.req.raw.signal, context } as RouteInput<
     Fields,
     Fields,
@@ -64,8 +64,8 @@ function queryFields(search: URLSearchParams): Record<string, string> {
   return fields
 }
 
-async function readBody(spec: BodySpec, request: Request): Promise<unknown> {
-  const bytes = await readBytes(request, spec.bytesMax)
+async function readBody(spec: BodySpec, context: Context): Promise<unknown> {
+  const bytes = await readBytes(context, spec.bytesMax)
   if (!('json' in spec)) return bytes
   let value: unknown
   try {
@@ -77,12 +77,15 @@ async function readBody(spec: BodySpec, request: Request): Promise<unknown> {
 }
 
 /** Stops reading at the first byte too many. */
-async function readBytes(request: Request, bytesMax: number): Promise<Uint8Array> {
+async function readBytes(context: Context, bytesMax: number): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   let length = 0
-  if (Number(request.headers.get('content-length') ?? 0) > bytesMax) throw tooLarge(bytesMax)
-  if (request.body === null) return new Uint8Array()
-  for await (const chunk of request.body) {
+  const announced = context.req.header('content-length')
+  if (Number(announced ?? 0) > bytesMax) throw tooLarge(bytesMax)
+  // A web stream is costly to create and to collect. Without a length, the access check has already opened it.
+  const body = announced === undefined ? context.req.raw.body : bodyStream(context)
+  if (body === null) return new Uint8Array()
+  for await (const chunk of body) {
     length += chunk.byteLength
     if (length > bytesMax) throw tooLarge(bytesMax)
     chunks.push(chunk)

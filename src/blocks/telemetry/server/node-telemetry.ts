@@ -38,6 +38,8 @@ export interface NodeTelemetryOptions {
 
 /** In an answer with all spans of many traces. */
 const spansMax = 20_000
+/** How long the list of connected nodes is reused. A node's status is costly, and overload makes many traces slow enough to keep. */
+const ownersMs = 250
 
 const spansForm = z.array(spanForm)
 const idsForm = z.array(z.string().length(32)).max(tracesMax)
@@ -57,6 +59,7 @@ export class NodeTelemetry {
   readonly #traces: TraceStore
   readonly #chosen: ChosenTraces
   readonly #others: OtherMembers
+  #known: { readonly owners: Rendezvous; readonly untilMs: number } | undefined
 
   static async start(options: NodeTelemetryOptions): Promise<NodeTelemetry> {
     return new NodeTelemetry(options, await createKeyHash())
@@ -189,10 +192,13 @@ export class NodeTelemetry {
 
   /** Of the nodes that answer, each trace has one that keeps it, the same for all who see the same nodes. */
   #owners(): Rendezvous {
-    const { node } = this.#options
+    const { node, world } = this.#options
+    const nowMs = world.clock.monotonicMs()
+    if (this.#known !== undefined && nowMs < this.#known.untilMs) return this.#known.owners
     const owners = new Rendezvous(this.#hash)
     for (const { id, isConnected } of node.status().members)
       if (isConnected || id === node.id) owners.add(String(id))
+    this.#known = { owners, untilMs: nowMs + ownersMs }
     return owners
   }
 }
