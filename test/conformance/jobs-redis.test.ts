@@ -2,9 +2,11 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Althing } from '../../src/blocks/althing.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
+import { addScript } from '../../src/blocks/queues/adapters/redis/scripts/run.ts'
 import { type KeySpan, prefixRange } from '../../src/core/base/bytes.ts'
 import { putJson } from '../../src/core/block/key-operations.ts'
 import type { JobStore } from '../../src/core/contracts/job-store.ts'
+import { placeOf } from '../../src/engines/redis/place.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { waitFor } from '../levels/wait-for.ts'
@@ -81,6 +83,34 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     expect(await play(s, false)).toEqual(general)
     // The first add creates the queue, on the general path.
     expect(await server.command('info', 'commandstats')).toContain('cmdstat_hsetnx:calls=3,')
+  })
+
+  test('a single add that is repeated, late or for another store adds nothing', async () => {
+    const { server, s } = await start()
+    await s.add('first')
+    const keys = [...placeOf('althing').keys, '{althing}:session:test']
+    const identity = String(await server.command('hget', '{althing}:meta', 'id'))
+    const add = (batch: number, id: string, store = identity) =>
+      server.command('eval', addScript.text, '11', ...keys, store, String(batch), 'q', id, 'body', '[x', '(y')
+    expect([await add(5, 'a'), await add(5, 'a')]).toEqual([1, 1])
+    await s.change({ id: 'a', state: 'removed' })
+    await expect(add(4, 'b')).rejects.toThrow('ALTHINGLATE')
+    expect(await add(5, 'a')).toBe(1)
+    await expect(add(6, 'c', 'other')).rejects.toThrow('ALTHINGOTHER')
+    expect(await server.command('hlen', '{althing}:queues/q/jobs')).toBe(1)
+    expect((await s.status()).totals.added).toBe(2)
+    expect(await server.command('pttl', '{althing}:session:test')).toBeGreaterThan(0)
+  })
+
+  test('single adds share a batch, and are refused if malformed or if the server is full', async () => {
+    const { server, s } = await start()
+    const add = async (id: string, body = 'é') =>
+      (await s.jobs.run([{ commands: [s.adding({ id, body })], unlessKeysIn: prefixRange('none/') }]))[0]
+    await Promise.all([add('a'), add('b')])
+    expect(await add('c', '\ud800')).toMatchObject({ error: { code: 'invalid-argument' } })
+    await server.command('config', 'set', 'maxmemory', '1')
+    expect(await add('d')).toMatchObject({ error: { code: 'no-space' } })
+    expect(await s.listed('waiting')).toEqual(['a', 'b'])
   })
 
   test('the short path of a claim leaves what the general one does', async () => {

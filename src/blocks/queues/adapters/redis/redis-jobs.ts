@@ -25,7 +25,7 @@ import { jobPresenceKey } from '../../../../engines/redis/scripts/job-keys.ts'
 import { Channels } from '../../../../engines/redis/channels.ts'
 import { eventsOf, jobsOf, type RawStatus, type RawStepReply, statusOf, stepReplyOf } from './replies.ts'
 import { readScript } from './scripts/read.ts'
-import { atomicJobsMax, stepArgs, stepBatches } from './steps.ts'
+import { atomicJobsMax, plainAddOf, stepArgs, stepBatches, type StepsCall } from './steps.ts'
 
 /** Of one script: the whole server waits for it. */
 const pageJobsMax = 10_000
@@ -38,7 +38,7 @@ export class RedisJobs implements JobStore {
   readonly isBesideKeys = true
   readonly #options: RedisAccess
   readonly #calls: Calls<ScriptCall, unknown>
-  readonly #runs: BatchQueue<RedisArgument[], RawStepReply[], ScriptCall, unknown>
+  readonly #runs: BatchQueue<StepsCall, RawStepReply[], ScriptCall, unknown>
   readonly #channels: Channels
 
   constructor(options: RedisAccess) {
@@ -55,16 +55,15 @@ export class RedisJobs implements JobStore {
   }
 
   async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<JobStepReply[]> {
+    const add = steps.length === 1 ? plainAddOf(steps[0] as JobStep) : undefined
+    if (add !== undefined) return [this.#replyOf(steps[0], (await this.#runs.submit(add, options))[0])]
     const encoded = steps.map((step) => stepArgs(step, this.#options.reserveShare))
     const sent = encoded.filter((each) => Array.isArray(each))
     const raw = await this.#runs.submit([String(sent.length), ...flattened(sent, (args) => args)], options)
     let next = 0
-    return encoded.map((each, i) => {
-      if (!Array.isArray(each)) return { refused: 'error', error: each }
-      const reply = stepReplyOf(steps[i] as JobStep, raw[next++] as RawStepReply)
-      if (reply.refused === 'error' && isStoreFull(reply.error)) this.#options.makeRoom()
-      return reply
-    })
+    return encoded.map((each, i) =>
+      Array.isArray(each) ? this.#replyOf(steps[i], raw[next++]) : { refused: 'error', error: each },
+    )
   }
 
   async get(
@@ -150,6 +149,12 @@ export class RedisJobs implements JobStore {
     this.#runs.close()
     this.#calls.close()
     this.#channels.close()
+  }
+
+  #replyOf(step: JobStep | undefined, raw: RawStepReply | undefined): JobStepReply {
+    const reply = stepReplyOf(step as JobStep, raw as RawStepReply)
+    if (reply.refused === 'error' && isStoreFull(reply.error)) this.#options.makeRoom()
+    return reply
   }
 
   /** Outlasts an outage, as a watch does. */

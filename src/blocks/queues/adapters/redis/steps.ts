@@ -13,32 +13,53 @@ import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
 import { guardedRange } from '../guarded-range.ts'
 import { isPlainJob } from '../plain-job.ts'
 import type { RawStepReply } from './replies.ts'
-import { runScript } from './scripts/run.ts'
+import { addScript, runScript } from './scripts/run.ts'
 import { queueReserve } from '../../queue-reserve.ts'
 
+const loneSurrogate = /\p{Surrogate}/u
 const unmovedKeys = keysUnder(queueReserve.unmoved)
 
 /** The server does nothing else during a step. */
 export const atomicJobsMax = 50_000
 
+/** A call in the general form, or the arguments of `plainAdd`. */
+export type StepsCall = RedisArgument[] | PlainAdd
+
+interface PlainAdd {
+  readonly queue: string
+  readonly id: string
+  readonly body: string
+  readonly bounds: readonly RedisArgument[]
+}
+
+const added: RawStepReply[][] = [[[0, [-1]]]]
+
 /** Calls that wait together, under a number by which the server knows a repeat. */
 export function stepBatches(
   place: Place,
   random: Random,
-): Batches<RedisArgument[], RawStepReply[], ScriptCall, unknown> {
+): Batches<StepsCall, RawStepReply[], ScriptCall, unknown> {
   const session = place.session(Buffer.from(random.bytes(16)).toString('hex'))
   // An unanswered batch may still be on its way. The server refuses it only if it remembers a later one.
   let isUnanswered = false
   return {
-    bytesOf,
+    bytesOf: (call) => (Array.isArray(call) ? bytesOf(call) : call.body.length + bytesOf(call.bounds)),
     callOf: (calls, number) => {
-      const args = [place.channel, String(number), flag(isUnanswered), ...flattened(calls, (call) => call)]
+      const mustRemember = flag(isUnanswered)
       isUnanswered = true
+      const only = calls.length === 1 ? calls[0] : undefined
+      if (only !== undefined && !Array.isArray(only))
+        return {
+          script: addScript,
+          session,
+          args: [String(number), only.queue, only.id, only.body, ...only.bounds],
+        }
+      const args = [place.channel, String(number), mustRemember, ...flattened(calls, generalForm)]
       return { script: runScript, session, args }
     },
     repliesOf: (answer) => {
       isUnanswered = false
-      return answer as RawStepReply[][]
+      return answer === 1 ? added : (answer as RawStepReply[][])
     },
   }
 }
@@ -57,18 +78,39 @@ export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgume
   }
   return [
     json,
-    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlain(step) ? 'p' : ''}`,
+    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlainClaim(step) ? 'p' : ''}`,
     ...(unlessKeysIn === undefined ? [] : boundArgs(unlessKeysIn)),
     ...(txn === undefined ? [] : txnArgs(txn)),
   ]
 }
 
 /** See `scripts/plain-calls.ts`. */
-function isPlain({ commands, unlessKeysIn }: JobStep): boolean {
-  const command = commands.length === 1 ? commands[0] : undefined
-  if (unlessKeysIn === undefined) return command?.type === 'claim' && command.most >= 1
-  const job = command?.type === 'add' && command.jobs.length === 1 ? command.jobs[0] : undefined
-  return job !== undefined && job.body !== '' && isPlainJob(job)
+function isPlainClaim({ commands }: JobStep): boolean {
+  return commands.length === 1 && commands[0]?.type === 'claim' && commands[0].most >= 1
+}
+
+/** `undefined` unless the step only adds one plain job that {@link stepArgs} would accept. */
+export function plainAddOf(step: JobStep): PlainAdd | undefined {
+  const command = step.commands.length === 1 ? step.commands[0] : undefined
+  if (command?.type !== 'add' || command.jobs.length !== 1 || step.txn || step.isAtomic) return undefined
+  const job = command.jobs[0] as JobToAdd
+  const { id = '', body = '' } = job
+  const range = guardedRange(step)
+  const fits = body !== '' && 3 * body.length <= storeLimits.valueBytesMax
+  return range && fits && isPlainJob(job) && !loneSurrogate.test(body) && !loneSurrogate.test(id)
+    ? { queue: command.queue, id, body, bounds: boundArgs(range) }
+    : undefined
+}
+
+function generalForm(call: StepsCall): RedisArgument[] {
+  if (Array.isArray(call)) return call
+  const { queue, id, body, bounds } = call
+  return [
+    '1',
+    JSON.stringify([{ type: 'add', queue, jobs: [{ id, body }] }]),
+    `${reserveShares.none} k`,
+    ...bounds,
+  ]
 }
 
 function sentForm(command: JobCommand): object {

@@ -1,4 +1,8 @@
+// The two calls between a producer and an idle worker. Each writes what the general path would, before the script has
+// created that path's functions. In any unusual case it changes nothing and falls through.
 import { type StoredState, storedStates } from '../../../../../core/contracts/job-store.ts'
+import { reserveShares } from '../../../../../core/contracts/store-reserve.ts'
+import { sessionMs } from '../../../../../engines/redis/scripts/writing.ts'
 import { eventBytesMax, eventFormat, recordFormat } from './layout.ts'
 
 const codeOf = (state: StoredState): number => storedStates.indexOf(state) + 1
@@ -6,23 +10,54 @@ const [waiting, delayed, active] = [codeOf('waiting'), codeOf('delayed'), codeOf
 /** Beyond the limit of events, so that the general path trims many at once. */
 const eventBytesSlack = 16 * 1024
 
-const adding = `
-    local id, body, order = command.jobs[1].id, command.jobs[1].body, head.order + 1
+const storingEvent = `
+      head.stamp, head.lastEntry, head.eventBytes = version + 1, version + 1, head.eventBytes + #event
+      call('XADD', prefix .. 'events', digits(head.lastEntry) .. '-0', '', event)
+      call('SET', prefix .. 'head', cmsgpack.pack(head))
+      redis.pcall('PUBLISH', prefix .. 'events', '')`
+
+/**
+ * Adds one job that has only an id and a body, and returns 1. To fall through, it rewrites ARGV in the general form.
+ *
+ * ARGV: store, batch, queue, id, body, and the bounds of the keys that must be absent.
+ */
+export const plainAdd = `
+do
+  local prefix, id, body = string.sub(META, 1, -5) .. 'queues/' .. ARGV[3] .. '/', ARGV[4], ARGV[5]
+  local meta = string.find(call('INFO', 'replication'), 'role:master', 1, true) and call('HMGET', META, 'id', 'guarded')
+  local stored = meta and meta[1] == ARGV[1] and (not meta[2] or isWhole()) and call('GET', prefix .. 'head')
+  local head = stored and cmsgpack.unpack(stored)
+  if head and head.eventBytes <= ${eventBytesMax + eventBytesSlack} and call('ZLEXCOUNT', INDEX, ARGV[6], ARGV[7]) == 0 then
+    local time, order, sequence = call('TIME'), head.order + 1, tonumber(ARGV[2])
+    local version = math.max(head.stamp + 1, (time[1] * 1000 + math.floor(time[2] / 1000)) * 1000)
     local record = struct.pack('${recordFormat}', 0, '', '', ${waiting}, 0, 0, version, order, 0, 0, 0, #body, 0, 0, 0)
-    if call('ZLEXCOUNT', INDEX, ARGV[at + 4], ARGV[at + 5]) == 0 and call('HSETNX', prefix .. 'jobs', id, record) == 1 then
-      head.order, head.added, counts[${waiting}] = order, head.added + 1, counts[${waiting}] + 1
-      call('HSET', prefix .. 'texts', id, body)
-      call('ZADD', prefix .. 'waiting', '0', struct.pack('>ddc0', 2 ^ 31, 2 ^ 52 + order, id))
-      redis.pcall('PUBLISH', prefix .. 'notices', 'work')
-      event, reply = struct.pack('${eventFormat}', id, 0, ${waiting}, 0, ''), { -1 }
-    end`
+    -- The first write fails if the memory is full.
+    if redis.pcall('HSETNX', prefix .. 'jobs', id, record) == 1 then
+      local session = call('SET', KEYS[11], cmsgpack.pack(sequence, 1), 'PX', '${sessionMs}', 'GET')
+      if not session or cmsgpack.unpack(session) < sequence then
+        head.order, head.added, head.counts[${waiting}] = order, head.added + 1, head.counts[${waiting}] + 1
+        call('HSET', prefix .. 'texts', id, body)
+        call('ZADD', prefix .. 'waiting', '0', struct.pack('>ddc0', 2 ^ 31, 2 ^ 52 + order, id))
+        redis.pcall('PUBLISH', prefix .. 'notices', 'work')
+        local event = struct.pack('${eventFormat}', id, 0, ${waiting}, 0, '')${storingEvent}
+        return 1
+      end
+      -- The batch is a repeat, or late.
+      call('SET', KEYS[11], session, 'KEEPTTL')
+      call('HDEL', prefix .. 'jobs', id)
+    end
+  end
+  local step = cjson.encode({ { type = 'add', queue = ARGV[3], jobs = { { id = id, body = body } } } })
+  for i, each in ipairs({ '', ARGV[2], '1', '1', step, '${reserveShares.none} k', ARGV[6], ARGV[7] }) do ARGV[i + 1] = each end
+end
+`
 
 const isPlainQueue = `counts[${waiting}] <= 1 and counts[${delayed}] + head.prioritized + head.retrying[${waiting}] == 0
     and head.limits == '{}' and head.heldUntil <= now and not (head.hasKeys or head.isPaused)`
 
 const claiming = String.raw`
-    local member, worker = call('ZPOPMIN', prefix .. 'waiting')[1], command.worker
-    reply = { '', -1, 0 }
+    local member, worker = call('ZPOPMIN', prefix .. 'waiting')[1], step[1].worker
+    local reply = { '', -1, 0 }
     if member then
       local id = string.sub(member, 17)
       local order, _, _, uniqueUntil, bodyBytes, noteBytes, whenDue = select(8, struct.unpack('${recordFormat}', call('HGET', prefix .. 'jobs', id)))
@@ -33,36 +68,23 @@ const claiming = String.raw`
       call('HSET', prefix .. 'jobs', id, record)
       call('ZADD', prefix .. 'active', '0', member)
       call('ZADD', prefix .. 'held', '0', worker .. '\0' .. member)
-      event, reply[1] = struct.pack('${eventFormat}', id, ${waiting}, ${active}, 1, worker), id .. '\0' .. record .. (texts[1] or '') .. (texts[2] or '')
+      local event = struct.pack('${eventFormat}', id, ${waiting}, ${active}, 1, worker)${storingEvent}
+      reply[1] = id .. '\0' .. record .. (texts[1] or '') .. (texts[2] or '')
     end`
 
-/**
- * The two calls between a producer and an idle worker. Their only step has the flag `p`: it adds one job with nothing but an id and a body, or claims the only
- * waiting job. This writes what the general path would, before the script has created that path's functions. In any other case it falls through.
- */
-export const plainCalls = `
-if not isFull and (#ARGV == at + 5 and string.sub(ARGV[at + 3], -3) == ' kp' or #ARGV == at + 3 and string.sub(ARGV[at + 3], -2) == ' p') then
+/** Claims the only waiting job, if the batch has one step and it has the flag `p`. */
+export const plainClaim = `
+if not isFull and #ARGV == at + 3 and string.sub(ARGV[at + 3], -2) == ' p' then
   local isJson, step = pcall(cjson.decode, ARGV[at + 2])
   local prefix = isJson and string.sub(META, 1, -5) .. 'queues/' .. step[1].queue .. '/'
   local stored = prefix and call('GET', prefix .. 'head')
   local head = stored and cmsgpack.unpack(stored)
-  if head and head.eventBytes <= ${eventBytesMax + eventBytesSlack} then
-    local command, counts, version = step[1], head.counts, math.max(head.stamp + 1, now * 1000)
-    local event, reply
-    if command.jobs then${adding}
-    elseif ${isPlainQueue} then${claiming}
-    end
-    if event then
-      head.stamp, head.lastEntry, head.eventBytes = version + 1, version + 1, head.eventBytes + #event
-      call('XADD', prefix .. 'events', digits(head.lastEntry) .. '-0', '', event)
-      call('SET', prefix .. 'head', cmsgpack.pack(head))
-      redis.pcall('PUBLISH', prefix .. 'events', '')
-    end
-    if reply then
-      local answer = { { { 0, reply } } }
-      if event or mustRemember then remember(answer) end
-      return answer
-    end
+  local counts = head and head.counts
+  if head and head.eventBytes <= ${eventBytesMax + eventBytesSlack} and ${isPlainQueue} then
+    local version = math.max(head.stamp + 1, now * 1000)${claiming}
+    local answer = { { { 0, reply } } }
+    if member or mustRemember then remember(answer) end
+    return answer
   end
 end
 `

@@ -5,15 +5,17 @@ import { room, sessionMs, writing } from '../../../../../engines/redis/scripts/w
 import { claiming } from './claiming.ts'
 import { commands, upkeep } from './commands.ts'
 import { eventBytesMax, layout } from './layout.ts'
-import { plainCalls } from './plain-calls.ts'
+import { plainAdd, plainClaim } from './plain-calls.ts'
 import { rates, turns } from './turns.ts'
 
 const begin = String.raw`
 local SESSION = KEYS[11]
 enter(true)
 local channel, sequence, mustRemember = take(), takeNumber(), take() == '1'
-local last = tonumber(call('HGET', SESSION, 'sequence') or '0')
-if last == sequence then return cmsgpack.unpack(call('HGET', SESSION, 'answer')) end
+-- The last batch's number and its answer, as two values of MessagePack. Only this client reads them.
+local session = call('GET', SESSION)
+local last = session and select(2, cmsgpack.unpack_one(session)) or 0
+if last == sequence then return (select(2, cmsgpack.unpack(session))) end
 if last > sequence then fail('ALTHINGLATE', 'batch ' .. digits(sequence) .. ' came after batch ' .. digits(last)) end
 readClock()
 -- Neither command changes anything. The first tells whether the memory is full, and after the second every write is let in.
@@ -22,8 +24,7 @@ local isFull = isOutOfMemory(redis.pcall('SET', unused, '', 'XX'))
 if isFull then call('DEL', unused) end
 
 local function remember(answer)
-  call('HSET', SESSION, 'sequence', digits(sequence), 'answer', cmsgpack.pack(answer))
-  call('PEXPIRE', SESSION, '${sessionMs}')
+  call('SET', SESSION, cmsgpack.pack(sequence, answer), 'PX', '${sessionMs}')
 end
 `
 
@@ -133,22 +134,15 @@ if mustRemember or revision > before then remember(answer) end
 return answer
 `
 
+const general = [timekeeping, room, begin, plainClaim, layout, rates, turns, commands, main]
+
 /**
  * The waiting calls of one client. As in the store's own batches, a repeat is answered from the session, and after much work the script answers only the first calls.
  *
  * KEYS[11]: the session. ARGV: store, channel, batch, whether to remember a batch that changes nothing, and for each call the number of steps and the steps of `steps.ts`.
  * -> for each step of each call { 0, replies... } or a refusal
  */
-export const runScript = script(
-  'runJobs',
-  prelude,
-  timekeeping,
-  room,
-  begin,
-  plainCalls,
-  layout,
-  rates,
-  turns,
-  commands,
-  main,
-)
+export const runScript = script('runJobs', prelude, ...general)
+
+/** A batch of one {@link plainAdd}. -> 1, or as {@link runScript} */
+export const addScript = script('addJob', prelude, plainAdd, ...general)
