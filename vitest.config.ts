@@ -1,7 +1,9 @@
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { entryPoints } from './scripts/entry-points.mjs'
+import { fastModules } from './scripts/fast-modules.mjs'
 import { level, testTimeoutMs, waitTimeoutMs } from './test/levels/level.ts'
+import { SlowFirst } from './test/levels/slow-first.ts'
 import { filesOf, type Suite } from './test/levels/suites.ts'
 
 const fromRoot = (path: string) => fileURLToPath(new URL(path, import.meta.url))
@@ -38,11 +40,12 @@ function ofBuild(name: Suite, options: Project['test'] = {}): Project {
 }
 
 function ofSources(name: Suite, options: Project['test'] = {}): Project {
-  return { ...ofBuild(name, options), resolve: { alias } }
+  return { ...ofBuild(name, options), resolve: { alias }, plugins: [fastModules(fromRoot('./src/'))] }
 }
 
 export default defineConfig({
   test: {
+    sequence: { sequencer: SlowFirst },
     projects: [
       // A shared worker imports and compiles each module once, not once for each file.
       ofSources('static', { isolate: false }),

@@ -17,10 +17,10 @@ export const suites = [
   { name: 'installed', workers: computing, usesRegistry: true },
 ]
 
-/** The order of a level. The suites of one step run at the same time: one computes while the other waits. */
+/** The order of a level. The first suite of a step runs beside the others, which take turns: one computes while the other waits. */
 export const steps = {
   quick: [['unit'], ['simulation', 'processes']],
-  ci: [['unit'], ['simulation', 'recipes'], ['processes'], ['conformance', 'browser'], ['installed']],
+  ci: [['unit'], ['simulation', 'recipes'], ['processes'], ['conformance', 'browser', 'installed']],
   long: suites.map(({ name }) => [name]),
 }
 

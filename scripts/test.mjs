@@ -45,6 +45,10 @@ const plan = [
   ...(level === 'long' ? longParts.map((part) => [part]) : []),
 ]
 
+async function inTurn(parts) {
+  for (const { run } of parts) await run()
+}
+
 async function onSecondNode() {
   const name = 'second-node'
   const node = await ltsNode()
@@ -80,6 +84,9 @@ if (unknown !== undefined) {
 process.once('SIGINT', () => process.exit(130))
 if (await prepare()) {
   const isChosen = ({ name }) => chosen.length === 0 || chosen.includes(name)
-  for (const step of plan) await Promise.all(step.filter(isChosen).map(({ run }) => run()))
+  for (const step of plan) {
+    const [first, ...others] = step.filter(isChosen)
+    await Promise.all([first?.run(), inTurn(others)])
+  }
   process.exitCode = tests.finish(chosen.length === 0 ? leftOut[level] : `all but ${chosen.join(', ')}`)
 } else process.exitCode = tests.finish('all tests, because a check failed')

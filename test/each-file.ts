@@ -7,6 +7,11 @@ import { watchForHangs } from './levels/watchdog.ts'
 watchForHangs(expect.getState().testPath ?? 'A test file', testTimeoutMs)
 beforeEach(({ task }) => watchForHangs(task.fullName, testTimeoutMs))
 
+// A simulated process that crashes leaves its storages enabled, and each would slow all later tests of the file.
+beforeEach(({ task }) => {
+  if (task.file.projectName === 'simulation' && task.concurrent !== true) disableStorages()
+})
+
 const environment = { ...process.env }
 
 afterAll(() => {

@@ -32,7 +32,10 @@ const kept: readonly { readonly recipe: RecipeName; readonly engine: RecipeEngin
 
 describe('the recipes in the simulator', () => {
   for (const { recipe, engine, seed } of kept)
-    test(`${recipe} keeps what it promises on engine ${engine} from seed ${seed}`, async () => {
+    test(`${recipe} keeps what it promises on engine ${engine} from seed ${seed}`, {
+      // This seed takes as long as all the others together.
+      tags: recipe === 'queue' ? ['long'] : [],
+    }, async () => {
       expect((await soundRun(recipe, engine, seed)).calls).toBeGreaterThan(0)
     })
 })
