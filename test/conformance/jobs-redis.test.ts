@@ -102,6 +102,35 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     expect(await server.command('pttl', '{althing}:session:test')).toBeGreaterThan(0)
   })
 
+  test('single adds in a row keep every field of the head', async () => {
+    const { server, s } = await start()
+    await s.add('first')
+    const lua = (text: string) =>
+      server.command(
+        'eval',
+        `local head = cmsgpack.unpack(redis.call('GET', KEYS[1])) ${text}`,
+        '1',
+        '{althing}:queues/q/head',
+      )
+    const head = async () => JSON.parse(String(await lua('return cjson.encode(head)')))
+    // The map outgrows MessagePack's short form.
+    for (let i = 0; i < 6; i++) {
+      const before = await head()
+      for (const id of [`a${i}`, `b${i}`, `c${i}`])
+        await s.step({ commands: [s.adding({ id, body: 'x' })], unlessKeysIn: prefixRange('none/') })
+      expect(await head()).toEqual({
+        ...before,
+        stamp: expect.any(Number),
+        lastEntry: expect.any(Number),
+        eventBytes: before.eventBytes + 3 * 14,
+        order: before.order + 3,
+        added: before.added + 3,
+        counts: [4 + 3 * i, 0, 0, 0, 0, 0, 0],
+      })
+      await lua(`head.extra${i} = true redis.call('SET', KEYS[1], cmsgpack.pack(head))`)
+    }
+  })
+
   test('single adds share a batch, and are refused if malformed or if the server is full', async () => {
     const { server, s } = await start()
     const add = async (id: string, body = 'é') =>

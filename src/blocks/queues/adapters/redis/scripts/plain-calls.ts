@@ -3,18 +3,13 @@
 import { type StoredState, storedStates } from '../../../../../core/contracts/job-store.ts'
 import { reserveShares } from '../../../../../core/contracts/store-reserve.ts'
 import { sessionMs } from '../../../../../engines/redis/scripts/writing.ts'
+import { headWithCounters, readingCounters } from './head-counters.ts'
 import { eventBytesMax, eventFormat, recordFormat } from './layout.ts'
 
 const codeOf = (state: StoredState): number => storedStates.indexOf(state) + 1
 const [waiting, delayed, active] = [codeOf('waiting'), codeOf('delayed'), codeOf('active')]
 /** Beyond the limit of events, so that the general path trims many at once. */
 const eventBytesSlack = 16 * 1024
-
-const storingEvent = `
-      head.stamp, head.lastEntry, head.eventBytes = version + 1, version + 1, head.eventBytes + #event
-      call('XADD', prefix .. 'events', digits(head.lastEntry) .. '-0', '', event)
-      call('SET', prefix .. 'head', cmsgpack.pack(head))
-      redis.pcall('PUBLISH', prefix .. 'events', '')`
 
 /**
  * Adds one job that has only an id and a body, and returns 1. To fall through, it rewrites ARGV in the general form.
@@ -25,21 +20,23 @@ export const plainAdd = `
 do
   local prefix, id, body = string.sub(META, 1, -5) .. 'queues/' .. ARGV[3] .. '/', ARGV[4], ARGV[5]
   local meta = string.find(call('INFO', 'replication'), 'role:master', 1, true) and call('HMGET', META, 'id', 'guarded')
-  local stored = meta and meta[1] == ARGV[1] and (not meta[2] or isWhole()) and call('GET', prefix .. 'head')
-  local head = stored and cmsgpack.unpack(stored)
-  if head and head.eventBytes <= ${eventBytesMax + eventBytesSlack} and call('ZLEXCOUNT', INDEX, ARGV[6], ARGV[7]) == 0 then
-    local time, order, sequence = call('TIME'), head.order + 1, tonumber(ARGV[2])
-    local version = math.max(head.stamp + 1, (time[1] * 1000 + math.floor(time[2] / 1000)) * 1000)
+  local stored = meta and meta[1] == ARGV[1] and (not meta[2] or isWhole()) and call('GET', prefix .. 'head')${readingCounters}
+  if stored and eventBytes <= ${eventBytesMax + eventBytesSlack} and call('ZLEXCOUNT', INDEX, ARGV[6], ARGV[7]) == 0 then
+    local time, order, sequence = call('TIME'), order + 1, tonumber(ARGV[2])
+    local version = math.max(stamp + 1, (time[1] * 1000 + math.floor(time[2] / 1000)) * 1000)
     local record = struct.pack('${recordFormat}', 0, '', '', ${waiting}, 0, 0, version, order, 0, 0, 0, #body, 0, 0, 0)
     -- The first write fails if the memory is full.
     if redis.pcall('HSETNX', prefix .. 'jobs', id, record) == 1 then
       local session = call('SET', KEYS[11], cmsgpack.pack(sequence, 1), 'PX', '${sessionMs}', 'GET')
       if not session or cmsgpack.unpack(session) < sequence then
-        head.order, head.added, head.counts[${waiting}] = order, head.added + 1, head.counts[${waiting}] + 1
         call('HSET', prefix .. 'texts', id, body)
         call('ZADD', prefix .. 'waiting', '0', struct.pack('>ddc0', 2 ^ 31, 2 ^ 52 + order, id))
         redis.pcall('PUBLISH', prefix .. 'notices', 'work')
-        local event = struct.pack('${eventFormat}', id, 0, ${waiting}, 0, '')${storingEvent}
+        local event = struct.pack('${eventFormat}', id, 0, ${waiting}, 0, '')
+        stamp, lastEntry, eventBytes, added, waiting = version + 1, version + 1, eventBytes + #event, added + 1, waiting + 1
+        call('XADD', prefix .. 'events', digits(lastEntry) .. '-0', '', event)
+        call('SET', prefix .. 'head', ${headWithCounters})
+        redis.pcall('PUBLISH', prefix .. 'events', '')
         return 1
       end
       -- The batch is a repeat, or late.
@@ -68,7 +65,11 @@ const claiming = String.raw`
       call('HSET', prefix .. 'jobs', id, record)
       call('ZADD', prefix .. 'active', '0', member)
       call('ZADD', prefix .. 'held', '0', worker .. '\0' .. member)
-      local event = struct.pack('${eventFormat}', id, ${waiting}, ${active}, 1, worker)${storingEvent}
+      local event = struct.pack('${eventFormat}', id, ${waiting}, ${active}, 1, worker)
+      head.stamp, head.lastEntry, head.eventBytes = version + 1, version + 1, head.eventBytes + #event
+      call('XADD', prefix .. 'events', digits(head.lastEntry) .. '-0', '', event)
+      call('SET', prefix .. 'head', cmsgpack.pack(head))
+      redis.pcall('PUBLISH', prefix .. 'events', '')
       reply[1] = id .. '\0' .. record .. (texts[1] or '') .. (texts[2] or '')
     end`
 
