@@ -48,7 +48,10 @@ do $patch$ begin
     if v_changed then v_void := pg_notify('${channel}', v_revision::text);
     else update ${schema}.meta set revision = revision - 1 where id = 1;
     end if;
-    update ${schema}.sessions set sequence = p_sequence, reply = v_reply, used_at = clock_timestamp() where client = p_client and sequence < p_sequence;
+    -- While used_at stays the same, the update writes to no index.
+    update ${schema}.sessions set sequence = p_sequence, reply = v_reply,
+      used_at = case when used_at > now() - interval '1 second' then used_at else now() end
+      where client = p_client and sequence < p_sequence;
     -- A call that arrives after its retry fails here, on the primary key.
     if not found then insert into ${schema}.sessions values (p_client, p_sequence, v_reply, clock_timestamp()); end if;
     return v_reply;
