@@ -21,7 +21,7 @@ const host = z
     program: z.string(),
     address: z.string(),
     partitions: whole,
-    awake: whole.describe('actors loaded in memory, as of a few seconds ago'),
+    awake: whole.describe('actors loaded in memory, as of up to 30 seconds ago'),
   })
   .meta({ id: 'ActorHost' }) satisfies Describes<ActorHostOverview>
 

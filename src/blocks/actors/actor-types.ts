@@ -405,7 +405,7 @@ export interface ActorHostOverview {
   readonly address: string
   /** The number of partitions that this host owns. */
   readonly partitions: number
-  /** The number of loaded actors. It may be a few seconds out of date. */
+  /** The number of loaded actors. It may be up to 30 seconds out of date. */
   readonly awake: number
 }
 

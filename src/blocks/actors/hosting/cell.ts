@@ -34,8 +34,8 @@ export interface LateFence {
 
 /** Fields that most actors never need. */
 export class CellExtras {
-  /** Small records that the actor has written, by key: the bounds of lists, its timers, its marks. */
-  readonly records = new Map<string, unknown>()
+  /** Small records that the actor has written, by key: the bounds of lists, and its timers. */
+  records: Map<string, unknown> | undefined
   /** Read-only methods that are running. */
   readers = 0
   /** It runs nothing more, and is unloaded once its writes are stored. */
@@ -58,6 +58,8 @@ export class Cell {
   /** The newest write that is not stored yet. Every answer waits for it. */
   lastWrite: Write | undefined
   usedTick: number
+  /** The constant keys that it has written since it woke, as bits. See `Draft`. */
+  marks = 0
   extras: CellExtras | undefined
 
   constructor(id: string, partition: Partition, state: AnyState, tick: number) {

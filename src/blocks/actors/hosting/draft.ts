@@ -35,6 +35,7 @@ export interface DraftOwner {
   changes(): Write | undefined
 }
 
+const marks = { listed: 1, versioned: 2 }
 const maxReadBytes = 64 * 1024 * 1024
 const cached = { maxCount: 32, maxBytes: 4_096 }
 
@@ -48,11 +49,13 @@ export class Draft {
   readonly #loaded = new Map<string, unknown>()
   /** `undefined` for a record that must not be cached. */
   readonly #written = new Map<string, unknown>()
+  #marks: number
 
   constructor(cell: Cell, rules: TurnRules, owner: DraftOwner) {
     this.cell = cell
     this.rules = rules
     this.owner = owner
+    this.#marks = cell.marks
   }
 
   /** A key among the actor's data. */
@@ -77,13 +80,13 @@ export class Draft {
   /** Also makes sure that listings find the actor. */
   changeCollection(what: string): Write {
     const write = this.owner.change(what)
-    this.ensure(write, this.rules.kind.keys.of('ids', this.cell.partition.index, this.cell.id), true)
+    const { partition, id } = this.cell
+    if (this.#mark(marks.listed)) write.put(this.rules.kind.keys.of('ids', partition.index, id), jsonBytes(true))
     return write
   }
 
-  /** Writes a constant, unless the actor has done so since it woke. */
-  ensure(write: Write, key: string, value: unknown): void {
-    if (this.cell.extras?.records.has(key) !== true) this.putRecord(write, key, value)
+  stampVersion(write: Write): void {
+    if (this.#mark(marks.versioned)) write.put(this.key('version'), jsonBytes(this.rules.kind.version))
   }
 
   putRecord(write: Write, key: string, record: unknown): void {
@@ -144,8 +147,9 @@ export class Draft {
 
   /** Call it once the write is queued. */
   remember(): void {
+    this.cell.marks |= this.#marks
     if (this.#written.size === 0) return
-    const { records } = this.cell.extend()
+    const records = (this.cell.extend().records ??= new Map<string, unknown>())
     if (records.size > cached.maxCount) records.clear()
     for (const [key, record] of this.#written) {
       if (record === undefined) records.delete(key)
@@ -153,9 +157,16 @@ export class Draft {
     }
   }
 
+  /** False if the actor has written this constant since it woke. */
+  #mark(bit: number): boolean {
+    const isNew = (this.#marks & bit) === 0
+    this.#marks |= bit
+    return isNew
+  }
+
   #has(key: string): boolean {
     if (this.#loaded.has(key)) return true
-    const record = this.cell.extras?.records.get(key)
+    const record = this.cell.extras?.records?.get(key)
     if (record !== undefined) this.#loaded.set(key, record)
     return record !== undefined
   }

@@ -35,7 +35,7 @@ export async function migrated(
   const write = draft.owner.change('the migrated state')
   for (const part of Object.keys(former))
     write.put(byteStringFromText(`${kind.prefix}${part}/${cell.id}`), undefined)
-  draft.putRecord(write, draft.key('version'), kind.version)
+  draft.stampVersion(write)
   return turn
 }
 

@@ -134,7 +134,7 @@ export class Postman {
   tick(): void {
     const isPolled = ++this.#ticks % pollTicks === 0 && this.#route.tray === 'outbox'
     for (const box of this.#boxes.values()) {
-      box.recent.clear()
+      if (box.recent.size > 0) box.recent.clear()
       if (isPolled && box.partition.seat !== undefined) box.isDirty = true
       this.#resume(box)
     }

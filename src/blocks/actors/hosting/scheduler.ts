@@ -65,7 +65,7 @@ export class Scheduler {
   isPaused = false
   readonly #clock: Clock
   readonly #work: Work
-  readonly #flows = new Map<Cell, Map<unknown, Flow>>()
+  #flows = new Map<Cell, Map<unknown, Flow>>()
   readonly #events: SlotEvents = {
     start: (slot) => {
       this.#entered()
@@ -173,5 +173,7 @@ export class Scheduler {
     const flows = this.#flows.get(cell)
     flows?.delete(request.caller)
     if (flows?.size === 0) this.#flows.delete(cell)
+    // An old map would keep started calls from the young collector: see `SlotTable`.
+    if (this.#flows.size === 0) this.#flows = new Map()
   }
 }

@@ -126,7 +126,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const write = this.#change(what)
     write.put(start + byteStringFromText(this.id), bytes)
     if (watched.includes(part)) write.isWatched = true
-    if (version > 1) Turn.draft(this).ensure(write, Turn.draft(this).key('version'), version)
+    if (version > 1) Turn.draft(this).stampVersion(write)
     const state = { ...this.#state }
     state[part] = value === undefined ? defaults[part] : value
     this.#state = Object.freeze(state)
