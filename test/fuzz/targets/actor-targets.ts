@@ -1,5 +1,5 @@
 import { isRequest } from '../../../src/blocks/actors/hosting/host-port.ts'
-import { readSummary } from '../../../src/blocks/actors/hosting/receipt-summary.ts'
+import { fingerprintOf, readSummary } from '../../../src/blocks/actors/hosting/receipt-summary.ts'
 import { readRecord, receiptLine, Receipts } from '../../../src/blocks/actors/hosting/receipts.ts'
 import { Channel, errorJson, errorOfWire } from '../../../src/blocks/actors/wire.ts'
 import { refusal } from '../../../src/core/contracts/errors.ts'
@@ -26,7 +26,9 @@ export function actorTargets(): FuzzTarget[] {
   }
   const record = receiptLine(3, 'b.2', '') + receiptLine(12, 'a.1', '{"größe":1}')
   const matchSummary = (value: Buffer): string =>
-    String(readSummary('r/', { key: 'r/-a/1/00000000001', value })?.mayHave('a.1') ?? 'refused')
+    String(
+      readSummary('r/', { key: 'r/-a/1/00000000001', value })?.mayHave(fingerprintOf('a.1')) ?? 'refused',
+    )
   const summaries = [0, 255].map((byte) =>
     Buffer.from(`00000000075 ${Buffer.alloc(32, byte).toString('base64')}`),
   )

@@ -81,7 +81,8 @@ export class Draft {
   changeCollection(what: string): Write {
     const write = this.owner.change(what)
     const { partition, id } = this.cell
-    if (this.#mark(marks.listed)) write.put(this.rules.kind.keys.of('ids', partition.index, id), jsonBytes(true))
+    if (this.#mark(marks.listed))
+      write.put(this.rules.kind.keys.of('ids', partition.index, id), jsonBytes(true))
     return write
   }
 

@@ -1,6 +1,6 @@
 import { asBuffer, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import type { KeyValue, RangeReply, RangeRequest } from '../../../core/contracts/store.ts'
-import { readSummary, type Summary, summaryMark } from './receipt-summary.ts'
+import { type Fingerprint, readSummary, type Summary, summaryMark } from './receipt-summary.ts'
 import { readRecord, type Receipts } from './receipts.ts'
 import type { TimeSlices } from './time-slices.ts'
 
@@ -89,7 +89,7 @@ class UnreadRecords {
     this.#read = read
   }
 
-  mayHave(name: string): boolean {
+  mayHave(name: Fingerprint): boolean {
     return this.#mayHave?.(name) === true
   }
 

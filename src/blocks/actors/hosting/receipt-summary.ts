@@ -6,7 +6,6 @@ import { mixBits } from '../../../core/base/mix-bits.ts'
 import { textHash } from '../../../core/base/text-hash.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { sortable } from '../actor-keys.ts'
-import { actorLimits } from '../actor-parts.ts'
 
 export interface SummaryLimits {
   /** A summary is stored after so many records, or bytes of them. A new owner reads the later ones before it serves. */
@@ -18,8 +17,11 @@ export interface SummaryLimits {
 
 export interface Summary {
   readonly span: KeySpan
-  readonly mayHave: (name: string) => boolean
+  readonly mayHave: (name: Fingerprint) => boolean
 }
+
+/** Two hashes of a receipt's name, which serve all summaries. */
+export type Fingerprint = readonly [number, number]
 
 type Entry = Pick<KeyValue, 'key' | 'value'>
 
@@ -34,8 +36,8 @@ export const summaryMark = '-'
 /** Together they give about one false match in a million. */
 const probes = 12
 const minBytesPerName = 3
-/** One summary grows for this long, so a handful cover all receipts that have not expired. */
-const spanMs = actorLimits.receiptMs / 5
+/** One summary grows for `max`, or until it is full. `min` bounds the number of summaries that have not expired. */
+const spanMs = { min: 3_000, max: 15_000 }
 
 /** Summarizes the records whose keys are `root + run + sortable(number)`. It must see all of them, in order. */
 export class Summarizer {
@@ -74,7 +76,7 @@ export class Summarizer {
     const term = termOf(name)
     if (term === this.#lastTerm) return
     this.#lastTerm = term
-    if (!probe(this.#bits, term, true)) this.#count++
+    if (!probe(this.#bits, fingerprintOf(name), true)) this.#count++
   }
 
   #take(nowMs: number): Entry | undefined {
@@ -82,7 +84,8 @@ export class Summarizer {
     const key = this.#root + summaryMark + this.run + sortable(this.#first.number)
     const filter = folded(this.#bits, this.#count * minBytesPerName).toString('base64')
     this.#records = this.#bytes = 0
-    if (nowMs - this.#first.atMs >= spanMs) {
+    const isFull = this.#count * minBytesPerName >= this.#bits.length
+    if (nowMs - this.#first.atMs >= (isFull ? spanMs.min : spanMs.max)) {
       this.#bits.fill(0)
       this.#first = undefined
       this.#lastTerm = ''
@@ -101,7 +104,12 @@ export function readSummary(root: string, { key, value }: Entry): Summary | unde
   const isPowerOfTwo = bits.length > 0 && (bits.length & (bits.length - 1)) === 0
   if (!isPowerOfTwo || rest.length > 0 || !/^[\da-z]{11}$/.test(last) || span.end <= span.key)
     return undefined
-  return { span, mayHave: (name) => probe(bits, termOf(name), false) }
+  return { span, mayHave: (name) => probe(bits, name, false) }
+}
+
+export function fingerprintOf(name: string): Fingerprint {
+  const term = termOf(name)
+  return [textHash(term), textHash(term, 1) | 1]
 }
 
 /** Calls without a key are numbered, and seldom repeated. A hundred in a row share an entry. */
@@ -109,11 +117,10 @@ function termOf(name: string): string {
   return name.includes('\v') ? name : name.slice(0, -2)
 }
 
-/** True if all bits of the term were set. */
-function probe(bits: Uint8Array, term: string, isAdding: boolean): boolean {
-  const step = textHash(term, 1) | 1
+/** True if all bits of the name were set. */
+function probe(bits: Uint8Array, [first, step]: Fingerprint, isAdding: boolean): boolean {
   let wasSet = true
-  for (let left = probes, hash = textHash(term); left > 0; left--, hash = (hash + step) | 0) {
+  for (let left = probes, hash = first; left > 0; left--, hash = (hash + step) | 0) {
     const place = mixBits(hash) & (8 * bits.length - 1)
     const byte = bits[place >> 3] as number
     if ((byte & (1 << (place & 7))) !== 0) continue

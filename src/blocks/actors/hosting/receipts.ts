@@ -2,6 +2,7 @@
 import { textHash } from '../../../core/base/text-hash.ts'
 import { TextTable } from '../../../core/base/text-table.ts'
 import { actorLimits, type Request } from '../actor-parts.ts'
+import { type Fingerprint, fingerprintOf } from './receipt-summary.ts'
 
 /** Receipts are forgotten in steps of this length. */
 export const receiptStepMs = 15_000
@@ -10,7 +11,7 @@ const stepCount = actorLimits.receiptMs / receiptStepMs + 1
 /** Receipts of an earlier owner that are only in the store. */
 export interface Unread {
   /** False for every name once they have been read. */
-  mayHave(name: string): boolean
+  mayHave(name: Fingerprint): boolean
   read(): Promise<void>
 }
 
@@ -50,7 +51,9 @@ export class Receipts {
 
   /** What must be read before a name that `get` lacks counts as new. */
   unreadWith(name: string): Unread | undefined {
-    return this.#unread.findLast((each) => each.mayHave(name))
+    if (this.#unread.length === 0) return undefined
+    const fingerprint = fingerprintOf(name)
+    return this.#unread.findLast((each) => each.mayHave(fingerprint))
   }
 
   age(): void {

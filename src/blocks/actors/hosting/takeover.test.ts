@@ -11,7 +11,7 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue, Store } from '../../../core/contracts/store.ts'
 import { idsOf, openCounters, spawnHost } from '../actors.test-support.ts'
 import { startHomes } from '../homes/homes.test-support.ts'
-import { readSummary, Summarizer, summaryLimits } from './receipt-summary.ts'
+import { fingerprintOf, readSummary, Summarizer, summaryLimits } from './receipt-summary.ts'
 
 const root = '/althing/actors/counters/receipts/'
 const hooks = { partitions: 1 }
@@ -76,6 +76,20 @@ describe.each([
   })
 })
 
+test('a full summary ends early, but heavier traffic adds no further summaries', () => {
+  const countAt = (perSecond: number): number => {
+    const summarizer = new Summarizer(root, 'a/1/', { records: 1, bytes: Infinity, filterBytes: 64 })
+    const keys = new Set<string>()
+    for (let second = 0; second <= 90; second++) {
+      const summary = summarizer.begin(second + 1, 0, 1_000 * second)
+      if (summary !== undefined) keys.add(summary.key)
+      for (const id of idsOf(perSecond)) summarizer.add(`${id}\vadd\v${second}`)
+    }
+    return keys.size
+  }
+  expect([1, 10, 100].map(countAt)).toEqual([6, 30, 30])
+})
+
 test.each([1, 1_000, 30_000])(
   'a summary of %i receipts matches all of them, and hardly any others',
   (count) => {
@@ -86,7 +100,7 @@ test.each([1, 1_000, 30_000])(
     for (const name of names('old')) summarizer.add(name)
     const stored = summarizer.begin(2, 0, 0) as KeyValue
     const summary = readSummary(root, stored)
-    const matches = (name: string) => summary?.mayHave(name)
+    const matches = (name: string) => summary?.mayHave(fingerprintOf(name))
     expect(names('old').every(matches)).toBe(true)
     expect(names('new').filter(matches).length).toBeLessThan(count / 200)
     expect(stored.value.length).toBeLessThan(Math.min(88_000, 60 + 9 * count))
