@@ -12,10 +12,13 @@ export interface Notification {
 }
 
 type Delivery = readonly [to: string, notification: Notification]
+type Listed = Pick<Notification, 'id' | 'atMs'>
 
 export interface NotifiedMail {
   /** Most agents have no notifications, and need not read their map. */
   readonly isNotified?: true
+  /** The map's entries, newest first. Without this index, each notification would hold up its agent for a read. */
+  readonly notified?: readonly Listed[]
   /** Releases 0.1 and 0.2 kept them here. */
   readonly notifications?: readonly Notification[]
 }
@@ -53,8 +56,12 @@ export async function notifications(self: Self): Promise<readonly Notification[]
 export async function notify(self: Self, news: readonly Notification[]): Promise<void> {
   if (self.state.agents === null) return
   const kept = self.map<Notification>('notifications')
-  for (const each of news.toSorted(newestFirst).slice(0, notificationsMax)) kept.set(each.id, each)
-  if (self.state.mail.isNotified !== true) return self.set('mail', { ...self.state.mail, isNotified: true })
-  const all = (await kept.entries()).map(([, each]) => each)
-  for (const { id } of all.sort(newestFirst).slice(notificationsMax)) kept.delete(id)
+  const { mail } = self.state
+  const before = mail.notified ?? (mail.isNotified ? (await kept.entries()).map(([, each]) => each) : [])
+  const all = new Map([...before, ...news].map(({ id, atMs }) => [id, { id, atMs }]))
+  const notified = [...all.values()].sort(newestFirst).slice(0, notificationsMax)
+  const ids = new Set(notified.map(({ id }) => id))
+  for (const { id } of before) if (!ids.has(id)) kept.delete(id)
+  for (const each of news) if (ids.has(each.id)) kept.set(each.id, each)
+  self.set('mail', { ...mail, isNotified: true, notified })
 }

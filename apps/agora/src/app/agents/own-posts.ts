@@ -93,7 +93,6 @@ export class OwnPosts {
     const posts = feeds.posts.map((each) => (each.id === post.id ? hidden : each))
     const times = (feeds.times ?? []).map((atMs, age) => (age === feeds.posted - number ? null : atMs))
     self.set('feeds', { ...feeds, posts, times, pictures })
-    this.#cache.delete(cacheKey(self, number))
     return hidden
   }
 }
@@ -102,4 +101,7 @@ export function unknownPost(id: string): AlthingError {
   return new AlthingError('not-found', `there is no post ${id}`, { outcome: 'none' })
 }
 
-const cacheKey = ({ id, token }: Author, number: number): string => `${id}/${number} ${token}`
+/** A hidden post has another key, because a read that began earlier may still cache its text. */
+function cacheKey({ id, token, state: { feeds } }: Author, number: number): string {
+  return `${id}/${number} ${feeds.times?.[feeds.posted - number] === null ? 'hidden' : token}`
+}
