@@ -1,4 +1,4 @@
-import { Packr } from 'msgpackr'
+import { FramePacker } from '../transport/frame-packer.ts'
 import type { Credentials } from '../access/access-control.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { AlthingError, type ErrorJson, errorFromJson } from '../../core/contracts/errors.ts'
@@ -18,7 +18,7 @@ import type { Member } from '../transport/peer-transport.ts'
  */
 export const protocolVersion = 1
 
-const packr = new Packr({ useRecords: false, int64AsType: 'number' })
+const packr = new FramePacker()
 
 export const methods = {
   /** body: an encoded StoreCommand; reply: a StoreReply */

@@ -1,4 +1,4 @@
-import { Packr } from 'msgpackr'
+import { FramePacker } from './frame-packer.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { decodeConfiguration, encodeConfiguration } from '../../protocols/raft/configuration.ts'
 import type { Entry, Message, NodeId, SnapshotMeta } from '../../protocols/raft/types.ts'
@@ -20,7 +20,7 @@ export const peerVersion = 6
 /** The oldest that it understands. */
 export const peerVersionMin = 3
 
-const packr = new Packr({ useRecords: false, int64AsType: 'number' })
+const packr = new FramePacker()
 
 /** What stands in a place; a `snapshot` takes three: index, term and configuration. */
 type Kind = 'boolean' | 'integer' | 'bytes' | 'entries' | 'snapshot'

@@ -1,0 +1,26 @@
+import { Packr } from 'msgpackr'
+
+const usualBytes = 64 * 1024
+/** The buffer shrinks after this many frames in a row that would have fit into a quarter of the usual one. */
+const smallFramesMax = 256
+
+/**
+ * Encodes frames as MessagePack. After one large frame, msgpackr would allocate buffers of that size forever. Those fill
+ * so slowly that only a full garbage collection frees them, and every byte sent brings that collection closer.
+ */
+export class FramePacker {
+  readonly #packr = new Packr({ useRecords: false, int64AsType: 'number' })
+  #smallFrames = 0
+
+  pack(value: unknown): Buffer {
+    const frame = this.#packr.pack(value)
+    if (frame.length > usualBytes / 4) this.#smallFrames = 0
+    else if (++this.#smallFrames % smallFramesMax === 0 && frame.buffer.byteLength > usualBytes)
+      this.#packr.useBuffer(Buffer.allocUnsafeSlow(usualBytes / 2))
+    return frame
+  }
+
+  unpack(frame: Uint8Array): unknown {
+    return this.#packr.unpack(frame)
+  }
+}
