@@ -301,6 +301,6 @@ function restoredState(
   kept: RetiredGroup | undefined,
 ): RestoredCopy {
   const isRaft = (initialConfiguration.protocol ?? 'raft') === 'raft'
-  const entries = isRaft ? log.entriesFrom((snapshot?.index ?? 0) - keptEntriesMax) : log.entries
+  const entries = log.entriesFrom(isRaft ? (snapshot?.index ?? 0) - keptEntriesMax : 0)
   return { hardState: log.hardState, entries, initialConfiguration, snapshot, votingFloor: kept?.last }
 }

@@ -20,3 +20,15 @@ test.for([
     expect(log.entries.map(({ index }) => index)).toEqual(left)
   },
 )
+
+test("a quiet group's few entries do not keep their whole segment in memory", () => {
+  const segment = Buffer.alloc(1024 * 1024, 7)
+  const restored = (bytes: number) => {
+    const log = new LogImage(1, { term: 0, vote: 0 })
+    const entry = { index: 1, term: 1, kind: 'command', data: segment.subarray(0, bytes) } as const
+    log.apply({ type: 'entry', group: 1, entry })
+    return log.entriesFrom(0)[0]?.data
+  }
+  expect(restored(3)).toEqual(Buffer.of(7, 7, 7))
+  expect([3, 900_000].map((bytes) => restored(bytes)?.buffer === segment.buffer)).toEqual([false, true])
+})

@@ -1,5 +1,6 @@
 import { isConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
 import type { Entry, HardState, SnapshotMeta } from '../../protocols/raft/types.ts'
+import { isFitToKeep } from '../replication/fit-to-keep.ts'
 import type { Item } from './items.ts'
 
 /** One group's log as the items of the segments, applied in their order, make it. Pure: what recovery decides, it decides here. */
@@ -32,7 +33,7 @@ export class LogImage {
   entriesFrom(index: number): readonly Entry[] {
     const skipped = Math.max(0, index - this.firstIndex)
     const entries = this.#entries.slice(skipped)
-    if (skipped <= entries.length / 4) return entries
+    if (skipped <= entries.length / 4 && isFitToKeep(entries.map(({ data }) => data))) return entries
     return entries.map((entry) => ({ ...entry, data: Buffer.from(entry.data) }))
   }
 
