@@ -74,7 +74,6 @@ export class StoreRequests {
     if (!(bytes instanceof Uint8Array)) throw malformed('command')
     const command = this.#access.clientCommand(decodeCommand(bytes), ref)
     if (command.type !== 'txn') throw malformed('transaction')
-    validateMutation(command)
     const host = this.#gate.host
     host.readTxn(command, consistencyFrom(consistency), (error, reply) =>
       this.#replies.reply(request.id, error, () => {

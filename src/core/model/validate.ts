@@ -126,7 +126,7 @@ function validateBranch(operations: readonly Operation[], branch: string, limits
   let writes = 0
   for (let i = 0; i < operations.length; i++) {
     const operation = operations[i] as Operation
-    bytes += validateOperation(operation, `${branch}[${i}]`, limits)
+    bytes += plainBytes(operation, limits) ?? validateOperation(operation, `${branch}[${i}]`, limits)
     if (operation.op !== 'range') writes++
   }
   if (writes > 1) validateWrittenOnce(operations, branch)
@@ -134,11 +134,28 @@ function validateBranch(operations: readonly Operation[], branch: string, limits
 }
 
 /** The usual branch, which needs no sorting. */
-function areFewDistinctPuts(operations: readonly Operation[]): boolean {
-  if (operations.length > 8) return false
-  return operations.every(
-    ({ op, key }, index) => op === 'put' && operations.findIndex((each) => each.key === key) === index,
-  )
+function areDistinctKeys(operations: readonly Operation[]): boolean {
+  if (operations.some((each) => each.op === 'delete' && each.end !== undefined)) return false
+  if (operations.length > 8) return new Set(operations.map(({ key }) => key)).size === operations.length
+  return operations.every(({ key }, index) => operations.findIndex((each) => each.key === key) === index)
+}
+
+/** The size of a valid operation on one key, without options. This spares most operations the names of their fields. */
+function plainBytes(operation: Operation, { valueBytesMax }: TxnLimits): number | undefined {
+  if (typeof operation !== 'object' || operation === null) return undefined
+  const { key } = operation
+  if (typeof key !== 'string' || key === '' || key.length > storeLimits.keyBytesMax) return undefined
+  if (notByteString.test(key)) return undefined
+  if (operation.op === 'put') {
+    const { value, lease } = operation
+    const isPlain = lease === undefined && value instanceof Uint8Array && value.byteLength <= valueBytesMax
+    return isPlain ? key.length + value.byteLength : undefined
+  }
+  if (operation.end !== undefined) return undefined
+  if (operation.op === 'delete') return key.length
+  const { op, limit, revision, order } = operation
+  const isPlain = op === 'range' && limit === undefined && revision === undefined && order === undefined
+  return isPlain ? key.length : undefined
 }
 
 function validateOperation(operation: Operation, field: string, limits: TxnLimits): number {
@@ -173,7 +190,7 @@ interface Written {
 
 /** The ranges written by the operations of a branch must not overlap, whatever keys there are: the answer must not depend on the state. */
 export function validateWrittenOnce(operations: readonly Operation[], branch: string): void {
-  if (areFewDistinctPuts(operations)) return
+  if (areDistinctKeys(operations)) return
   const written: Written[] = []
   for (const [index, operation] of operations.entries()) {
     if (operation.op === 'range') continue
