@@ -203,6 +203,14 @@ describe('keys on disk', () => {
     return { disk, files, layered }
   }
 
+  test('a scan of all keys leaves the cached ones in the cache', async () => {
+    const { disk, layered } = await filled(2_000)
+    layered.get(keyOf(3))
+    expect([...layered.values()]).toHaveLength(2_000)
+    disk.reads = 0
+    expect([layered.get(keyOf(3))?.key, disk.reads]).toEqual([keyOf(3), 0])
+  })
+
   test('the head of a range is found without a walk through the keys deleted before it', async () => {
     const { disk, layered } = await filled(20_000)
     for (let i = 0; i < 19_000; i++) layered.delete(keyOf(i))

@@ -50,13 +50,13 @@ export class StoredVersions implements FixedVersions {
     this.#pages = new RecentCache(options.cacheBytes / 2, ({ record }) => record.length + 256)
   }
 
-  get(key: ByteString): KeyValue | undefined {
+  get(key: ByteString, isOnce = false): KeyValue | undefined {
     if (this.#absent.has(key)) return undefined
     const cached = this.#versions.get(key)
     if (cached !== undefined) return cached
     const kv = this.#reading(() => this.#version(key))
     if (kv === undefined) this.#noteAbsent(key)
-    else this.#versions.add(key, kv)
+    else if (!isOnce) this.#versions.add(key, kv)
     return kv
   }
 

@@ -17,6 +17,10 @@ import type { VersionMap, VersionReader } from './version-map.ts'
 
 export { eventKey, eventRevision, isInRange, keyValueBytes, rangeEnd } from './key-span.ts'
 
+const sampledKeys = 16
+/** Finding and deleting a key takes about as long as reading this much. */
+const seekBytes = 2_048
+
 /** An immutable snapshot of the key space. */
 export interface FrozenKeySpace {
   readonly revision: number
@@ -159,7 +163,9 @@ export class KeySpace {
     for (const kv of current.walk(span, false, keys)) {
       bytes += versionBytes(kv)
       this.#readBytes += versionBytes(kv)
-      if (++count === 1 || bytes <= bytesMax) continue
+      // The number of a lease's keys is known, so a sample tells whether they are too many.
+      const expectedBytes = ++count === sampledKeys ? (keys?.size ?? 0) * (bytes / count + seekBytes) : 0
+      if (count === 1 || Math.max(bytes, expectedBytes) <= bytesMax) continue
       const bytesEach = Math.floor(Math.min(bytes / count, this.#sums.bytes / current.size))
       const removal = new Removal(current.clone(), span, bytesEach, keys)
       if (keys === undefined) current.clear(span)

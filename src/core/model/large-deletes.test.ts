@@ -138,3 +138,16 @@ describe('a delete that does not read its keys', () => {
     expect(layered.reads).toBeLessThan(10)
   })
 })
+
+test('the end of a lease with many small keys reads only a sample of them', () => {
+  const layered = new Layered()
+  const { model } = layered
+  model.largeDeleteBytes = 1024 * 1024
+  model.apply({ ...stamp, type: 'grantLease', ttlMs: 5_000 })
+  for (let i = 0; i < 1_000; i++)
+    model.apply(txn({ op: 'put', key: keyOf(i), value: new Uint8Array(1), lease: 1 }))
+  layered.seal()
+  layered.flush()
+  model.apply({ type: 'expireLeases', leases: [1] })
+  expect([model.stats.keys, layered.reads]).toEqual([0, 16])
+})

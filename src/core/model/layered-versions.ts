@@ -16,7 +16,8 @@ export class UnreadableKeys extends AlthingError {}
 /** Versions that never change. Every member throws {@link UnreadableKeys} rather than give a wrong answer. */
 export interface FixedVersions {
   readonly size: number
-  get(key: ByteString): KeyValue | undefined
+  /** With `isOnce`, the version stays out of the cache. */
+  get(key: ByteString, isOnce?: boolean): KeyValue | undefined
   /** Reads keys into the cache, for a later {@link get}. `undefined` when there is nothing to wait for. It never fails: that is left to `get`. */
   prefetch?(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined
   /** The number of smaller keys. */
@@ -93,9 +94,9 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     return merged([walkKeys(this.#changes.removed, everyKey), this.#clearedKeys()], (a, b) => a < b)
   }
 
-  get(key: ByteString): KeyValue | undefined {
-    if (this.#isUntouched(key)) return this.#below.versions.get(key)
-    return this.#own(key) ?? (this.#hides(key) ? undefined : this.#below.versions.get(key))
+  get(key: ByteString, isOnce = false): KeyValue | undefined {
+    if (this.#isUntouched(key)) return this.#below.versions.get(key, isOnce)
+    return this.#own(key) ?? (this.#hides(key) ? undefined : this.#below.versions.get(key, isOnce))
   }
 
   prefetch(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined {
@@ -230,13 +231,13 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   }
 
   values(): Iterable<KeyValue> {
-    return this.walk(everyKey)
+    return this.walk(everyKey, false, this, true)
   }
 
   /** The versions of a span, or only those that `index` lists. */
-  *walk(span: KeySpan, isDescending = false, index: KeyIndex = this): Generator<KeyValue> {
+  *walk(span: KeySpan, isDescending = false, index: KeyIndex = this, isOnce = false): Generator<KeyValue> {
     for (const key of walkKeys(index, span, isDescending)) {
-      const kv = this.get(key)
+      const kv = this.get(key, isOnce)
       if (kv === undefined) throw new UnreadableKeys('corrupt', 'a key in the index on disk has no value')
       yield kv
     }

@@ -46,7 +46,7 @@ export class Removal {
   /** Iterates over the deleted versions in a range. */
   versions(within: KeySpan, isDescending = false): Iterable<KeyValue> {
     const span = overlap(this.#span, within)
-    return span === undefined ? [] : this.#before.walk(span, isDescending, this.#keys)
+    return span === undefined ? [] : this.#before.walk(span, isDescending, this.#keys, true)
   }
 
   /** Yields the delete events in a range. Values are read only if `wantsPrevious` is set. */
