@@ -24,16 +24,22 @@ const pairOf = (value: number) => `${crockford[value >>> 5]}${crockford[value & 
 
 interface Tables {
   /** 4 hexadecimal digits of 16 bits. */
-  readonly hex: readonly string[]
+  readonly hex: (word: number) => string
   /** 2 digits of Crockford's base 32 of 10 bits. */
   readonly base32: readonly string[]
 }
 
 let made: Tables | undefined
 
-/** Made at the first use: some milliseconds and megabytes that not every program needs. */
+/** Fills its table on demand: all 65,536 strings would prolong every full garbage collection of a program that makes few IDs. */
+function cachedHex(): Tables['hex'] {
+  const [texts, textOf] = [Array.from<string | undefined>({ length: 65_536 }), hexOf(4)]
+  return (word) => (texts[word] ??= textOf(word))
+}
+
+/** Made at the first use, since not every program needs them. */
 function tables(): Tables {
-  made ??= { hex: tableOf(65_536, hexOf(4)), base32: tableOf(1_024, pairOf) }
+  made ??= { hex: cachedHex(), base32: tableOf(1_024, pairOf) }
   return made
 }
 
@@ -48,7 +54,7 @@ export class Uuids {
   readonly #pool: RandomPool
   readonly #time: MonotonicTime
   readonly #ulidTime: MonotonicTime
-  readonly #hex: readonly string[]
+  readonly #hex: Tables['hex']
   readonly #base32: readonly string[]
   /** Of version 7: all up to the last 16 bits of the counter. */
   #prefix = ''
@@ -73,10 +79,10 @@ export class Uuids {
     const [pool, hex] = [this.#pool, this.#hex]
     const version = 0x4000 | (pool.word() & 0x0fff)
     const variant = 0x8000 | (pool.word() & 0x3fff)
-    const head = `${hex[pool.word()]}${hex[pool.word()]}-`
-    const middle = `${hex[pool.word()]}-${hex[version]}-`
-    const tail = `${hex[pool.word()]}${hex[pool.word()]}${hex[pool.word()]}`
-    return `${head}${middle}${hex[variant]}-${tail}`
+    const head = `${hex(pool.word())}${hex(pool.word())}-`
+    const middle = `${hex(pool.word())}-${hex(version)}-`
+    const tail = `${hex(pool.word())}${hex(pool.word())}${hex(pool.word())}`
+    return `${head}${middle}${hex(variant)}-${tail}`
   }
 
   /** Returns a time-ordered UUID. By default, it sorts after all earlier ones from this instance. */
@@ -85,7 +91,7 @@ export class Uuids {
     else if (++this.#counterLow > 0xffff) this.#carry()
     const [pool, hex] = [this.#pool, this.#hex]
     // The three together are short enough that the engine copies them; only the last step makes a rope.
-    const tail = hex[this.#counterLow] + (hex[pool.word()] as string) + (hex[pool.word()] as string)
+    const tail = hex(this.#counterLow) + hex(pool.word()) + hex(pool.word())
     return this.#prefix + tail
   }
 
@@ -119,8 +125,8 @@ export class Uuids {
 
   #writePrefix(): void {
     const time = hexOf(12)(this.#time.last)
-    const versioned = this.#hex[0x7000 | (this.#counterHigh >>> 14)]
-    const varied = this.#hex[0x8000 | (this.#counterHigh & 0x3fff)]
+    const versioned = this.#hex(0x7000 | (this.#counterHigh >>> 14))
+    const varied = this.#hex(0x8000 | (this.#counterHigh & 0x3fff))
     this.#prefix = flat(`${time.slice(0, 8)}-${time.slice(8)}-${versioned}-${varied}-`)
   }
 

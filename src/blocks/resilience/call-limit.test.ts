@@ -24,3 +24,14 @@ test('among too many keys, a busy one stays limited and an idle one is forgotten
   }
   expect(limit.tryTake('idle')).toBe(0)
 })
+
+test('a bucket is forgotten once it has refilled, and no sooner', () => {
+  let nowMs = 0
+  const buckets = parseLimit({ calls: 2, every: '1s' })
+  const limit = new CallLimit({ clock: { monotonicMs: () => nowMs, wallMs: () => nowMs } }, buckets)
+  const refilled = buckets.of('ada')
+  for (const key of ['ada', 'bob', 'bob']) limit.tryTake(key)
+  nowMs = 500
+  expect([limit.tryTake('bob'), limit.tryTake('bob')]).toEqual([0, 500])
+  expect(buckets.of('ada')).not.toBe(refilled)
+})

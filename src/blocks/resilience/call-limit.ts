@@ -45,6 +45,7 @@ export class CallLimit {
    */
   async take(key?: string): Promise<Allowance> {
     const { clock } = this.#world
+    this.#limit.forgetRefilled(clock.monotonicMs())
     const tokens = this.#limit.of(key)
     for (;;) {
       const waitMs = tokens.take(clock.monotonicMs())
@@ -60,6 +61,7 @@ export class CallLimit {
    */
   tryTake(key?: string): number {
     const nowMs = this.#world.clock.monotonicMs()
+    this.#limit.forgetRefilled(nowMs)
     const tokens = this.#limit.of(key)
     const waitMs = tokens.take(nowMs)
     if (waitMs === 0 || tokens.borrow?.(nowMs) === true) return 0

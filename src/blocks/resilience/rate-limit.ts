@@ -88,6 +88,7 @@ export class PolicyLimit {
   readonly limit: RateLimit
   readonly #create: (key?: string) => RateLimit
   readonly #byKey = new Map<string, RateLimit>()
+  #sweptMs = -Infinity
 
   constructor(create: (key?: string) => RateLimit, waitMs: number, calls = Infinity) {
     this.calls = calls
@@ -107,6 +108,19 @@ export class PolicyLimit {
     return limit
   }
 
+  /**
+   * Forgets the oldest buckets that have refilled, since a new one would be the same. That frees most of them while
+   * they are cheap to collect. No caller may still hold one.
+   */
+  forgetRefilled(nowMs: number): void {
+    if (nowMs - this.#sweptMs < sweepMs) return
+    this.#sweptMs = nowMs
+    for (const [key, limit] of this.#byKey) {
+      if (!(limit instanceof TokenBucket) || limit.left(nowMs) < this.calls) return
+      this.#byKey.delete(key)
+    }
+  }
+
   /** Several at once: to find a map's first key, V8 walks over all that were deleted before it. */
   #forgetOldest(): void {
     for (const key of this.#byKey.keys()) {
@@ -119,6 +133,7 @@ export class PolicyLimit {
 /** Keys that a process remembers. */
 export const limitKeysMax = 10_000
 const keysForgottenAtOnce = 200
+const sweepMs = 100
 
 /** The store must answer well within the life of a chunk. */
 const sharedEveryMsMin = 1_000
@@ -166,10 +181,9 @@ export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): Policy
   if (kind !== 'token-bucket' && kind !== 'sliding-window')
     throw invalidArgument('limit.kind', kind, 'token-bucket or sliding-window')
   if (!shared) {
+    const bounds = { tokensMax: calls, tokensPerMs: calls / everyMs }
     const create = () =>
-      kind === 'token-bucket'
-        ? new TokenBucket({ tokensMax: calls, tokensPerMs: calls / everyMs })
-        : new SlidingWindow(calls, everyMs)
+      kind === 'token-bucket' ? new TokenBucket(bounds) : new SlidingWindow(calls, everyMs)
     return new PolicyLimit(create, waitMs, calls)
   }
   if (share === undefined)
