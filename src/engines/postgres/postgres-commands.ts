@@ -1,5 +1,6 @@
 import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import {
+  type Compare,
   type LeaseId,
   type LeaseStatus,
   type RangeReply,
@@ -7,7 +8,7 @@ import {
   storeLimits,
   type TxnReply,
 } from '../../core/contracts/store.ts'
-import type { TxnMutation } from '../../core/model/txn.ts'
+import { evaluateCompares, type TxnMutation } from '../../core/model/txn.ts'
 import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt, Calls } from '../polling/calls.ts'
 import { isGet } from '../polling/polling-store.ts'
@@ -160,16 +161,23 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     return (await this.#run(attempt, { text, values: [purgedPerStep, graceMs] }))[0]?.more === true
   }
 
-  /** One join answers a transaction that only gets single keys. `undefined` for any other, or if its reply must be cut. */
+  /**
+   * One join answers a transaction that only gets single keys, and fetches the keys of its conditions with them.
+   * `undefined` for any other transaction, if a condition fails, or if the reply must be cut.
+   */
   async #readKeys({ compare, then }: TxnMutation, attempt: Attempt): Promise<TxnReply | undefined> {
-    if (
-      compare.length > 0 ||
-      then.length === 0 ||
-      !then.every((each) => isGet(each) && !jobKeyPattern.test(each.key))
+    if (then.length === 0 || compare.length > 2 * then.length || !then.every(isGet)) return undefined
+    // The caller may reuse its buffers during the query.
+    const conditions = compare.map(
+      (each): Compare =>
+        each.target === 'value' ? { ...each, value: Buffer.from(each.value) } : { ...each },
     )
+    const keys = [...then, ...conditions].map(({ key }) => key)
+    if (keys.some((key) => jobKeyPattern.test(key))) return undefined
+    const found = this.gets.repliesOf(await this.#run(attempt, this.gets.callOf(keys, 0, false)), keys)
+    if (!evaluateCompares({ get: (key) => found[keys.lastIndexOf(key)]?.kvs[0] }, conditions))
       return undefined
-    const keys = then.map(({ key }) => key)
-    const ranges = this.gets.repliesOf(await this.#run(attempt, this.gets.callOf(keys, 0, false)), keys)
+    const ranges = found.slice(0, then.length)
     const bytes = ranges
       .flatMap(({ kvs }) => kvs)
       .reduce((sum, { key, value }) => sum + key.length + value.length + 32, 0)
