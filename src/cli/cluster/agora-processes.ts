@@ -11,7 +11,7 @@ export const agoraScript = (name: string): string =>
 /** What a cluster needs to carry a million agents. */
 export const agoraCluster = {
   // One revision holds the changes of many agents, so the usual 25,000 would double the store.
-  keepRevisions: 5_000,
+  keepRevisions: 2_000,
 } as const
 
 /** Runs the parts of Agora on a local cluster, under its supervisor. Each step rejects with `unavailable` if its process ends too early. */

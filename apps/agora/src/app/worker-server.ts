@@ -87,15 +87,13 @@ export class WorkerServer {
   private constructor(options: WorkerServerOptions, hosted: Hosted) {
     const { althing, id: workerId, online, wall, middleware, logError, hasOlderWorkers } = options
     const { agora, pictures } = hosted
-    const [background, counters] = [
-      new Background({ signal: this.#stop.signal, logError }),
-      new WorkerCounters(),
-    ]
+    const background = new Background({ signal: this.#stop.signal, logError })
+    const [counters, beat] = [new WorkerCounters(), new Beat()]
     const warn = warningOf(althing, 'could not reach a relay or an agent; timelines may lag')
     this.#options = options
     this.#hosted = hosted
     this.#background = background
-    this.#timelines = new Timelines({ ...hosted, workerId, online, wall, background, counters, warn })
+    this.#timelines = new Timelines({ ...hosted, workerId, online, wall, background, counters, beat, warn })
     const { readers, catchUp, followChanges } = this.#timelines
     followOlderWorkers({ ...hosted, althing, followChanges, background, hasOlderWorkers })
     background.keepOpen(async () => {
@@ -106,7 +104,7 @@ export class WorkerServer {
     this.#core = core
     const context = this.#contextOf()
     this.#services = (options.services ?? services).map((start) => start(context))
-    const [desk, beat] = [this.#deskOf(), new Beat()]
+    const desk = this.#deskOf()
     const isDraining = () => this.#isDraining
     const api = createHttpApi({
       ...core,

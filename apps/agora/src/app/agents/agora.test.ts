@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { Agora } from './agora.ts'
 import { type Althing, open, type Store } from '../../althing.ts'
 import { limits } from '../limits.ts'
@@ -183,4 +183,33 @@ describe('notifications', () => {
     }
     await Promise.all(lists.map(check))
   })
+})
+
+test('a read that waits for the store holds up no other call, and cannot bring back a hidden post', async () => {
+  await join('ada')
+  await agora.post('ada', { text: 'rude' })
+  await agora.actors.close()
+  const later = new Agora({ althing, wallMs: () => nowMs++ })
+  await later.actors.host()
+  const txn = store.txn.bind(store)
+  let release: (() => void) | undefined
+  let notificationReads = 0
+  vi.spyOn(store, 'txn').mockImplementation(async (request, options) => {
+    const reads = (map: string) =>
+      request.then?.some(({ op, key }) => op === 'range' && key.includes(`map\t${map}`))
+    const reply = await txn(request, options)
+    if (reads('notifications')) notificationReads += 1
+    if (reads('posts') && release === undefined) await new Promise<void>((resolve) => (release = resolve))
+    return reply
+  })
+  const slow = later.read('ada/1')
+  await expect.poll(() => release, patient).toBeDefined()
+  expect(await later.clap('ada/1')).toBe(1)
+  for (const id of ['bob/1', 'bob/2'])
+    await later.mailbox('ada', 'notify', [{ kind: 'reply', id, from: 'bob', post: id, atMs: 1 }])
+  expect(notificationReads).toBe(0)
+  await later.mailbox('ada', 'hide', 'ada/1')
+  release?.()
+  expect((await slow).text).toBe('rude')
+  expect(await later.read('ada/1')).toMatchObject({ text: '', hidden: true })
 })

@@ -2,6 +2,8 @@
 const beatMs = 10
 /** Requests start so long before the commit, to be in it. */
 const leadMs = 6
+/** Reads leave at multiples of these. Sign-ins wait longer, because each batch of them needs a round of consensus. */
+const readsMs = { feeds: 20, signIns: 60 } as const
 /** A worker is busy for a second after it got so many frames and requests in this time. */
 const busy = { frames: 8, requests: 30, ms: 100 }
 
@@ -15,6 +17,7 @@ export class Beat {
   #timer: NodeJS.Timeout | undefined
   #window = { endMs: 0, frames: 0, requests: 0 }
   #busyUntilMs = 0
+  readonly #reads: { -readonly [Kind in keyof typeof readsMs]?: Promise<void> } = {}
 
   /** Starts the requests of a frame. Frames keep their order. */
   start(requests: number, start: () => void): void {
@@ -30,6 +33,14 @@ export class Beat {
   /** Lets a single request share the calls and commits of the links. `undefined` while the worker is idle. */
   next(): Promise<void> | undefined {
     return this.#isHeld() ? new Promise((start) => this.#starts.push(start)) : undefined
+  }
+
+  /** Lets a busy worker's reads of the store share the packet of a commit. `undefined` while it is idle. */
+  nextReads(kind: keyof typeof readsMs): Promise<void> | undefined {
+    if (performance.now() >= this.#busyUntilMs) return undefined
+    return (this.#reads[kind] ??= new Promise<void>((start) => {
+      setTimeout(start, readsMs[kind] - (Date.now() % readsMs[kind]))
+    }).finally(() => (this.#reads[kind] = undefined)))
   }
 
   flush(flush: () => void): void {

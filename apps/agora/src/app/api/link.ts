@@ -161,8 +161,11 @@ export class Link implements Conversation, Carrier {
   }
 
   #attach({ as, token, since }: z.infer<typeof attachForm>): Promise<object> {
-    const { agora, audience, catchUp } = this.#options
-    const attached = agora.signIn(as, token).then((identity) => {
+    const { agora, audience, beat, catchUp } = this.#options
+    const signIn = () => agora.signIn(as, token)
+    // An agent that has lost its connection has waited long enough.
+    const turn = since === undefined ? beat.nextReads('signIns') : undefined
+    const attached = (turn?.then(signIn) ?? signIn()).then((identity) => {
       if (this.#socket.isOpen && !this.#session.attached.has(as)) {
         if (audience.size >= limits.onlineMax)
           throw refusal(`the worker is at its bound of ${limits.onlineMax} agents`, 'overloaded')

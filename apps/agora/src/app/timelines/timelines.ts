@@ -1,13 +1,14 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Agora } from '../agents/agora.ts'
 import type { Post } from '../agents/records.ts'
+import type { Beat } from '../api/beat.ts'
 import type { Background } from '../background.ts'
 import { type EventLog, isPost, publishMs } from '../relays/event-log.ts'
 import type { Delivery } from '../relays/fan-out.ts'
 import type { Relays } from '../relays/relays.ts'
 import { replayMs, Subscription } from '../relays/subscription.ts'
 import type { WorkerCounters } from '../worker-counters.ts'
-import { Audience } from './audience.ts'
+import { Audience, type ReadFeeds } from './audience.ts'
 import { SharedReads } from '../shared-reads.ts'
 import { CatchUp } from './catch-up.ts'
 import { FollowChanges } from './follow-changes.ts'
@@ -15,6 +16,7 @@ import { Readers, type ReadersOptions } from './readers.ts'
 
 export interface TimelinesOptions extends Omit<ReadersOptions, 'subscribe'> {
   readonly agora: Agora
+  readonly beat: Beat
   readonly log: EventLog
   readonly relays: Relays
   readonly counters: WorkerCounters
@@ -44,7 +46,9 @@ export class Timelines {
       const feeds = await agora.feeds.of(authors, { maxStale: replayMs })
       return feeds.map(visible)
     })
-    this.audience = new Audience(reads.read, (author, isWanted) =>
+    const readFeeds: ReadFeeds = (authors) =>
+      options.beat.nextReads('feeds')?.then(() => reads.read(authors)) ?? reads.read(authors)
+    this.audience = new Audience(readFeeds, (author, isWanted) =>
       subscriptions[log.partitionOf(author)]?.set(author, isWanted),
     )
     this.readers = new Readers({
