@@ -94,7 +94,7 @@ export function plainAddOf(step: JobStep): PlainAdd | undefined {
   const command = step.commands.length === 1 ? step.commands[0] : undefined
   if (command?.type !== 'add' || command.jobs.length !== 1 || step.txn || step.isAtomic) return undefined
   const job = command.jobs[0] as JobToAdd
-  const { id = '', body = '' } = job
+  const { id = '', body } = job
   const range = guardedRange(step)
   const fits = body !== '' && 3 * body.length <= storeLimits.valueBytesMax
   return range && fits && isPlainJob(job) && !loneSurrogate.test(body) && !loneSurrogate.test(id)
