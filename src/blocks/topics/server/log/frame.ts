@@ -7,6 +7,7 @@
  */
 import { crc32 } from 'node:zlib'
 import { asBuffer } from '../../../../core/base/bytes.ts'
+import { pooledCopy } from '../../../../core/base/pooled-bytes.ts'
 import { AlthingError } from '../../../../core/contracts/errors.ts'
 import type { BatchPlace } from '../../model/batch.ts'
 
@@ -24,8 +25,8 @@ export function frameBytes({ batch }: Frame): number {
 }
 
 export function makeFrame(offset: number, end: number, timeMs: number, batch: Uint8Array): Frame {
-  const head = Buffer.allocUnsafe(headBytes)
-  head.writeUInt32LE(0, 0)
+  // Recent frames stay in memory. From Node's shared pool, each head would keep up to 64 KiB of garbage alive.
+  const head = asBuffer(pooledCopy(new Uint8Array(headBytes)))
   head.writeUInt32LE(batch.byteLength, 4)
   head.writeDoubleLE(offset, 8)
   head.writeUInt32LE(end - offset, 16)
