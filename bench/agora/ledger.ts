@@ -17,6 +17,8 @@ export interface Span {
   readonly writes: number
   readonly retries: number
   readonly pushed: number
+  /** Failures noticed in the span, whenever they were due. */
+  readonly errors: number
   /** Of the interactions that were due in the span: those that failed, and those that succeeded after more than 1 s. */
   readonly failed: number
   readonly slow: number
@@ -55,7 +57,7 @@ export class Ledger {
     const ends = Array.from({ length: (toMs - fromMs) / 1_000 }, (_, i) => fromMs + (i + 1) * 1_000)
     const lines = ends.flatMap((atMs) => this.at(atMs))
     const total = (
-      name: 'due' | 'answered' | 'writes' | 'retries' | 'pushed' | 'online' | 'sockets',
+      name: 'due' | 'answered' | 'writes' | 'errors' | 'retries' | 'pushed' | 'online' | 'sockets',
       of: readonly LoadLine[] = lines,
     ) => sum(of.map((line) => line[name]))
     const seconds = ends.map((atMs) => ({
@@ -69,6 +71,7 @@ export class Ledger {
       due: total('due'),
       answered: total('answered'),
       writes: total('writes'),
+      errors: total('errors'),
       retries: total('retries'),
       pushed: total('pushed'),
       failed: sum(seconds.map(({ failed }) => failed)),

@@ -17,7 +17,7 @@ export function progressLine(label: string, span: Span, usage: Reading): string 
     `${whole(span.answered / span.seconds).padStart(6)}/s`,
     `p50 ${formatNumber(span.latency.p50)}`,
     `p99 ${formatNumber(span.latency.p99)} ms`,
-    `errors ${span.failed}`,
+    `errors ${span.errors}`,
     `online ${whole(span.online)}`,
     `CPU %: ${cpu.join(', ')}`,
   ].join('  ')
