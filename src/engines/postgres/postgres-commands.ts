@@ -87,7 +87,13 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     return lease ?? (revision as number)
   }
 
-  async readTxn(txn: TxnMutation, attempt: Attempt): Promise<TxnReply> {
+  async readTxn(given: TxnMutation, attempt: Attempt): Promise<TxnReply> {
+    // The caller may reuse its buffers during the first query.
+    const compare = given.compare.map(
+      (each): Compare =>
+        each.target === 'value' ? { ...each, value: Buffer.from(each.value) } : { ...each },
+    )
+    const txn = { ...given, compare }
     const plain = await this.#readKeys(txn, attempt)
     if (plain !== undefined) return plain
     const { schema } = this.#place
@@ -167,16 +173,10 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
    */
   async #readKeys({ compare, then }: TxnMutation, attempt: Attempt): Promise<TxnReply | undefined> {
     if (then.length === 0 || compare.length > 2 * then.length || !then.every(isGet)) return undefined
-    // The caller may reuse its buffers during the query.
-    const conditions = compare.map(
-      (each): Compare =>
-        each.target === 'value' ? { ...each, value: Buffer.from(each.value) } : { ...each },
-    )
-    const keys = [...then, ...conditions].map(({ key }) => key)
+    const keys = [...then, ...compare].map(({ key }) => key)
     if (keys.some((key) => jobKeyPattern.test(key))) return undefined
     const found = this.gets.repliesOf(await this.#run(attempt, this.gets.callOf(keys, 0, false)), keys)
-    if (!evaluateCompares({ get: (key) => found[keys.lastIndexOf(key)]?.kvs[0] }, conditions))
-      return undefined
+    if (!evaluateCompares({ get: (key) => found[keys.lastIndexOf(key)]?.kvs[0] }, compare)) return undefined
     const ranges = found.slice(0, then.length)
     const bytes = ranges
       .flatMap(({ kvs }) => kvs)
