@@ -93,6 +93,7 @@ export class OwnPosts {
     const posts = feeds.posts.map((each) => (each.id === post.id ? hidden : each))
     const times = (feeds.times ?? []).map((atMs, age) => (age === feeds.posted - number ? null : atMs))
     self.set('feeds', { ...feeds, posts, times, pictures })
+    this.#cache.delete(cacheKey(self, number))
     return hidden
   }
 }
