@@ -26,6 +26,14 @@ export const serviceMutations: readonly Mutation[] = [
     test: 'core/admission/request-gate.test.ts',
   },
   {
+    name: 'room-ignores-long-turns',
+    file: 'core/admission/overload-detector.ts',
+    find: '2 * this.#gapMs',
+    replace: '0',
+    source: 'a busy process goes on shedding after the overload has ended',
+    test: 'blocks/actors/actor-overload.test.ts',
+  },
+  {
     name: 'connections-wait-behind-long-slices',
     file: 'core/admission/time-slices.ts',
     find: '> maxPostponedTurns ? 0',

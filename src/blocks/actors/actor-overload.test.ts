@@ -1,7 +1,14 @@
 import { expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { placeOf } from '../../core/admission/places.ts'
-import { type App, eventually, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import {
+  type App,
+  eventually,
+  failureOf,
+  overriding,
+  simulate,
+  sleep,
+} from '../../core/block/test-bed.test-support.ts'
 import { expectLevelGoodput, offerSpike, successShare } from '../../testing/world/load-spike.test-support.ts'
 import { type Counter, idsOf, openCounters, spawnHost } from './actors.test-support.ts'
 
@@ -59,6 +66,33 @@ test.each(loads.slice(0, effort(3, loads.length)))('goodput stays level through 
 test.each(loads)('goodput stays level at ten times capacity on $name', { tags: 'long' }, async (load) => {
   for (const seed of [2, 3]) await spike(load, 4, 10, seed)
 })
+
+test.each([150, 300])('a host whose other work takes %i ms a turn stops shedding after a spike', (turnMs) =>
+  simulate(async (app, bed) => {
+    const compute = (ms: number) => bed.process('host').compute(ms)
+    const host = await spawnHost(bed, 'host', { hooks: { run: () => compute(0.5) }, host: { ttl: '30s' } })
+    const offer = async (turns: number, perTurn: number) => {
+      const calls: Promise<unknown>[] = []
+      for (let turn = 0; turn < turns; turn++) {
+        for (let i = 0; i < perTurn; i++) {
+          compute(turnMs / perTurn)
+          calls.push(failureOf(host.counters.call(`a${i % 20}`, 'run', '', { timeoutMs: 5_000 })))
+        }
+        await sleep(host.app.world, 1)
+      }
+      return calls
+    }
+    const served = async (calls: Promise<unknown>[]) =>
+      (await Promise.all(calls)).filter((error) => !error).length
+    await sleep(host.app.world, 1)
+    await offer(60, 300)
+    const spike = await offer(10, 300)
+    await offer(15, 60)
+    const calm = await offer(10, 60)
+    expect(await served(spike)).toBeGreaterThan(850)
+    expect(await served(calm)).toBe(600)
+  }),
+)
 
 test('goodput stays level when the store is the bottleneck', { tags: 'long' }, () =>
   simulate(async (app, bed) => {

@@ -144,6 +144,7 @@ export class AdmissionQueue {
     const nowMs = this.#world.clock.monotonicMs()
     const key = waiter.isFinishing === true ? finishing : waiter.caller
     const lane = this.#lanes.get(key) ?? { key, length: 0, oldest: undefined, newest: undefined }
+    if (this.#running >= this.#concurrency) this.#detector.limited(nowMs)
     const isFull = this.#detector.arrived(nowMs, this.#waiting, waiter.deadlineMs)
     if ((isFull && this.#isGreedy(lane, 1)) || this.#waiting >= (this.#settings.maxWaiting ?? 100_000)) {
       this.#shed(waiter, nowMs)
@@ -270,7 +271,7 @@ export class AdmissionQueue {
     this.#sweeper = undefined
     this.#sweepLater()
     const nowMs = this.#world.clock.monotonicMs()
-    const staleMs = this.#detector.isOverloaded(nowMs) ? nowMs - 1.5 * targetMs : -Infinity
+    const staleMs = this.#detector.isOverloaded(nowMs) ? nowMs - 1.5 * this.#detector.waitMs : -Infinity
     this.#longestWaitMs = 0
     for (const lane of this.#lanes.values())
       while (lane.oldest !== undefined) {

@@ -7,6 +7,8 @@ const assumedTimeoutMs = 60_000
 const maxVotes = 8
 /** Shedding ends after this long without two intervals in a row that shed. */
 const holdMs = 1_000
+/** A longer gap between starts is a stall, not the pace of the work. */
+const maxGapMs = 1_000
 
 /**
  * Decides whether a queue is overloaded. As in CoDel, even its shortest wait must stay above the target. Its backlog must also
@@ -27,6 +29,9 @@ export class OverloadDetector {
   /** Positive when most recent arrivals would start too late. */
   #votes = 0
   #startsPerMs = 0
+  #startedMs = 0
+  /** The longest recent time between two starts. */
+  #gapMs = 0
   #hadShed = false
   /** Callers that left in about the last five intervals. */
   #abandoned = 0
@@ -37,9 +42,17 @@ export class OverloadDetector {
   #hasShed = false
   #isLate = false
 
+  /**
+   * How long requests may wait during overload. In a busy process they start in bursts, one in each turn of the loop. With
+   * room for less than a burst, each burst would be smaller than the last.
+   */
+  get waitMs(): number {
+    return Math.max(targetMs, 2 * this.#gapMs)
+  }
+
   /** How many requests may wait during overload. */
   get room(): number {
-    return Math.max(this.minRoom, this.#startsPerMs * targetMs)
+    return Math.max(this.minRoom, this.#startsPerMs * this.waitMs)
   }
 
   get #isGrowing(): boolean {
@@ -69,11 +82,16 @@ export class OverloadDetector {
     if (waiting === 0 && !this.isOverloaded(nowMs)) {
       this.#growth = this.#starts = 0
       this.#hasShed = false
-      this.#sinceMs = nowMs
+      this.#sinceMs = this.#startedMs = nowMs
     }
     const isFull = this.isOverloaded(nowMs) && waiting >= this.room
     this.#hasShed ||= isFull
     return isFull
+  }
+
+  /** Call while a concurrency limit holds requests back. More room would not get more of them started. */
+  limited(nowMs: number): void {
+    this.#startedMs = nowMs
   }
 
   /** Call for a request that is shed after it has waited. Mild overload sheds only those. */
@@ -100,6 +118,8 @@ export class OverloadDetector {
   started(nowMs: number, count = 1): void {
     this.#backlog -= count
     this.#starts += count
+    this.#gapMs = Math.max(this.#gapMs, Math.min(maxGapMs, nowMs - this.#startedMs))
+    this.#startedMs = nowMs
     if (nowMs - this.#sinceMs < targetMs) return
     const rate = this.#starts / (nowMs - this.#sinceMs)
     // The estimate rises faster than it falls: too low a rate would refuse good calls.
@@ -115,5 +135,6 @@ export class OverloadDetector {
     this.#sinceMs = nowMs
     this.#starts = 0
     this.#abandoned *= 0.8
+    this.#gapMs *= 0.8
   }
 }

@@ -20,6 +20,8 @@ export class TimeSlices {
   #stepsLeft = 0
   #isWatching = false
   #startsPerStep = 1
+  /** Early in a slice, each step doubles. Otherwise a backlog would need several turns to fill its slices. */
+  #growsUntilMs = 0
   #starts = 0
   #isPostponed = false
   #postponedTurns = 0
@@ -83,7 +85,8 @@ export class TimeSlices {
       const earnedMs = (this.#postponedTurns > maxPostponedTurns ? 0.25 : 4) * (nowMs - this.#yieldedMs)
       this.#endMs = nowMs + Math.max(this.#sliceMs, Math.min(50, earnedMs))
       this.#starts = 0
-    }
+      this.#growsUntilMs = nowMs + (this.#endMs - nowMs) / 3
+    } else if (nowMs < this.#growsUntilMs) this.#startsPerStep = Math.min(256, 2 * this.#startsPerStep)
     try {
       let left = this.#sliceMs === Infinity ? Infinity : this.#startsPerStep
       for (; left > 0 && nowMs < this.#endMs && this.#work.canStart(); left--) {
