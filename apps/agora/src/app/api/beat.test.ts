@@ -21,6 +21,27 @@ test('a busy worker starts frames together and in order, and an idle one at once
   expect(started).toHaveLength(21)
 })
 
+test('a backlog starts in slices and in order, and only frames that waited three seconds are shed', async () => {
+  let nowMs = 0
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => clock.mockRestore())
+  const beat = new Beat()
+  for (let frame = 0; frame < 10; frame++) beat.start(5, () => {})
+  const shed: boolean[] = []
+  const flushedAt = new Set<number>()
+  const send = () =>
+    beat.start(5, (isShed) => {
+      shed.push(isShed)
+      if (!isShed) nowMs += 20
+      beat.flush(() => flushedAt.add(nowMs))
+    })
+  for (let frame = 0; frame < 200; frame++) send()
+  await expect.poll(() => shed.length).toBe(200)
+  expect([shed.lastIndexOf(false), shed.indexOf(true), flushedAt.size]).toEqual([150, 151, 151])
+  send()
+  expect(shed.slice(200)).toEqual([false])
+})
+
 test('only a busy worker gathers sign-ins', async () => {
   vi.useFakeTimers({ now: 4 })
   onTestFinished(() => void vi.useRealTimers())

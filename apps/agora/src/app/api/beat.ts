@@ -6,33 +6,40 @@ const leadMs = 6
 const readsMs = { feeds: 20, signIns: 60 } as const
 /** A worker is busy for a second after it got so many frames and requests in this time. */
 const busy = { frames: 8, requests: 30, ms: 100 }
+/** Frames start for so long in one turn of the event loop. Commits, wakes and new connections each need turns of their own. */
+const sliceMs = 15
+/** A frame that has waited this long is refused. A shorter wait would only bring its retry sooner. */
+const maxWaitMs = 3_000
+
+type Start = (isShed: boolean) => void
 
 /**
  * A busy worker serves its links at a beat. Waking up costs it more than several requests do, and each batch also wakes
  * the other workers, a gateway and a client. An idle worker answers at once.
  */
 export class Beat {
-  readonly #starts: (() => void)[] = []
+  readonly #frames: { readonly atMs: number; readonly start: Start }[] = []
+  readonly #singles: (() => void)[] = []
   readonly #flushes: (() => void)[] = []
-  #timer: NodeJS.Timeout | undefined
+  #timer: NodeJS.Timeout | NodeJS.Immediate | undefined
   #window = { endMs: 0, frames: 0, requests: 0 }
   #busyUntilMs = 0
   readonly #reads: { -readonly [Kind in keyof typeof readsMs]?: Promise<void> } = {}
 
   /** Starts the requests of a frame. Frames keep their order. */
-  start(requests: number, start: () => void): void {
+  start(requests: number, start: Start): void {
     const nowMs = performance.now()
     if (nowMs >= this.#window.endMs) this.#window = { endMs: nowMs + busy.ms, frames: 0, requests: 0 }
     this.#window.requests += requests
     if (++this.#window.frames >= busy.frames && this.#window.requests >= busy.requests)
       this.#busyUntilMs = nowMs + 1_000
-    if (this.#isHeld()) this.#starts.push(start)
-    else start()
+    if (this.#isHeld()) this.#frames.push({ atMs: nowMs, start })
+    else start(false)
   }
 
   /** Lets a single request share the calls and commits of the links. `undefined` while the worker is idle. */
   next(): Promise<void> | undefined {
-    return this.#isHeld() ? new Promise((start) => this.#starts.push(start)) : undefined
+    return this.#isHeld() ? new Promise((start) => this.#singles.push(start)) : undefined
   }
 
   /** Lets a busy worker's reads of the store share the packet of a commit. `undefined` while it is idle. */
@@ -55,11 +62,16 @@ export class Beat {
   }
 
   readonly #strike = (): void => {
-    for (const start of this.#starts.splice(0)) start()
-    this.#timer = undefined
+    for (const start of this.#singles.splice(0)) start()
+    const frames = this.#frames
+    const staleMs = performance.now() - maxWaitMs
+    while ((frames[0]?.atMs ?? Infinity) < staleMs) frames.shift()?.start(true)
+    const endMs = performance.now() + sliceMs
+    while (frames.length > 0 && performance.now() < endMs) frames.shift()?.start(false)
     // After the promises that these requests have settled.
     setImmediate(() => {
       for (const flush of this.#flushes.splice(0)) flush()
     })
+    this.#timer = frames.length > 0 ? setImmediate(this.#strike) : undefined
   }
 }

@@ -34,6 +34,12 @@ interface Request {
 /** A frame is sent once it has this many characters, else at the beat. */
 const frameLength = 128 * 1024
 const done = {}
+const shedJson = JSON.stringify(
+  new AlthingError('overloaded', 'requests arrive faster than the worker serves them', {
+    outcome: 'none',
+    details: { retryAfterMs: 500 },
+  }),
+)
 
 /**
  * One WebSocket on which a program runs many agents. Each frame is a JSON array: of requests one way, of replies and pushed posts the other way.
@@ -65,8 +71,11 @@ export class Link implements Conversation, Carrier {
       )
     if (!this.#socket.isOpen) return
     this.#underWay += 1
-    this.#options.beat.start(frame.length, () => {
-      for (const request of frame) this.#take(request)
+    this.#options.beat.start(frame.length, (isShed) => {
+      for (const request of frame) {
+        if (isShed && request.op !== 'detach') this.#shed(request)
+        else this.#take(request)
+      }
       if (--this.#underWay === 0) this.#finished?.()
     })
   }
@@ -190,6 +199,11 @@ export class Link implements Conversation, Carrier {
     const told = this.#options.desk.errorOf(error)
     this.#options.counters.countError(told.code)
     this.#write(JSON.stringify({ id, error: told }))
+  }
+
+  #shed({ id }: Request): void {
+    this.#options.counters.countError('overloaded')
+    this.#write(`{"id":${idText(id)},"error":${shedJson}}`)
   }
 
   #write(item: string): void {
