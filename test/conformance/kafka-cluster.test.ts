@@ -1,5 +1,5 @@
 // Three brokers, with three replicas and min.insync.replicas=2.
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { open } from '../../src/blocks/althing.ts'
 import { plugin as checkKafka } from '../../src/blocks/topics/adapters/kafka/kafka-checks.ts'
 import { kafkaCapabilities } from '../../src/blocks/topics/adapters/kafka/kafka-topics.ts'
@@ -32,6 +32,15 @@ describe.runIf(kafkaUnavailable() === undefined)('three brokers', { tags: 'long'
     open: () => openKafkaLog(world, { url: servers.url, timeoutMs: 60_000 }),
     [Symbol.asyncDispose]: () => Promise.resolve(),
   }))
+
+  test('every partition of a new topic takes an append at once', async () => {
+    const log = await openKafkaLog(world, { url: servers.url, timeoutMs: 60_000 })
+    onTestFinished(() => log.close())
+    await log.createTopic({ name: 'wide', partitions: 48 })
+    const records = [{ value: Buffer.from('first') }]
+    const appends = numbers(0, 48).map((partition) => log.append({ topic: 'wide', partition }, { records }))
+    expect((await Promise.allSettled(appends)).filter(({ status }) => status === 'rejected')).toEqual([])
+  })
 
   test('each broker is killed under load: acknowledged messages are stored once, and transactions copy them once', async ({
     annotate,

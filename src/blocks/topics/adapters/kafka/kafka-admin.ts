@@ -9,6 +9,7 @@ import { requests } from './kafka-requests.ts'
 
 const topicResource = 2
 const setConfig = 0
+const earliest = -2n
 const configurationKeys = [
   ...['retention.ms', 'retention.bytes', 'cleanup.policy'],
   ...['min.insync.replicas', 'unclean.leader.election.enable'],
@@ -32,7 +33,7 @@ export class KafkaAdmin {
     this.#waitMs = Math.ceil(cluster.options.timeoutMs / 2)
   }
 
-  /** Resolves when each broker that answers knows the topic as it is now. */
+  /** Resolves when each broker that answers knows the topic as it is now, and serves its partitions. */
   async create(topic: TopicSettings, call: LogCall): Promise<void> {
     const { name, partitions } = topic
     const wanted = configsOf(topic)
@@ -123,9 +124,22 @@ export class KafkaAdmin {
   }
 
   async #expectEverywhere(name: string, partitions: number, { brokers }: Metadata): Promise<void> {
-    const answers = await Promise.allSettled(brokers.map((broker) => this.#cluster.metadata([name], broker)))
-    if (answers.some((each) => each.status === 'fulfilled' && partitionsIn(each.value) !== partitions))
-      throw notYet(name)
+    const answers = await Promise.allSettled(brokers.map((broker) => this.#isReady(broker, name, partitions)))
+    if (answers.some((each) => each.status === 'fulfilled' && !each.value)) throw notYet(name)
+  }
+
+  /** A broker names itself as a leader before it has opened the partition, and refuses appends until then. */
+  async #isReady(broker: Metadata['brokers'][number], name: string, count: number): Promise<boolean> {
+    const metadata = await this.#cluster.metadata([name], broker)
+    if (partitionsIn(metadata) !== count) return false
+    const partitions = (metadata.topics[0]?.partitions ?? [])
+      .filter(({ leaderId }) => leaderId === broker.nodeId)
+      .map(({ partitionIndex }) => ({ partitionIndex, currentLeaderEpoch: -1, timestamp: earliest }))
+    if (partitions.length === 0) return true
+    const { topics } = await this.#cluster.at(broker, (link) =>
+      link.askEach(requests.listOffsets, -1, 0, [{ name, partitions }]),
+    )
+    return !topics[0]?.partitions.some(({ errorCode }) => errorCode === kafkaCodes.notLeader)
   }
 }
 

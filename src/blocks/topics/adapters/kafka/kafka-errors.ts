@@ -14,6 +14,7 @@ type Meaning = readonly [code: ErrorCode, outcome: Outcome]
 export const kafkaCodes = {
   offsetOutOfRange: 1,
   unknownTopic: 3,
+  notLeader: 6,
   topicDenied: 29,
   topicExists: 36,
   outOfOrderSequence: 45,
