@@ -16,19 +16,21 @@ export function actorTargets(): FuzzTarget[] {
   const readFrame = (input: Buffer): string => {
     const messages = channel.read(input)
     if (messages === undefined) return 'refused'
-    if (messages.every(isRequest)) return 'requests'
-    return messages.every(([, , value]) => errorOfWire(value) instanceof Error) ? 'replies' : 'no error'
+    if (messages.every(isRequest)) return 'accepted requests'
+    return messages.every(([, , value]) => errorOfWire(value) instanceof Error)
+      ? 'accepted replies'
+      : 'no error'
   }
   const readReceipts = (input: Buffer): string => {
     const receipts = new Receipts()
     readRecord(input, new Map([[12, receipts]]))
-    return receipts.get('a.1') === undefined ? 'absent' : 'found'
+    return receipts.get('a.1') === undefined ? 'absent' : 'accepted'
   }
   const record = receiptLine(3, 'b.2', '') + receiptLine(12, 'a.1', '{"größe":1}')
-  const matchSummary = (value: Buffer): string =>
-    String(
-      readSummary('r/', { key: 'r/-a/1/00000000001', value })?.mayHave(fingerprintOf('a.1')) ?? 'refused',
-    )
+  const matchSummary = (value: Buffer): string => {
+    const summary = readSummary('r/', { key: 'r/-a/1/00000000001', value })
+    return summary === undefined ? 'refused' : `accepted ${summary.mayHave(fingerprintOf('a.1'))}`
+  }
   const summaries = [0, 255].map((byte) =>
     Buffer.from(`00000000075 ${Buffer.alloc(32, byte).toString('base64')}`),
   )

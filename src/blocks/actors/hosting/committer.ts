@@ -2,6 +2,7 @@ import { Backoff } from '../../../core/base/backoff.ts'
 import { bytesFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import { type AlthingError, asAlthingError } from '../../../core/contracts/errors.ts'
 import type { Compare, LeaseId, Operation, TxnRequest } from '../../../core/contracts/store.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { EntryLeases } from '../../../core/leases/entry-leases.ts'
 import { sortable } from '../actor-keys.ts'
@@ -135,9 +136,12 @@ export class Committer {
       for (const { receipt } of answers) if (receipt !== undefined) summarizer.add(receipt)
       if (summary === undefined) continue
       const compare = seat && [seat.isOwned]
-      due.push(
-        (lease) => void this.#home.txn({ compare, then: [{ op: 'put', ...summary, lease }] }).catch(() => {}),
-      )
+      due.push((lease) => {
+        this.#home.txn({ compare, then: [{ op: 'put', ...summary, lease }] }).catch((error: unknown) => {
+          const message = 'could not store a receipt summary, so the next takeover may be slower'
+          if (!this.#options.signal.aborted) reportFailure(world, message, error, { actors: kind.name })
+        })
+      })
     }
     return due
   }

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../../test/levels/level.ts'
 import {
   type App,
+  eventually,
   keysUnder,
   overriding,
   simulate,
@@ -9,6 +11,7 @@ import {
 } from '../../../core/block/test-bed.test-support.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue, Store } from '../../../core/contracts/store.ts'
+import { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import { idsOf, openCounters, spawnHost } from '../actors.test-support.ts'
 import { startHomes } from '../homes/homes.test-support.ts'
 import { fingerprintOf, readSummary, Summarizer, summaryLimits } from './receipt-summary.ts'
@@ -46,6 +49,51 @@ async function takeOver(app: App, bed: TestBed, isSpread: boolean, keys: readonl
   return { add, reads }
 }
 
+/** Every new key must count, and every repeat must return its first result. */
+async function repeatAcrossCrashes(app: App, bed: TestBed, isSpread: boolean, records: number, seed: number) {
+  const random = new SeededRandom(seed)
+  const { connect } = startHomes(bed, isSpread ? ['a'] : [])
+  let summaries = 0
+  const change = (host: App) =>
+    connect(host, (store) =>
+      overriding(store, {
+        async txn(request, options) {
+          if (request.then?.some(({ op, key }) => op === 'put' && key.includes('/-'))) {
+            summaries++
+            if (random.chance(0.25)) throw refusal('unavailable', 'lost')
+            if (random.chance(0.25)) await sleep(host.world, random.between(0, 3_000))
+          }
+          return await store.txn(request, options)
+        },
+      }),
+    )
+  const counters = openCounters(connect(app), hooks)
+  if (isSpread) await counters.setHomes(['a'])
+  const add = (id: string, number: number) =>
+    counters.call(id, 'add', 1, { key: `${number}`, timeoutMs: 30_000 })
+  let isOver = false
+  const caller = async (id: string) => {
+    for (let count = 1; ; count++) {
+      expect(await add(id, count)).toBe(count)
+      const repeated = random.integer(1, count)
+      if (random.chance(0.1)) expect(await add(id, repeated)).toBe(repeated)
+      await sleep(app.world, random.between(0, 4_000 / records))
+      if (isOver) return
+    }
+  }
+  const crashes = async () => {
+    for (const name of idsOf(4)) {
+      await spawnHost(bed, name, { hooks, change })
+      const enough = summaries + random.integer(1, 3)
+      await eventually(app.world, () => expect(summaries).toBeGreaterThanOrEqual(enough))
+      bed.process(name).crash(random.pick(['power', 'kill']))
+    }
+    await counters.host()
+    isOver = true
+  }
+  await Promise.all([crashes(), caller('a'), caller('b')])
+}
+
 describe.each([
   { name: 'one home', isSpread: false, ...summaryLimits.host },
   { name: 'a spread type', isSpread: true, ...summaryLimits.partition },
@@ -64,6 +112,11 @@ describe.each([
       expect(await keysUnder(app.store, root)).toEqual([])
     })
   })
+
+  test.each(Array.from({ length: effort(1, 30) }, (_, i) => i + 1))(
+    'applies each key once while hosts die and summaries are lost or late, seed %i',
+    (seed) => simulate((app, bed) => repeatAcrossCrashes(app, bed, isSpread, records, seed), seed),
+  )
 
   test('does not run a repeat whose receipt it cannot read', async () => {
     await simulate(async (app, bed) => {
