@@ -101,7 +101,7 @@ describe('the built files', () => {
     const text = entryPoints
       .map((entry) => read(`reference/api/${entry.name.replaceAll('/', '-')}.html`))
       .join('')
-    expect(text).toMatch(/<strong>waitersMax\?<\/strong>.*\n.*Default/)
+    expect(text).toMatch(/<strong>maxWaiters\?<\/strong>.*\n.*Default/)
     expect(text).toContain('<strong>tryAcquire</strong>')
     expect(text).not.toContain('<strong>#')
   })
@@ -174,7 +174,7 @@ describe.each([390, 1280])('at %i pixels', (width) => {
 
   test('the search finds error codes, options and Chinese words', async () => {
     await visit('guides/locks.html')
-    await search('waitersMax')
+    await search('maxWaiters')
     expect(await page.getByRole('listbox').innerText()).toContain('locks › Limits')
     await page.keyboard.press('Escape')
     await search('stale-token')
