@@ -1,4 +1,5 @@
 // What only queues on Redis have to show. The contract itself is in jobs.test.ts.
+import { readFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Althing } from '../../src/blocks/althing.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
@@ -129,6 +130,28 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
       })
       await lua(`head.extra${i} = true redis.call('SET', KEYS[1], cmsgpack.pack(head))`)
     }
+  })
+
+  test('a stored queue whose head begins with its counters takes more jobs, and runs all', async () => {
+    const server = await RedisServer.start({})
+    onTestFinished(() => server.stop())
+    // The keys after three single adds, as hexadecimal DUMP payloads. Never record them again.
+    const sample = new URL('../compatibility/testdata/queues/redis-single-adds.json', import.meta.url)
+    const restore = `return redis.call('RESTORE', KEYS[1], 0, (ARGV[1]:gsub('..', function(hex) return string.char(tonumber(hex, 16)) end)))`
+    for (const [key, hex] of Object.entries<string>(JSON.parse(readFileSync(sample, 'utf8'))))
+      await server.command('eval', restore, '1', key, hex)
+    const world = createNodeWorld({ dataFolder: '.', logger: { log: () => {} } })
+    const althing = new Althing(await openRedisStore(world, { url: `redis://${server.address}` }), world)
+    onTestFinished(() => althing.close())
+    const queue = althing.queues.open<number>('mails')
+    await queue.add(4)
+    expect(await (await althing.raw.openJobs?.())?.status('mails')).toMatchObject({
+      counts: { waiting: 4 },
+      totals: { added: 4 },
+    })
+    const done: number[] = []
+    queue.process(({ data }) => void done.push(data))
+    await waitFor(() => expect(done).toEqual([1, 2, 3, 4]))
   })
 
   test('single adds share a batch, and are refused if malformed or if the server is full', async () => {

@@ -70,7 +70,7 @@ test('what Agora stored before it had actors opens whole, and changes go on from
 })
 
 /** Never record these again. */
-test.each(['stored-by-0.2', 'stored-in-collections'])(
+test.each(['stored-by-0.2', 'stored-in-collections', 'stored-with-notification-index'])(
   '%s gives the same answers, and takes new posts',
   async (name) => {
     const { keys, topic, events, answers } = JSON.parse(
