@@ -36,7 +36,7 @@ describe.runIf(kafkaUnavailable() === undefined)('three brokers', { tags: 'long'
   test('every partition of a new topic takes an append at once', async () => {
     const log = await openKafkaLog(world, { url: servers.url, timeoutMs: 60_000 })
     onTestFinished(() => log.close())
-    await log.createTopic({ name: 'wide', partitions: 48 })
+    await log.create({ name: 'wide', partitions: 48 })
     const records = [{ value: Buffer.from('first') }]
     const appends = numbers(0, 48).map((partition) => log.append({ topic: 'wide', partition }, { records }))
     expect((await Promise.allSettled(appends)).filter(({ status }) => status === 'rejected')).toEqual([])

@@ -68,7 +68,7 @@ test.each(loads)('goodput stays level at ten times capacity on $name', { tags: '
 })
 
 test.each([150, 300])('a host whose other work takes %i ms a turn stops shedding after a spike', (turnMs) =>
-  simulate(async (app, bed) => {
+  simulate(async (_, bed) => {
     const compute = (ms: number) => bed.process('host').compute(ms)
     const host = await spawnHost(bed, 'host', { hooks: { run: () => compute(0.5) }, host: { ttl: '30s' } })
     const offer = async (turns: number, perTurn: number) => {
