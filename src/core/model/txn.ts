@@ -157,3 +157,12 @@ function previousTooLarge(): AlthingError {
     { limit },
   )
 }
+
+/** For a read that is evaluated later, or repeated: its caller may reuse the buffers meanwhile. */
+export function withOwnConditions(txn: TxnMutation): TxnMutation {
+  const compare = txn.compare.map(
+    ({ key, target, op, value }) =>
+      ({ key, target, op, value: typeof value === 'number' ? value : Buffer.from(value) }) as Compare,
+  )
+  return { ...txn, compare }
+}

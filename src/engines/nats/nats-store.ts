@@ -20,7 +20,7 @@ import {
 } from '../../core/contracts/store.ts'
 import { readsOwnCopy } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
+import { isReadOnly, withOwnConditions, type TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
 import {
   validateLease,
@@ -215,7 +215,8 @@ export class NatsStore extends CommandStore implements Store {
       const problem = checkRequest(mutation, limitsOf(this.capabilities))
       if (problem !== undefined) throw problem
       if (isReadOnly(mutation)) {
-        const reply = await this.#read(options, () => this.copy.model.readTxn(mutation))
+        const own = withOwnConditions(mutation)
+        const reply = await this.#read(options, () => this.copy.model.readTxn(own))
         return { ok: true, type: 'txn', reply }
       }
     }

@@ -21,7 +21,7 @@ import {
   type Watch,
   type WatchRequest,
 } from '../../core/contracts/store.ts'
-import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
+import { isReadOnly, withOwnConditions, type TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
 import { validateMutation, validateRange, withinLimit } from '../../core/model/validate.ts'
 import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
@@ -182,8 +182,9 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     if (tooLarge !== undefined) throw tooLarge
     // Which operations were sent decides how the reply is read: the list is the caller's, and may change meanwhile.
     const sent: TxnMutation = { ...txn, then: [...txn.then], else: [...txn.else] }
-    const reply = isReadOnly(sent)
-      ? await this.#calls.repeat(options, (attempt) => this.#commands.readTxn(sent, attempt))
+    const read = isReadOnly(sent) ? withOwnConditions(sent) : undefined
+    const reply = read
+      ? await this.#calls.repeat(options, (attempt) => this.#commands.readTxn(read, attempt))
       : await this.#write(sent, options, (reply) => this.#commands.txnReplyOf(reply, sent))
     this.#line.see(reply.revision)
     return reply

@@ -1,6 +1,5 @@
 import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import {
-  type Compare,
   type LeaseId,
   type LeaseStatus,
   type RangeReply,
@@ -87,13 +86,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     return lease ?? (revision as number)
   }
 
-  async readTxn(given: TxnMutation, attempt: Attempt): Promise<TxnReply> {
-    // The caller may reuse its buffers during the first query.
-    const compare = given.compare.map(
-      (each): Compare =>
-        each.target === 'value' ? { ...each, value: Buffer.from(each.value) } : { ...each },
-    )
-    const txn = { ...given, compare }
+  async readTxn(txn: TxnMutation, attempt: Attempt): Promise<TxnReply> {
     const plain = await this.#readKeys(txn, attempt)
     if (plain !== undefined) return plain
     const { schema } = this.#place
