@@ -116,9 +116,14 @@ export class JobIntake {
     if (this.oldProducer !== undefined) return await this.oldProducer.writes(addition, {})
     this.interop.used()
     await this.interop.checkOnce()
-    return await (this.interop.isMixed && this.#mayWriteOldJobs
-      ? this.#mixed.writes(addition, {})
-      : inboxWrites(this.#link, addition))
+    const isShared = (): boolean => this.interop.isMixed && this.#mayWriteOldJobs
+    if (isShared()) return await this.#mixed.writes(addition, {})
+    // An id costs a round trip anyway, and an old producer may have come since the last check.
+    const [writes] = await Promise.all([
+      inboxWrites(this.#link, addition),
+      hasOwnId(addition) ? this.interop.checkNow() : undefined,
+    ])
+    return isShared() ? await this.#mixed.writes(addition, {}) : writes
   }
 
   /** Jobs that have not ended, as far as this process may see them. */

@@ -97,6 +97,8 @@ for (let seed = 1; seed <= effort(1, 40); seed++)
       const producers = [await fleet.start('old'), await fleet.start('new'), await fleet.start('new')]
       await sleep(fleet.world, 100)
       const produced = Promise.all(keys.map((key) => churn.produce(key, producers)))
+      // A queue that has neither a worker nor a job shows no sign of old processes. The first adds must still find one.
+      await sleep(fleet.world, 20)
       for (let round = 0; round < 25; round++) await churn.change()
       await churn.startWorker(seed % 2 === 0 ? 'old' : 'new')
       churn.isOver = true
@@ -106,7 +108,7 @@ for (let seed = 1; seed <= effort(1, 40); seed++)
           Array.from({ length }, (_, n) => [n, 1]),
         )
       }
-      expect(churn.problems).toEqual([])
+      expect(churn.problems, churn.problems.join()).toEqual([])
     },
     seed,
   )

@@ -200,3 +200,12 @@ testFleet('producers add directly again after a quiet minute, and still notice a
   await (await queues.new.add(1, { key: 'k' })).result()
   expect(ran).toEqual([0, 1])
 })
+
+testFleet('writes() shares its ids with an old producer that has just appeared', async (fleet) => {
+  const queues = await bothVersions(fleet)
+  const write = async (id: string) => (await fleet.store.txn(await queues.new.writes(0, { id }))).succeeded
+  expect(await write('before')).toBe(true)
+  await queues.old.add(0, { id: 'old' })
+  expect([await write('old'), await write('new')]).toEqual([false, true])
+  expect((await queues.old.add(0, { id: 'new' })).isNew).toBe(false)
+})

@@ -59,8 +59,12 @@ export class ProducerInterop {
 
   /** For writes that have no guard. Never rejects, since their transaction will report an outage. */
   async checkOnce(): Promise<void> {
-    if (this.#state === undefined)
-      await (this.#firstCheck ??= detached(() => this.#checkIfShared().catch(() => {})))
+    if (this.#state === undefined) await (this.#firstCheck ??= this.checkNow())
+  }
+
+  /** Like {@link checkOnce}, whatever is known already. */
+  checkNow(): Promise<void> {
+    return detached(() => this.#checkIfShared().catch(() => {}))
   }
 
   /** Call it at each add. The queue is checked soon, and then ever less often until it has a new worker. */
