@@ -465,6 +465,18 @@ export const exceptions: readonly Exception[] = [
     tests: ['quota shows how full'],
     wording: 'The size of the history.',
   },
+  {
+    releases: ['9de544b', 'e6541b5'],
+    file: 'explain-quorum.test.ts',
+    tests: ['the default sees every write'],
+    wording: 'The explanation of a quorum.',
+  },
+  {
+    releases: ['e6541b5'],
+    file: 'command-line.test.ts',
+    tests: ['answers as the whole command does'],
+    internal: 'Runs a private chunk of the bundle by its name.',
+  },
 ]
 
 export function exceptionFor(commit: string, outcome: Outcome): Exception | undefined {
