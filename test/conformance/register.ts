@@ -9,6 +9,7 @@ import type { CaseOf } from '../../src/testing/conformance/conformance-case.ts'
 import { logConformance } from '../../src/testing/conformance/log-conformance.ts'
 import type { LogConformanceOptions } from '../../src/testing/conformance/log-scene.ts'
 import { storeConformance } from '../../src/testing/conformance/store-conformance.ts'
+import { reusedConditions } from './reused-conditions.ts'
 
 /** A bed that is closed when its cases are done. */
 export interface TestBed<Client = Store> extends BedOf<Client>, AsyncDisposable {}
@@ -36,7 +37,7 @@ export function describeConformance(
       ? 2
       : Number(area === 'bounds' || name.startsWith('a reply holds no more bytes'))
   const cases = storeConformance(options).toSorted((a, b) => rank(a) - rank(b))
-  describeCases(`${engine} keeps the store contract`, cases, openBed)
+  describeCases(`${engine} keeps the store contract`, [reusedConditions, ...cases], openBed)
 }
 
 /** The same for the engine's topics. Cases have topics of their own, and mostly wait: all but the faults run beside each other. */

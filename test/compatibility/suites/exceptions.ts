@@ -477,6 +477,40 @@ export const exceptions: readonly Exception[] = [
     tests: ['answers as the whole command does'],
     internal: 'Runs a private chunk of the bundle by its name.',
   },
+  {
+    releases: ['d5745e6'],
+    file: 'migration/migration.test.ts',
+    tests: ['does not hand over while somebody writes'],
+    internal: 'Wraps only the two store methods that a migration called.',
+  },
+  {
+    releases: ['d5745e6'],
+    file: 'older-peers.test.ts',
+    tests: ['beside nodes of version 3'],
+    internal: 'Imitates peer versions 1 and 2, which were never released.',
+  },
+  {
+    releases: ['d5745e6'],
+    file: 'http-guard.test.ts',
+    tests: ['answers 412 to a former one'],
+    corrects: "The resource's name in the error details had extra quotes. Releases 0.1 and 0.2 expect none.",
+  },
+  {
+    releases: ['d5745e6'],
+    file: 'access-role-command.test.ts',
+    tests: ['access role grant'],
+    internal: 'Builds the command line through a private function.',
+  },
+  ...['recipes/postgres.test.ts', 'recipes/redis.test.ts'].map((file) => ({
+    releases: ['d5745e6'],
+    file,
+    tests: [
+      'lock > refuses what makes no sense',
+      'discovery > refuses what makes no sense',
+      'are refused as in ZooKeeper',
+    ],
+    accepts: "Durations such as '5 minutes', and deeper paths.",
+  })),
 ]
 
 export function exceptionFor(commit: string, outcome: Outcome): Exception | undefined {

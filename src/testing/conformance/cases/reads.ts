@@ -101,22 +101,6 @@ export const readCases: Cases = {
     check.equal(plainKeyValue(first.kvs[0] as never, '').value, 'value')
     first.kvs[0]?.value.fill(0)
     check.equal(await scene.valueOf('a'), 'value')
-    for (const [given, later] of [
-      ['value', 'other'],
-      ['other', 'value'],
-    ] as const) {
-      const expected = bytesOf(given)
-      const read = scene.store.txn({
-        compare: [{ key: scene.key('a'), target: 'value', op: '=', value: expected }],
-        then: [{ op: 'range', key: scene.key('a') }],
-      })
-      expected.set(bytesOf(later))
-      check.equal(
-        (await read).succeeded,
-        given === 'value',
-        'a condition uses the value at the time of the call',
-      )
-    }
   },
   'a reply holds no more bytes than the bound, says what it cut, and can be read on from there': readInPages,
   async 'a serializable read may be asked for, and shows the past or the present'(scene) {
