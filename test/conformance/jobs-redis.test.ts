@@ -136,7 +136,7 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     const server = await RedisServer.start({})
     onTestFinished(() => server.stop())
     // The keys after three single adds, as hexadecimal DUMP payloads. Never record them again.
-    const sample = new URL('../compatibility/testdata/queues/redis-single-adds.json', import.meta.url)
+    const sample = new URL('../compatibility/testdata/redis-single-adds.json', import.meta.url)
     const restore = `return redis.call('RESTORE', KEYS[1], 0, (ARGV[1]:gsub('..', function(hex) return string.char(tonumber(hex, 16)) end)))`
     for (const [key, hex] of Object.entries<string>(JSON.parse(readFileSync(sample, 'utf8'))))
       await server.command('eval', restore, '1', key, hex)
