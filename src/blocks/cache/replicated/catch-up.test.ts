@@ -63,3 +63,16 @@ test('it opens beside an unreachable member, and names the option to set', () =>
       expect.stringMatching(/a:1.*'advertise'/),
     ])
   }))
+
+test('a closing member finishes its handover to a slow member that it has not dialled', () =>
+  simulate(async ({ world }, bed) => {
+    const [a, b] = [await join(bed, 'a', []), await join(bed, 'b', ['a'], 'b:1')]
+    await sleep(world, 100)
+    for (let i = 0; i < 1_000; i++) a.cache.set(`k${i}`, i)
+    bed.process('b').pause()
+    world.timers.after(1_500, () => bed.process('b').resume())
+    await a.cache.close()
+    expect(b.cache.stats.entries).toBe(1_000)
+    await sleep(world, 60_000)
+    expect(b.warnings).toEqual([])
+  }))

@@ -308,17 +308,34 @@ export class ReplicatedCache<V, Read = V> {
   async #close(): Promise<void> {
     this.#flush()
     this.#closing.abort()
+    this.#timer?.cancel()
+    this.#check?.cancel()
+    // The address is withdrawn afterwards, because members hang up when they hear of that.
+    await this.#handOver()
     try {
-      if (!this.#isAlone) announce(this.#members, this.#tag, undefined, false)
+      if (this.#members.self.tags[this.#tag] === this.#address)
+        announce(this.#members, this.#tag, undefined, false)
     } catch {
       // The membership ends too.
     }
-    this.#timer?.cancel()
-    this.#check?.cancel()
-    const deadlineMs = this.#world.clock.monotonicMs() + catchUpMsMax.close
-    const connections = [...this.#links.dialled, ...this.#links.accepted]
-    await Promise.all(connections.map((connection) => this.#catchUp(connection, deadlineMs)))
     await this.#links.close()
+  }
+
+  async #handOver(): Promise<void> {
+    const { clock, timers } = this.#world
+    const deadlineMs = clock.monotonicMs() + catchUpMsMax.close
+    // A member that has just connected is accepted in the next turn of the event loop.
+    if (this.#members.live().length > 1)
+      await new Promise<void>((resolve) => timers.immediate(() => timers.immediate(resolve)))
+    const served = new Set<Connection>()
+    while (clock.monotonicMs() < deadlineMs) {
+      const connections = [...this.#links.dialled, ...this.#links.accepted].filter(
+        (each) => !served.has(each),
+      )
+      if (connections.length === 0) return
+      for (const each of connections) served.add(each)
+      await Promise.all(connections.map((connection) => this.#catchUp(connection, deadlineMs)))
+    }
   }
 
   /** False if this replica may lack entries. One member sends the bulk, and the others what that one lacks. */
