@@ -14,11 +14,31 @@ export interface PostgresSource {
   readonly connectionStrings?: readonly string[]
 }
 
+/** The user's configuration may supply a stream that is no socket. */
+interface ClosingSocket {
+  once(event: 'finish', listener: () => void): unknown
+  setTimeout?(ms: number, listener: () => void): unknown
+  destroy(): unknown
+}
+
+const goodbyeMs = 1_000
+
 /** Rejects with `not-found` and how to install the package. */
 export async function openPool({ config, connectionStrings }: PostgresSource): Promise<PostgresPool> {
   const { Pool, Client } = await loadPostgresLibrary()
-  if (connectionStrings === undefined) return new Pool(config)
-  return new Pool({ ...config, Client: clientsOfPrimary(Client, connectionStrings) })
+  const pool = new Pool(
+    connectionStrings === undefined
+      ? config
+      : { ...config, Client: clientsOfPrimary(Client, connectionStrings) },
+  )
+  pool.on('connect', boundGoodbye)
+  return pool
+}
+
+/** After its last message, `pg` waits for the server to hang up. A dead machine never does, and the socket would keep the process alive. */
+function boundGoodbye(client: object): void {
+  const socket = (client as { connection?: { stream?: ClosingSocket } }).connection?.stream
+  socket?.once('finish', () => socket.setTimeout?.(goodbyeMs, () => socket.destroy()))
 }
 
 /**
