@@ -4,7 +4,7 @@ export const longFiles: readonly string[] = [
   'test/conformance/sql-libraries-from-npm.test.ts',
   'test/conformance/{etcd,nats}-differential.test.ts',
   'test/conformance/{etcd,nats,postgres,redis}-faults.test.ts',
-  'test/conformance/{etcd-proxy,etcd-weaknesses,nats-three-servers,redis-topologies,shards,through-owner}.test.ts',
+  'test/conformance/{etcd-proxy,etcd-weaknesses,nats-three-servers,redis-topologies,redis-weaknesses,shards,through-owner}.test.ts',
   'test/conformance/kafka-{cluster,security}.test.ts',
   'test/processes/streams-kafka.test.ts',
   'test/processes/postgres-{examples,kills,outgrown}.test.ts',
