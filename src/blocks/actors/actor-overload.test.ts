@@ -85,9 +85,9 @@ test.each([150, 300])('a host whose other work takes %i ms a turn stops shedding
     const served = async (calls: Promise<unknown>[]) =>
       (await Promise.all(calls)).filter((error) => !error).length
     await sleep(host.app.world, 1)
-    await offer(60, 300)
+    void (await offer(60, 300))
     const spike = await offer(10, 300)
-    await offer(15, 60)
+    void (await offer(15, 60))
     const calm = await offer(10, 60)
     expect(await served(spike)).toBeGreaterThan(850)
     expect(await served(calm)).toBe(600)
