@@ -12,8 +12,8 @@ export interface ApplierOptions {
   readonly proposals: Proposals
   /** What the model stands at: it was restored from this before. */
   readonly restoredFrom: SnapshotMeta | undefined
-  /** Entries up to here are applied in slices, with a turn of the event loop after each. */
-  readonly slicedUpTo: number
+  /** Entries up to here are applied in slices, with a turn of the event loop after each. `undefined`: never slice. */
+  readonly slicedUpTo: number | undefined
   /** Absent where the protocol needs entries to be applied at once. */
   readonly prefetch?: GroupModel['prefetch']
   isServing(): boolean
@@ -24,7 +24,7 @@ export interface ApplierOptions {
   fail(cause: unknown): void
 }
 
-const sliceBytes = 64 * 1024
+const minSliceBytes = 64 * 1024
 
 /** Brings committed entries to the model, in order, and snapshots in place of them. */
 export class Applier {
@@ -32,6 +32,8 @@ export class Applier {
   #index: number
   #term: number
   #isRestoring = false
+  #slicedUpTo: number
+  #sliceBytes = minSliceBytes
   /** Committed while the model was being restored, or the log replayed. */
   #waiting: (readonly Entry[])[] = []
   readonly #prefetching = new PrefetchQueue((batch) => {
@@ -44,6 +46,7 @@ export class Applier {
 
   constructor(options: ApplierOptions) {
     this.#options = options
+    this.#slicedUpTo = options.slicedUpTo ?? 0
     this.#index = options.restoredFrom?.index ?? 0
     this.#term = options.restoredFrom?.term ?? 0
   }
@@ -68,7 +71,7 @@ export class Applier {
       return
     }
     if (this.#isSliced(entries)) {
-      this.#waiting = slicesOf(entries)
+      this.#waiting = slicesOf(entries, this.#sliceBytes)
       this.#replay()
     } else if (this.#options.prefetch === undefined) this.#applyAll({ entries })
     else this.#prefetching.add(this.#prefetched(entries))
@@ -92,7 +95,7 @@ export class Applier {
   }
 
   #isSliced([first]: readonly Entry[]): boolean {
-    return first !== undefined && first.index <= this.#options.slicedUpTo
+    return first !== undefined && first.index <= this.#slicedUpTo
   }
 
   /** The reads of each slice run while the one before is applied. */
@@ -126,6 +129,7 @@ export class Applier {
   async restore(snapshot: SnapshotMeta, chunks: SnapshotChunks): Promise<boolean> {
     const { world, model, isServing, fail } = this.#options
     this.#isRestoring = true
+    this.#sliceBytes = minSliceBytes
     try {
       if (Symbol.asyncIterator in chunks) await model.load?.(chunks)
       else {
@@ -146,7 +150,15 @@ export class Applier {
   applyWaiting(): void {
     const rest = this.#waiting.flat().filter(({ index }) => index > this.#index)
     this.#waiting = []
-    if (rest.length > 0 && this.#options.isServing()) this.apply(rest)
+    const last = rest.at(-1)
+    if (last === undefined || !this.#options.isServing()) return
+    // More is committed while a backlog is applied. The slices of each round double, so that the rounds end.
+    const bytes = rest.reduce((sum, { data }) => sum + data.byteLength, 0)
+    if (this.#options.slicedUpTo !== undefined && bytes > 2 * this.#sliceBytes) {
+      this.#sliceBytes *= 2
+      this.#slicedUpTo = last.index
+    }
+    this.apply(rest)
   }
 
   /** Returns whether the node goes on. */
@@ -171,7 +183,7 @@ export class Applier {
   }
 }
 
-function slicesOf(entries: readonly Entry[]): Entry[][] {
+function slicesOf(entries: readonly Entry[], sliceBytes: number): Entry[][] {
   const slices: Entry[][] = []
   let room = 0
   for (const entry of entries) {

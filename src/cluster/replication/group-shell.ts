@@ -303,7 +303,7 @@ export class GroupShell {
       model,
       proposals: this.#calls.proposals,
       restoredFrom: restored.snapshot,
-      slicedUpTo: slicesReplay === true ? (restored.entries.at(-1)?.index ?? 0) : 0,
+      slicedUpTo: slicesReplay === true ? (restored.entries.at(-1)?.index ?? 0) : undefined,
       prefetch: slicesReplay === true ? model.prefetch : undefined,
       isServing: () => this.#isServing,
       appliedOne: (entry) => this.#appliedOne(entry),
