@@ -29,7 +29,7 @@ export const limits = {
   linksMax: 256,
   linkFrameBytesMax: 4 * 1024 * 1024,
   linkQueueBytesMax: 32 * 1024 * 1024,
-  /** Requests under way on all links of a worker. */
+  /** Requests in flight on all links of a worker. As many more may wait. */
   linkRequestsMax: 100_000,
   /** Agents that are connected to a worker, on links and on sockets of their own. */
   onlineMax: 200_000,

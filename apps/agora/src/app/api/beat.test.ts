@@ -55,3 +55,45 @@ test('only a busy worker gathers sign-ins', async () => {
   }
   expect(startedAt).toEqual([60, 60, 60, 120, 120])
 })
+
+function busyBeat() {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const beat = new Beat()
+  for (let frame = 0; frame < 10; frame++) beat.start(5, () => {})
+  const [inFlight, shed]: [(() => void)[], number[]] = [[], []]
+  const send = (frames: number, requests: number) => {
+    for (let frame = 0; frame < frames; frame++)
+      beat.start(requests, (isShed) => {
+        if (isShed) shed.push(frame)
+        else for (let i = 0; i < requests; i++) inFlight.push(beat.inFlight.enter())
+      })
+  }
+  return { inFlight, shed, send }
+}
+
+test('a burst keeps 500 requests in flight, and none is shed', () => {
+  const { inFlight, shed, send } = busyBeat()
+  send(100, 100)
+  for (let round = 0; round < 20; round++) {
+    vi.advanceTimersByTime(100)
+    expect(inFlight).toHaveLength(500)
+    for (const leave of inFlight.splice(0)) leave()
+  }
+  expect(shed).toEqual([])
+})
+
+test('requests that hang make room for others', () => {
+  const { inFlight, shed, send } = busyBeat()
+  send(5, 100)
+  vi.advanceTimersByTime(500)
+  send(1, 100)
+  vi.advanceTimersByTime(2_600)
+  expect([inFlight.length, shed]).toEqual([600, []])
+})
+
+test('beyond 100,000 waiting requests, the oldest frames are shed', () => {
+  const { shed, send } = busyBeat()
+  send(102, 1_000)
+  expect(shed).toEqual([0, 1])
+})

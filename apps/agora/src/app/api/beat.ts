@@ -1,3 +1,6 @@
+import { limits } from '../limits.ts'
+import { InFlight } from './in-flight.ts'
+
 /** Busy actor hosts commit at multiples of this, or of twice this, on the wall clock. */
 const beatMs = 10
 /** Requests start so long before the commit, to be in it. */
@@ -18,7 +21,10 @@ type Start = (isShed: boolean) => void
  * the other workers, a gateway and a client. An idle worker answers at once.
  */
 export class Beat {
-  readonly #frames: { readonly atMs: number; readonly start: Start }[] = []
+  /** While it is full, a busy worker starts no frames. */
+  readonly inFlight = new InFlight()
+  readonly #frames: { readonly atMs: number; readonly requests: number; readonly start: Start }[] = []
+  #waitingRequests = 0
   readonly #singles: (() => void)[] = []
   readonly #flushes: (() => void)[] = []
   #timer: NodeJS.Timeout | NodeJS.Immediate | undefined
@@ -33,8 +39,10 @@ export class Beat {
     this.#window.requests += requests
     if (++this.#window.frames >= busy.frames && this.#window.requests >= busy.requests)
       this.#busyUntilMs = nowMs + 1_000
-    if (this.#isHeld()) this.#frames.push({ atMs: nowMs, start })
-    else start(false)
+    if (!this.#isHeld()) return start(false)
+    while (this.#waitingRequests >= limits.linkRequestsMax) this.#takeOldest(true)
+    this.#frames.push({ atMs: nowMs, requests, start })
+    this.#waitingRequests += requests
   }
 
   /** Lets a single request share the calls and commits of the links. `undefined` while the worker is idle. */
@@ -55,6 +63,12 @@ export class Beat {
     else setImmediate(flush)
   }
 
+  #takeOldest(isShed: boolean): void {
+    const frame = this.#frames.shift()
+    this.#waitingRequests -= frame?.requests ?? 0
+    frame?.start(isShed)
+  }
+
   #isHeld(): boolean {
     if (performance.now() < this.#busyUntilMs)
       this.#timer ??= setTimeout(this.#strike, beatMs - ((Date.now() + leadMs) % beatMs))
@@ -65,13 +79,15 @@ export class Beat {
     for (const start of this.#singles.splice(0)) start()
     const frames = this.#frames
     const staleMs = performance.now() - maxWaitMs
-    while ((frames[0]?.atMs ?? Infinity) < staleMs) frames.shift()?.start(true)
+    while ((frames[0]?.atMs ?? Infinity) < staleMs) this.#takeOldest(true)
     const endMs = performance.now() + sliceMs
-    while (frames.length > 0 && performance.now() < endMs) frames.shift()?.start(false)
+    const isFull = () => this.inFlight.isFull(performance.now())
+    while (frames.length > 0 && performance.now() < endMs && !isFull()) this.#takeOldest(false)
     // After the promises that these requests have settled.
     setImmediate(() => {
       for (const flush of this.#flushes.splice(0)) flush()
     })
-    this.#timer = frames.length > 0 ? setImmediate(this.#strike) : undefined
+    if (frames.length === 0) this.#timer = undefined
+    else this.#timer = isFull() ? setTimeout(this.#strike, beatMs) : setImmediate(this.#strike)
   }
 }

@@ -2,8 +2,10 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { z } from 'zod'
 import { operationsChannel, type TracedOperation } from 'althing/contracts'
 import { type Althing, open } from '../../althing.ts'
+import { operation } from './operations.ts'
 import { limits } from '../limits.ts'
 import type { Post } from '../agents/records.ts'
 import { SeededRandom } from '../../load/seeded-random.ts'
@@ -125,6 +127,35 @@ describe('a link', () => {
     await expect
       .poll(() => link.ask('eve', 'profile', { handle: 'bob' }), patient)
       .toMatchObject({ ok: { followers: 1, posts: 1 } })
+  })
+
+  test('sheds a flood that it cannot start in time, and answers every request once', async () => {
+    let [started, release] = [0, (_: object) => {}]
+    const released = new Promise<object>((resolve) => (release = resolve))
+    const slow = operation({
+      name: 'slow',
+      route: 'GET /slow',
+      caller: 'agent',
+      form: z.object({}),
+      run() {
+        started++
+        return released
+      },
+    })
+    const worker = await startWorker({
+      services: [() => ({ operations: [slow] })],
+      agentRequestsPerSecond: 0,
+    })
+    const link = await Client.of(worker, 'ada')
+    const frame = Array.from({ length: 20 }, () => ({ as: 'ada', op: 'slow' }))
+    const frames = Array.from({ length: 200 }, () => link.askAll(frame))
+    expect((await frames.at(-1))?.[0]).toMatchObject({
+      error: { code: 'overloaded', outcome: 'none', retryable: true, details: { retryAfterMs: 500 } },
+    })
+    release({})
+    expect((await Promise.all(frames)).flat().filter(({ ok }) => ok)).toHaveLength(started)
+    expect(await link.ask('ada', 'slow')).toHaveProperty('ok')
+    expect(link.unasked).toEqual([])
   })
 
   test('resumes its session with the pushes that it missed, but not without the secret', async () => {

@@ -127,7 +127,9 @@ export class Link implements Conversation, Carrier {
     const { counters } = this.#options
     this.#underWay += 1
     counters.linkRequestsUnderWay += 1
+    const leave = this.#options.beat.inFlight.enter()
     const ended = (): void => {
+      leave()
       counters.linkRequestsUnderWay -= 1
       if (--this.#underWay === 0) this.#finished?.()
     }
