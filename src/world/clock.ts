@@ -10,4 +10,9 @@ export class NodeClock implements Clock {
   wallMs(): number {
     return Date.now()
   }
+
+  idleMs(): number {
+    // A test's fake timers replace `performance`.
+    return performance.nodeTiming?.idleTime ?? this.monotonicMs()
+  }
 }

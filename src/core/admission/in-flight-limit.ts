@@ -22,6 +22,7 @@ const maxDrainMs = 800
 export class InFlightLimit {
   readonly #restingLimit: number
   #limit: number
+  #ceiling = Infinity
   /** The end of the limit's trial. Fast answers postpone it. */
   #untilMs = -Infinity
   #limitedMs = -Infinity
@@ -30,6 +31,8 @@ export class InFlightLimit {
   #usualMs = Infinity
   #bestMs = Infinity
   #recentMs = 0
+  /** The last time that slow answers came with more in flight than the resting limit. */
+  #aboveRestMs = -Infinity
   /** Clients that left before their answers, less the answers since. A fast answer resets it. */
   #lost = 0
   #hasCollapsed = false
@@ -70,12 +73,21 @@ export class InFlightLimit {
   }
 
   /** Ends a trial that has run out. With a backlog the limit rises in steps, since a flood would finish a struggling service off. */
-  review(nowMs: number, hasBacklog: boolean): void {
+  review(nowMs: number, hasBacklog: boolean, inFlight: number): void {
     if (nowMs < this.#untilMs) return
     this.#usualMs = Math.max(this.#usualMs, 0.8 * this.#recentMs)
     this.#untilMs = nowMs + (hasBacklog ? stepMs : trialMs)
-    if (hasBacklog) this.#limit = Math.min(maxLimit, 2 * Math.max(this.#limit, this.#goodLimit))
-    else this.#rest(this.#interval.inFlight)
+    if (hasBacklog)
+      this.#limit = Math.min(maxLimit, this.#ceiling, 2 * Math.max(this.#limit, this.#goodLimit))
+    else this.#rest(Math.max(inFlight, this.#interval.inFlight))
+  }
+
+  /**
+   * A node whose CPU is saturated gains nothing from a higher limit. Its turns would only grow, until it accepts no
+   * connections. Twice the resting limit still fills its batches.
+   */
+  setSaturated(isSaturated: boolean): void {
+    this.#ceiling = isSaturated ? Math.max(2 * this.#restingLimit, this.#limit) : Infinity
   }
 
   /** Slow answers and many timeouts: a queue has come to count as usual. */
@@ -143,11 +155,15 @@ export class InFlightLimit {
     if (this.#limit === Infinity) return
     const rate = answers / (nowMs - sinceMs)
     if (2 * slow > answers) {
+      // On a node, refusals slow the answers too. A limit below the resting one would only shrink its batches.
+      const lowest = this.#restingLimit === Infinity ? minLimit : Math.min(this.#limit, this.#restingLimit)
+      // Requests are slow even at the resting limit, so that is no queue. A slower disk must not keep the limit down for good.
+      if (this.#limit > this.#restingLimit || inFlight > this.#limit) this.#aboveRestMs = nowMs
+      else if (this.#limit === this.#restingLimit && nowMs - this.#aboveRestMs > 2 * this.#recentMs)
+        this.#usualMs = Math.max(this.#usualMs, this.#recentMs / 2)
       // A lower limit that costs no throughput only shortens a queue.
       if (this.#limit > minLimit && rate > 0.7 * this.#goodRate)
         this.#untilMs = Math.max(this.#untilMs, nowMs + stepMs + this.#usualMs)
-      // On a node, refusals slow the answers too. A limit below the resting one would only shrink its batches.
-      const lowest = this.#restingLimit === Infinity ? minLimit : Math.min(this.#limit, this.#restingLimit)
       this.#limit = Math.max(lowest, this.#limit * 0.75)
       return
     }
@@ -158,6 +174,7 @@ export class InFlightLimit {
     if (this.#unused === 0)
       this.#limit *= 2 * delayed > answers ? 1 + Math.min(1, 0.05 + this.#usualMs / 400) : 2
     else if (this.#unused > maxUnused) this.#rest(inFlight)
+    this.#limit = Math.min(this.#limit, this.#ceiling)
     // Fast answers may hide requests that starve. By Little's law, more than this would wait.
     if (this.#hasCollapsed) this.#limit = Math.max(minLimit, Math.min(this.#limit, rate * this.#slowMs))
   }

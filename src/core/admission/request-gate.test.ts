@@ -12,6 +12,7 @@ interface Call {
 class Server {
   nowMs = 0
   maxInFlight = 0
+  idleShare = 1
   /** Clients close their connections after this long. They send no deadline. */
   timeoutMs: number | undefined
   readonly calls: Call[] = []
@@ -21,7 +22,11 @@ class Server {
   #inFlight = 0
 
   constructor(latencyAt: (nowMs: number, caller: string) => number, settings: Partial<GateSettings> = {}) {
-    const clock = { monotonicMs: () => this.nowMs, wallMs: () => 0 }
+    const clock = {
+      monotonicMs: () => this.nowMs,
+      wallMs: () => 0,
+      idleMs: () => this.idleShare * this.nowMs,
+    }
     const timers = { after: this.after, immediate: (run: () => void) => void this.after(1, run) }
     this.gate = new RequestGate({ clock, timers }, { place: 'test', ...settings })
     this.#latencyAt = latencyAt
@@ -243,10 +248,48 @@ test('requests that wait for each other all start', async () => {
   expect(server.maxInFlight).toBe(500)
 })
 
+test('open long polls do not delay the next request', async () => {
+  const server = new Server((_, caller) => (caller === 'poll' ? 60_000 : 5), { restingLimit: 32 })
+  await server.run(1, { poll: 300_000 })
+  await server.run(5_000)
+  const calls = await server.run(10_000, { other: 1 })
+  await server.run(3_000)
+  expect(within(20, calls)).toBe(10)
+})
+
 test('one request after the other needs no timer', () => {
   const server = new Server(() => 0)
   for (; server.nowMs < 1_000; server.nowMs += 100) {
     expect(server.gate.tryEnter({})).toBe(server.nowMs)
     server.gate.leave(server.nowMs)
   }
+})
+
+describe('on a node that sheds', () => {
+  /** Under overload, every answer takes 300 ms, however few are in flight. */
+  async function overloaded(idleShare: number, latencyMs = 300): Promise<Server> {
+    const server = new Server((nowMs) => (nowMs < 1_000 ? 5 : latencyMs), {
+      restingLimit: 32,
+      maxBurst: 200,
+    })
+    server.idleShare = idleShare
+    await server.run(1_000, { one: 100 })
+    await server.run(8_000, { one: 3_000 })
+    return server
+  }
+
+  test('the limit stops growing while the event loop is saturated', async () => {
+    expect((await overloaded(0)).maxInFlight).toBeLessThanOrEqual(256)
+  })
+
+  test('the limit grows until nothing is refused if the node only waits', async () => {
+    const server = await overloaded(0.5)
+    const calls = await server.run(1_000, { one: 3_000 })
+    await server.run(1_000)
+    expect(failed(calls)).toEqual([])
+  })
+
+  test('long polls all start although the event loop is saturated', async () => {
+    expect((await overloaded(0, 60_000)).maxInFlight).toBeGreaterThan(10_000)
+  })
 })

@@ -21,6 +21,8 @@ export type Pass = number
 
 /** With no request in flight for this long, a server counts as idle. */
 const idleMs = 2
+/** The loop is saturated if it idles less than this share of a period. */
+const saturation = { periodMs: 500, idleShare: 0.05 }
 const gone = refusal('aborted', 'the client disconnected before its request started')
 
 /**
@@ -37,6 +39,7 @@ export class RequestGate {
   readonly #disconnects = new Disconnects()
   /** How long the requests in flight have waited. Those that started at the same instant share the shortest wait. */
   readonly #waits = new Map<Pass, number>()
+  #period = { sinceMs: 0, idleMs: 0, ended: 0 }
   #busySinceMs = 0
   #leftMs = -Infinity
   #trial: Timer | undefined
@@ -97,6 +100,7 @@ export class RequestGate {
     const totalMs = (this.#waits.get(pass) ?? 0) + this.#leftMs - pass
     if (end === 'abandoned') this.#queue.abandonStarted(totalMs, this.#disconnects.areTimeouts(this.#leftMs))
     this.#waits.delete(pass)
+    this.#period.ended++
     this.#limit.ended(pass, this.#leftMs, this.#queue.running - 1, end)
     this.#adjust(this.#leftMs)
     this.#queue.leave()
@@ -107,10 +111,22 @@ export class RequestGate {
     this.#queue.place.countShed(this.#world.clock.monotonicMs())
   }
 
+  #watchLoop(nowMs: number): void {
+    const last = this.#period
+    const { clock } = this.#world
+    if (clock.idleMs === undefined || nowMs - last.sinceMs < saturation.periodMs) return
+    this.#period = { sinceMs: nowMs, idleMs: clock.idleMs(), ended: 0 }
+    const isBusy = this.#period.idleMs - last.idleMs < saturation.idleShare * (nowMs - last.sinceMs)
+    // If few requests end, the others are long polls, which must not keep new ones out.
+    this.#limit.setSaturated(isBusy && this.#queue.isOverloaded && 2 * last.ended >= this.#queue.running)
+  }
+
   #adjust(nowMs: number): void {
+    this.#watchLoop(nowMs)
     const { waiting, running } = this.#queue
     // Requests that wait for the event loop are no reason to raise the limit.
-    if (waiting === 0 || 2 * running >= this.#limit.concurrency) this.#limit.review(nowMs, waiting > 0)
+    if (waiting === 0 || 2 * running >= this.#limit.concurrency)
+      this.#limit.review(nowMs, waiting > 0, running)
     this.#queue.concurrency = Math.min(this.#maxInFlight, this.#limit.concurrency)
   }
 

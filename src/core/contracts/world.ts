@@ -31,6 +31,8 @@ export interface Clock {
   monotonicMs(): number
   /** Milliseconds since 1970-01-01T00:00:00Z. May step forwards and back: never use it to measure a length of time. */
   wallMs(): number
+  /** The total time that this thread's event loop has been idle. Absent on a simulated clock. */
+  idleMs?(): number
 }
 
 export interface Timers {
