@@ -12,6 +12,8 @@ const kept: readonly { readonly recipe: RecipeName; readonly engine: RecipeEngin
     { recipe: 'ids', engine: 'local', seed: 100_107 },
     // A loss that was sure during a stop was told at the end of the blocks that followed it.
     { recipe: 'cron', engine: 'cluster', seed: 100_313 },
+    // The clock reports of crashed instances held up a new schedule until their leases ended.
+    { recipe: 'cron', engine: 'local', seed: 740_016 },
     // Let into a room after a stop, when the place in it was gone and the next ones were in.
     { recipe: 'barriers', engine: 'cluster', seed: 50 },
     // A wait that ended while the barrier was about to open never let go of the loop.

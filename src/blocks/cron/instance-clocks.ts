@@ -14,6 +14,8 @@ import { clocksPrefix } from './cron-keys.ts'
 interface ClockEntry {
   readonly instance: string
   readonly wallMs: number
+  /** It reports again when an instance joins. Version 0.2 does not. */
+  readonly greets?: boolean
 }
 
 interface Sample {
@@ -23,6 +25,7 @@ interface Sample {
   readonly seenMs: number
   /** Found by a read instead of arriving on the watch, so its age is unknown. */
   readonly isStored: boolean
+  readonly greets: boolean
 }
 
 const leaseTtl = '30s'
@@ -34,6 +37,8 @@ const lookMs = 5_000
 const maxReportAgeMs = 65_000
 /** Instances that join together share one report. */
 const minReportGapMs = 1_000
+/** An instance that has not greeted a new one in this time has probably crashed. */
+const greetingMs = 4_000
 /** A wall clock that has moved so much more or less than the monotonic one was stepped. */
 const stepMs = 500
 const retryMs = 1_000
@@ -49,6 +54,8 @@ export class AgreedClock {
   readonly #ownKey: ByteString
   #samples = new Map<ByteString, Sample>()
   #joined = new AbortController()
+  /** This instance's first report, as the watch showed it. */
+  #arrival = { revision: 0, seenMs: Infinity }
 
   constructor(clock: Clock, ownKey: ByteString) {
     this.#clock = clock
@@ -64,6 +71,8 @@ export class AgreedClock {
   observe(kvs: ReadonlyMap<ByteString, KeyValue>, isStored = false): void {
     const samples = new Map<ByteString, Sample>()
     const seenMs = this.#clock.monotonicMs()
+    const revision = kvs.get(this.#ownKey)?.createRevision ?? 0
+    if (revision !== this.#arrival.revision) this.#arrival = { revision, seenMs }
     for (const [key, kv] of kvs) {
       if (!key.startsWith(clocksPrefix) || key === this.#ownKey || samples.size >= instancesMax) continue
       const known = this.#samples.get(key)
@@ -75,7 +84,10 @@ export class AgreedClock {
     this.#samples = samples
   }
 
-  /** Milliseconds since 1970, as the instances agree. An old report makes it lag, so nothing runs early. */
+  /**
+   * Milliseconds since 1970, as the instances agree. An old report makes it lag, so nothing runs early. That of a crashed
+   * instance counts as in {@link startMs}, or it would hold up every schedule until its lease ends.
+   */
   nowMs(): number {
     return this.#medianMs(0)
   }
@@ -92,10 +104,12 @@ export class AgreedClock {
     const nowMs = this.#clock.monotonicMs()
     const ownMs = this.#clock.wallMs()
     const times = [ownMs]
-    for (const { baseMs, seenMs, isStored } of this.#samples.values()) {
+    const overdueBefore = nowMs - this.#arrival.seenMs >= greetingMs ? this.#arrival.revision : 0
+    for (const { baseMs, seenMs, isStored, greets, modRevision } of this.#samples.values()) {
       if (nowMs - seenMs >= silentMs) continue
       const otherMs = baseMs + nowMs
-      times.push(isStored && ownMs - otherMs <= maxAgeMs ? Math.max(ownMs, otherMs) : otherMs)
+      const ageMs = greets && modRevision < overdueBefore ? maxReportAgeMs : maxAgeMs
+      times.push(isStored && ownMs - otherMs <= ageMs ? Math.max(ownMs, otherMs) : otherMs)
     }
     times.sort((a, b) => a - b)
     return times[(times.length - 1) >> 1] as number
@@ -141,7 +155,7 @@ async function tell(
   { store, world, key, instance }: ClockBeaconOptions,
   lease: KeptLease,
 ): Promise<{ readonly offsetMs: number; readonly atMs: number }> {
-  const entry: ClockEntry = { instance, wallMs: world.clock.wallMs() }
+  const entry: ClockEntry = { instance, wallMs: world.clock.wallMs(), greets: true }
   const atMs = world.clock.monotonicMs()
   const value = jsonBytes(entry)
   await store.txn({ then: [{ op: 'put', key, value, lease: lease.id }] })
@@ -162,9 +176,9 @@ async function untilStale(
 }
 
 function sampleOf(kv: KeyValue, seenMs: number, isStored: boolean): Sample | undefined {
-  const { wallMs } = objectFromBytes<ClockEntry>(kv.value) ?? {}
+  const { wallMs, greets } = objectFromBytes<ClockEntry>(kv.value) ?? {}
   if (typeof wallMs !== 'number') return undefined
-  return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isStored }
+  return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isStored, greets: greets === true }
 }
 
 /** FNV-1a, mixed: by itself it keeps the order of two instances over many occurrences that differ in their last digits only. */
