@@ -25,12 +25,18 @@ export class Beat {
   readonly inFlight = new InFlight()
   readonly #frames: { readonly atMs: number; readonly requests: number; readonly start: Start }[] = []
   #waitingRequests = 0
+  #isBackedUp = false
   readonly #singles: (() => void)[] = []
   readonly #flushes: (() => void)[] = []
   #timer: NodeJS.Timeout | NodeJS.Immediate | undefined
   #window = { endMs: 0, frames: 0, requests: 0 }
   #busyUntilMs = 0
   readonly #reads: { -readonly [Kind in keyof typeof readsMs]?: Promise<void> } = {}
+
+  /** Frames have been waiting for room, and not only for the beat. */
+  get isBackedUp(): boolean {
+    return this.#isBackedUp
+  }
 
   /** Starts the requests of a frame. Frames keep their order. */
   start(requests: number, start: Start): void {
@@ -87,6 +93,7 @@ export class Beat {
     setImmediate(() => {
       for (const flush of this.#flushes.splice(0)) flush()
     })
+    this.#isBackedUp = frames.length > 0 && (this.#isBackedUp || isFull())
     if (frames.length === 0) this.#timer = undefined
     else this.#timer = isFull() ? setTimeout(this.#strike, beatMs) : setImmediate(this.#strike)
   }

@@ -129,7 +129,7 @@ describe('a link', () => {
       .toMatchObject({ ok: { followers: 1, posts: 1 } })
   })
 
-  test('sheds a flood that it cannot start in time, and answers every request once', async () => {
+  test('sheds a flood that it cannot start in time, still serves cached timelines, and answers every request once', async () => {
     let [started, release] = [0, (_: object) => {}]
     const released = new Promise<object>((resolve) => (release = resolve))
     const slow = operation({
@@ -147,8 +147,11 @@ describe('a link', () => {
       agentRequestsPerSecond: 0,
     })
     const link = await Client.of(worker, 'ada')
+    await link.timeline('ada')
     const frame = Array.from({ length: 20 }, () => ({ as: 'ada', op: 'slow' }))
     const frames = Array.from({ length: 200 }, () => link.askAll(frame))
+    await expect.poll(() => started, patient).toBeGreaterThanOrEqual(500)
+    expect(await link.timeline('ada')).toEqual([])
     expect((await frames.at(-1))?.[0]).toMatchObject({
       error: { code: 'overloaded', outcome: 'none', retryable: true, details: { retryAfterMs: 500 } },
     })

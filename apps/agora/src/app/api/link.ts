@@ -29,6 +29,7 @@ interface Request {
   readonly op?: unknown
   readonly as?: unknown
   readonly key?: unknown
+  readonly cached?: unknown
 }
 
 /** A frame is sent once it has this many characters, else at the beat. */
@@ -70,9 +71,11 @@ export class Link implements Conversation, Carrier {
         'a frame is an array of requests, each with an id: a whole number, or text of at most 64 characters',
       )
     if (!this.#socket.isOpen) return
+    const { beat } = this.#options
+    const waiting = beat.isBackedUp ? this.#answerFromCache(frame) : frame
     this.#underWay += 1
-    this.#options.beat.start(frame.length, (isShed) => {
-      for (const request of frame) {
+    beat.start(waiting.length, (isShed) => {
+      for (const request of waiting) {
         if (isShed && request.op !== 'detach') this.#shed(request)
         else this.#take(request)
       }
@@ -105,6 +108,23 @@ export class Link implements Conversation, Carrier {
 
   replaced(): void {
     this.#socket.terminate()
+  }
+
+  /** Cached timelines need no store, so they do not wait for the requests that do. Returns the others. */
+  #answerFromCache(frame: readonly Request[]): Request[] {
+    const others: Request[] = []
+    for (const request of frame) {
+      const as = request.as as string
+      const isTimeline = request.op === 'timeline' && (request.cached ?? true) === true
+      if (
+        isTimeline &&
+        this.#session.attached.has(as) &&
+        this.#options.audience.timeline(as, 0) !== undefined
+      )
+        this.#take(request)
+      else others.push(request)
+    }
+    return others
   }
 
   #take(request: Request): void {
