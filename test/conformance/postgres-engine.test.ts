@@ -1,6 +1,6 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { Store } from '../../src/core/contracts/store.ts'
+import type { Store, WatchRequest } from '../../src/core/contracts/store.ts'
 import type { PostgresPool } from '../../src/engines/postgres/library.ts'
 import { migratePostgres, openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
 import type { PostgresStoreOptions } from '../../src/engines/postgres/open-postgres-store.ts'
@@ -265,6 +265,31 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
         grant usage on schema ${schema} to ${schema}; grant all on all tables in schema ${schema} to ${schema}`)
       const options = { url: url.replace('postgres@', `${schema}@`), schema }
       expect(await using(options, (store) => store.txn(createKey))).toMatchObject({ succeeded: true })
+    },
+  )
+
+  test.each(['grant execute on function NAME to public', 'revoke execute on function NAME from public'])(
+    'overlapping watches get large values in pages, each with its own previous one: %s',
+    async (change) => {
+      const { url, schema } = fresh()
+      await using({ url, schema }, async () => {})
+      await server.query(`${change.replace('NAME', `${schema}.read_history`)}; create role ${schema} login;
+        grant usage on schema ${schema} to ${schema}; grant all on all tables in schema ${schema} to ${schema}`)
+      await using({ url: url.replace('postgres@', `${schema}@`), schema }, async (store) => {
+        const watch = async (request: WatchRequest, count: number) => {
+          const seen: string[] = []
+          for await (const batch of store.watch({ ...request, fromRevision: 1, previous: true })) {
+            for (const event of batch.kind === 'events' ? batch.events : [])
+              if (event.type === 'put') seen.push(`${event.kv.key}${event.previous?.version ?? ''}`)
+            if (seen.length >= count) break
+          }
+          return seen.join(' ')
+        }
+        const live = [watch({ key: 'a', end: 'd' }, 6), watch({ key: 'b' }, 2), watch({ key: 'd' }, 2)]
+        for (const key of 'aabcdebcd') await put(store, key, 'x'.repeat(900_000))
+        expect(await Promise.all(live)).toEqual(['a a1 b c b1 c1', 'b b1', 'd d1'])
+        expect(await watch({ key: 'a', end: 'z' }, 9)).toBe('a a1 b c d e b1 c1 d1')
+      })
     },
   )
 

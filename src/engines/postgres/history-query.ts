@@ -5,6 +5,7 @@ import { boundsOf, bufferOf } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
+import { isInSpans } from './sql/read-history.ts'
 import { metaRow } from './sql/tables.ts'
 import { lostBefore } from './sql/timeline.ts'
 
@@ -22,17 +23,18 @@ const spansMax = 64
 /** Each poll names its spans, so from this many on, their common prefix is sent only once. */
 const minSpansForPrefix = 8
 
-/** The ranges, each once. */
+/** Sorted, disjoint spans that cover the ranges. */
 export function spansOf(ranges: readonly KeyRange[]): readonly Span[] {
-  const spans = new Map(ranges.map((range) => [`${range.key}\u0100${range.end}`, boundsOf(range)]))
-  const all = [...spans.values()]
-  if (all.length <= spansMax) return all
-  let [{ from, end }] = all as [Span]
-  for (const span of all) {
-    if (span.from < from) from = span.from
-    if (span.end > end) end = span.end
+  const spans: { from: ByteString; end: ByteString }[] = []
+  for (const { from, end } of ranges.map(boundsOf).sort((a, b) => (a.from < b.from ? -1 : 1))) {
+    const last = spans.at(-1)
+    if (from >= end) continue
+    if (last === undefined || from > last.end) spans.push({ from, end })
+    else if (end > last.end) last.end = end
   }
-  return [{ from, end }]
+  return spans.length <= spansMax
+    ? spans
+    : [{ from: (spans[0] as Span).from, end: (spans.at(-1) as Span).end }]
 }
 
 /** The events after `after` in any of the spans, in the order of revision and key. With `only`, all those of that one revision. */
@@ -42,8 +44,8 @@ export function historyStatement(
   options: { readonly after: number; readonly only?: number; readonly previous: boolean },
 ): Statement {
   const { after, only, previous } = options
-  const { arrays, lows, highs, shared } = spanArguments(spans, '$6')
-  const concerned = `exists (select 1 from unnest(${arrays}) s(low, high) where h.key >= s.low and h.key < s.high)`
+  const { array, edges, shared } = spanArguments(spans, '$5')
+  const concerned = isInSpans('h.key', array)
   // Without an upper bound the planner may expect a third of the table, and scan all of it.
   const which = only === undefined ? 'h.revision > $1 and h.revision <= m.revision' : 'h.revision = $1'
   const bounds = only === undefined ? [eventsMax + 1, bytesMax] : [null, Number.MAX_SAFE_INTEGER]
@@ -61,39 +63,40 @@ left join lateral (
     select f.*, count(*) over () as available,
       coalesce(sum(octet_length(f.key) + coalesce(octet_length(f.value), 0)) over (order by f.revision, f.key rows between unbounded preceding and 1 preceding), 0) as before
     from (
-      select h.* from ${schema}.history h where ${which} and ${concerned} order by h.revision, h.key limit $4
+      select h.* from ${schema}.history h where ${which} and ${concerned} order by h.revision, h.key limit $3
     ) f
-  ) measured where before < $5
+  ) measured where before < $4
 ) e on true
 ${before}
 order by e.revision, e.key`,
-    values: [only ?? after, lows, highs, ...bounds, ...shared],
+    values: [only ?? after, edges, ...bounds, ...shared],
   }
 }
 
-/** One row. Unless its `found` is true, it stands for the empty result of `historyStatement`. */
-export function probeStatement({ schema }: Place, spans: readonly Span[], after: number): Statement {
-  const { arrays, lows, highs, shared } = spanArguments(spans, '$4')
+/** Like `historyStatement`, but planned only once. It needs the optional function `read_history`. */
+export function readHistoryStatement(
+  { schema }: Place,
+  spans: readonly Span[],
+  { after, previous }: { readonly after: number; readonly previous: boolean },
+): Statement {
+  const { array, edges, shared } = spanArguments(spans, '$4')
   return {
-    name: `althing_new${shared.length}_${schema}`,
-    text: `select ${momentColumns(schema)}, ${schema}.has_events($1, ${arrays}) as found from ${metaRow(schema)}`,
-    values: [after, lows, highs, ...shared],
+    name: `althing_log${shared.length}_${schema}`,
+    text: `select ${momentColumns(schema)}, e.* from ${metaRow(schema)}
+left join ${schema}.read_history($1, ${array}, ${eventsMax + 1}, ${bytesMax}, $3) e on true order by e.revision, e.key`,
+    values: [after, edges, previous, ...shared],
   }
 }
 
 const momentColumns = (schema: string): string => `m.revision as newest, m.compact_revision as compacted,
   greatest((select p.revision from ${schema}.purge p), ${lostBefore(schema)}) as purged`
 
-/** The bounds are the parameters $2 and $3. Their shared prefix, if there is one, is the last parameter. */
+/** The bounds are the parameter $2. Their shared prefix, if there is one, is the last parameter. */
 function spanArguments(spans: readonly Span[], last: string) {
   const prefix = spans.length < minSpansForPrefix ? '' : commonPrefix(spans)
-  const arrays = ['$2::bytea[]', '$3::bytea[]'].map((each) =>
-    prefix === '' ? each : `array(select ${last}::bytea || unnest(${each}))`,
-  )
   return {
-    arrays: arrays.join(', '),
-    lows: spans.map(({ from }) => bufferOf(from.slice(prefix.length))),
-    highs: spans.map(({ end }) => bufferOf(end.slice(prefix.length))),
+    array: prefix === '' ? '$2::bytea[]' : `array(select ${last}::bytea || unnest($2::bytea[]))`,
+    edges: spans.flatMap(({ from, end }) => [from, end]).map((key) => bufferOf(key.slice(prefix.length))),
     shared: prefix === '' ? [] : [bufferOf(prefix)],
   }
 }
@@ -112,7 +115,8 @@ export function historyPageOf(
   const first = rows[0] as Row
   const moment = momentOf(first)
   const found = rows.filter((row) => Buffer.isBuffer(row.key))
-  const isCut = found.length > eventsMax || found.length < Number(first.available ?? 0)
+  const available = found.length === 0 ? 0 : Number(first.available ?? rows.length)
+  const isCut = found.length > eventsMax || found.length < available
   if (!isCut) return { page: { ...moment, upTo: moment.newest, events: found.map(eventOf) } }
   const cutRevision = Number(found.at(-1)?.revision)
   const whole = found.filter((row) => Number(row.revision) < cutRevision)

@@ -1,5 +1,5 @@
 import { applying } from './sql/applying.ts'
-import { eventProbe } from './sql/event-probe.ts'
+import { readHistory } from './sql/read-history.ts'
 import { inlinedWrites } from './sql/inlined-writes.ts'
 import { keeping } from './sql/keeping.ts'
 import { plainTxn } from './sql/plain-txn.ts'
@@ -46,5 +46,5 @@ const migrations: readonly Migration[] = [
 export const storeSchema: MigrationSeries = {
   table: 'migrations',
   migrations,
-  patch: (schema, channel) => inlinedWrites(schema) + plainTxn(schema, channel) + eventProbe(schema),
+  patch: (schema, channel) => inlinedWrites(schema) + plainTxn(schema, channel) + readHistory(schema),
 }

@@ -25,7 +25,7 @@ import { postgresRenewal } from './renewal-thread.ts'
 import { asynchronousStandby, capabilitiesOf, replicationQuery, settingsQuery } from './server-settings.ts'
 import { warnOfSettings } from './setting-warnings.ts'
 import { isDirect } from './timeline.ts'
-import { canProbeEvents } from './sql/event-probe.ts'
+import { canReadHistory } from './sql/read-history.ts'
 import { hasPlainTxnQuery } from './sql/plain-txn.ts'
 
 export type { PostgresStoreOptions }
@@ -162,13 +162,13 @@ async function prepareSchema(
   world: World,
   client: PostgresClient,
   { place, mayMigrate }: CheckedOptions,
-): Promise<{ readonly hasPlainTxn: boolean; readonly hasProbe: boolean }> {
+): Promise<{ readonly hasPlainTxn: boolean; readonly hasReadHistory: boolean }> {
   await migrate(client, place, storeSchema, mayMigrate)
   if (await adoptEarlierSchema(client, place, mayMigrate))
     warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')
-  const text = `${hasPlainTxnQuery(place.schema)}, ${canProbeEvents(place.schema)} as probes`
+  const text = `${hasPlainTxnQuery(place.schema)}, ${canReadHistory(place.schema)} as reads`
   const { rows } = await client.query({ text, types })
-  return { hasPlainTxn: rows[0]?.found === true, hasProbe: rows[0]?.probes === true }
+  return { hasPlainTxn: rows[0]?.found === true, hasReadHistory: rows[0]?.reads === true }
 }
 
 /** Where a pooler before the server refuses connections that bring settings: again without them. */

@@ -16,7 +16,13 @@ import type { Batches, HistoryPage, HistoryQuery, ServerCommands, ServerMutation
 import { commandBatches } from './command-batches.ts'
 import { type Command, commandOf, decodeTxnReply, encodeTxn, type TxnReplyJson } from './command-json.ts'
 import { getBatches, rangesOf, readingOf } from './get-batches.ts'
-import { historyPageOf, historyStatement, probeStatement, spansOf, wholeRevisionOf } from './history-query.ts'
+import {
+  historyPageOf,
+  historyStatement,
+  readHistoryStatement,
+  spansOf,
+  wholeRevisionOf,
+} from './history-query.ts'
 import { jobKeyPattern } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import { notifyingBatches } from './notified-messages.ts'
@@ -29,8 +35,6 @@ const leasesPerSweep = 500
 const purgedPerStep = 250
 /** For which what was compacted stays readable to watches that are up to date. */
 const graceMs = 10_000
-/** After so many empty pages of history in a row, a cheap probe comes before each read. */
-const emptyPagesBeforeProbe = 2
 const leasesPerPage = 1_000
 /** Of one lease; more are told by `moreKeys`. */
 const keysShownMax = 10_000
@@ -53,16 +57,15 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   readonly #calls: Calls<Statement, readonly Row[]>
   readonly #place: Place
   readonly #timeline: Timeline
-  readonly #hasProbe: boolean
-  #emptyPages = 0
+  readonly #hasReadHistory: boolean
 
   constructor(
     calls: Calls<Statement, readonly Row[]>,
     place: Place,
     timeline: Timeline,
-    { hasPlainTxn = false, hasProbe = false } = {},
+    { hasPlainTxn = false, hasReadHistory = false } = {},
   ) {
-    this.#hasProbe = hasProbe
+    this.#hasReadHistory = hasReadHistory
     this.writes = commandBatches(place, calls.world.random, hasPlainTxn)
     this.gets = getBatches(place)
     this.broadcasts = notifyingBatches(place)
@@ -133,11 +136,8 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
 
   async history({ ranges, after, previous }: HistoryQuery, attempt: Attempt): Promise<HistoryPage> {
     const spans = spansOf(ranges)
-    const isQuiet = this.#hasProbe && this.#emptyPages >= emptyPagesBeforeProbe
-    let rows = isQuiet ? await this.#run(attempt, probeStatement(this.#place, spans, after)) : []
-    if (rows[0]?.found !== false)
-      rows = await this.#run(attempt, historyStatement(this.#place, spans, { after, previous }))
-    this.#emptyPages = Buffer.isBuffer(rows[0]?.key) ? 0 : this.#emptyPages + 1
+    const statementOf = this.#hasReadHistory ? readHistoryStatement : historyStatement
+    const rows = await this.#run(attempt, statementOf(this.#place, spans, { after, previous }))
     this.#timeline.see(Number(rows[0]?.newest))
     const found = historyPageOf(rows)
     if ('page' in found) return found.page
