@@ -12,7 +12,8 @@ export class NodeClock implements Clock {
   }
 
   idleMs(): number {
-    // A test's fake timers replace `performance`.
-    return performance.nodeTiming?.idleTime ?? this.monotonicMs()
+    // It is missing in a browser, and under a test's fake timers.
+    const { nodeTiming } = performance as { readonly nodeTiming?: { readonly idleTime: number } }
+    return nodeTiming?.idleTime ?? this.monotonicMs()
   }
 }

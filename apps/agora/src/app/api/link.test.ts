@@ -130,7 +130,8 @@ describe('a link', () => {
   })
 
   test('sheds a flood that it cannot start in time, still serves cached timelines, and answers every request once', async () => {
-    let [started, release] = [0, (_: object) => {}]
+    let started = 0
+    let release: (result: object) => void = () => {}
     const released = new Promise<object>((resolve) => (release = resolve))
     const slow = operation({
       name: 'slow',
