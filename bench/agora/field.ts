@@ -90,7 +90,9 @@ export class Field {
 
   /** Resolves when each gateway has served the agent's profile. */
   async serve(handle: string): Promise<void> {
-    await Promise.all([this.agora.startWorkers(this.width), this.agora.startGateways(this.width)])
+    // The load gives up after 10 s, so a longer wait would start work that nobody awaits.
+    const args = ['--link-wait', '3']
+    await Promise.all([this.agora.startWorkers(this.width, args), this.agora.startGateways(this.width)])
     for (const url of this.agora.gatewayUrls) {
       await eventually(`${url} answers`, patienceMs, async () => {
         const reply = await fetch(`${url}/agents/${handle}`, { signal: AbortSignal.timeout(10_000) })

@@ -26,6 +26,7 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --relays N                  partitions of the posts, the same on all workers and fixed at first use; default ${defaultPartitions}
   --awake-max N               agents that this worker keeps awake; default 100000
   --agent-limit N             requests of one agent a second, 0 for no limit; default ${limits.agentRequestsPerSecond}
+  --link-wait SECONDS         refuse requests on links that cannot start in this time; default ${limits.linkWaitMs / 1_000}
   --features LIST|none        services to run beside the core, the same on all workers; default all:
                               ${serviceNames.join(',')}
   --wall URL                  the wall, for the page's link to it
@@ -55,6 +56,7 @@ const values = flags.read(() =>
       relays: { type: 'string', default: `${defaultPartitions}` },
       'awake-max': { type: 'string', default: '100000' },
       'agent-limit': { type: 'string', default: `${limits.agentRequestsPerSecond}` },
+      'link-wait': { type: 'string', default: `${limits.linkWaitMs / 1_000}` },
       features: { type: 'string', default: serviceNames.join(',') },
       wall: { type: 'string' },
       traces: { type: 'string', default: '0.01' },
@@ -89,6 +91,7 @@ const settings = {
   },
   relayCount: flags.whole('relays', values.relays, 1, 96),
   agentRequestsPerSecond: flags.whole('agent-limit', values['agent-limit'], 0, 1_000_000),
+  linkWaitMs: 1_000 * flags.whole('link-wait', values['link-wait'], 1, 600),
   // The tracer keeps its own share of those.
   linkTraceShare: share === undefined ? 0 : Math.min(1, linkShare / (share || 1)),
 }

@@ -31,6 +31,8 @@ export const limits = {
   linkQueueBytesMax: 32 * 1024 * 1024,
   /** Requests in flight on all links of a worker. As many more may wait. */
   linkRequestsMax: 100_000,
+  /** A request may wait to start for as long as an actor's call may take. */
+  linkWaitMs: 15_000,
   /** Agents that are connected to a worker, on links and on sockets of their own. */
   onlineMax: 200_000,
   knownTokensMax: 50_000,

@@ -50,6 +50,8 @@ export interface WorkerServerOptions {
   readonly hasOlderWorkers?: () => boolean
   /** Of one agent; 0 is no limit. Default {@link limits.agentRequestsPerSecond}. */
   readonly agentRequestsPerSecond?: number
+  /** Requests on links that cannot start in this time are refused. Default {@link limits.linkWaitMs}. */
+  readonly linkWaitMs?: number
   /** Share of the requests on links that get a trace. Default 0. */
   readonly linkTraceShare?: number
   /** The address of the wall, for the page's link to it. */
@@ -88,7 +90,7 @@ export class WorkerServer {
     const { althing, id: workerId, online, wall, middleware, logError, hasOlderWorkers } = options
     const { agora, pictures } = hosted
     const background = new Background({ signal: this.#stop.signal, logError })
-    const [counters, beat] = [new WorkerCounters(), new Beat()]
+    const [counters, beat] = [new WorkerCounters(), new Beat(options.linkWaitMs)]
     const warn = warningOf(althing, 'could not reach a relay or an agent; timelines may lag')
     this.#options = options
     this.#hosted = hosted

@@ -25,7 +25,7 @@ test('a backlog starts in slices and in order, and only frames that waited three
   let nowMs = 0
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
   onTestFinished(() => clock.mockRestore())
-  const beat = new Beat()
+  const beat = new Beat(3_000)
   for (let frame = 0; frame < 10; frame++) beat.start(5, () => {})
   const shed: boolean[] = []
   const flushedAt = new Set<number>()
@@ -90,6 +90,19 @@ test('requests that hang make room for others', () => {
   send(1, 100)
   vi.advanceTimersByTime(2_600)
   expect([inFlight.length, shed]).toEqual([600, []])
+})
+
+test('by default, requests outlast an outage of ten seconds', () => {
+  const { inFlight, shed, send } = busyBeat()
+  send(50, 100)
+  vi.advanceTimersByTime(10_000)
+  let ended = 0
+  while (inFlight.length > 0) {
+    ended += inFlight.length
+    for (const leave of inFlight.splice(0)) leave()
+    vi.advanceTimersByTime(100)
+  }
+  expect([ended, shed]).toEqual([5_000, []])
 })
 
 test('beyond 100,000 waiting requests, the oldest frames are shed', () => {

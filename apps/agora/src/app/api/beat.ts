@@ -11,8 +11,6 @@ const readsMs = { feeds: 20, signIns: 60 } as const
 const busy = { frames: 8, requests: 30, ms: 100 }
 /** Frames start for so long in one turn of the event loop. Commits, wakes and new connections each need turns of their own. */
 const sliceMs = 15
-/** A frame that has waited this long is refused. A shorter wait would only bring its retry sooner. */
-const maxWaitMs = 3_000
 
 type Start = (isShed: boolean) => void
 
@@ -32,6 +30,12 @@ export class Beat {
   #window = { endMs: 0, frames: 0, requests: 0 }
   #busyUntilMs = 0
   readonly #reads: { -readonly [Kind in keyof typeof readsMs]?: Promise<void> } = {}
+  readonly #maxWaitMs: number
+
+  /** A frame that has waited `maxWaitMs` is refused. */
+  constructor(maxWaitMs: number = limits.linkWaitMs) {
+    this.#maxWaitMs = maxWaitMs
+  }
 
   /** Frames have been waiting for room, and not only for the beat. */
   get isBackedUp(): boolean {
@@ -84,7 +88,7 @@ export class Beat {
   readonly #strike = (): void => {
     for (const start of this.#singles.splice(0)) start()
     const frames = this.#frames
-    const staleMs = performance.now() - maxWaitMs
+    const staleMs = performance.now() - this.#maxWaitMs
     while ((frames[0]?.atMs ?? Infinity) < staleMs) this.#takeOldest(true)
     const endMs = performance.now() + sliceMs
     const isFull = () => this.inFlight.isFull(performance.now())

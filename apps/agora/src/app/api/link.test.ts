@@ -145,6 +145,7 @@ describe('a link', () => {
     })
     const worker = await startWorker({
       services: [() => ({ operations: [slow] })],
+      linkWaitMs: 3_000,
       agentRequestsPerSecond: 0,
     })
     const link = await Client.of(worker, 'ada')
