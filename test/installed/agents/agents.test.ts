@@ -53,6 +53,34 @@ test('the agents template compiles and passes its own tests', async () => {
   expect(await npm('test')).toMatch(/pass 4\b/)
 })
 
+test('a read that fails after a complete answer does not call the model again', async () => {
+  const program = `
+    import { AlthingError, open } from 'althing'
+    import { startScriptedModel } from './dist/scripted-model.js'
+    let [calls, failsNextRead] = [0, false]
+    const { url } = await startScriptedModel(async function* () {
+      failsNextRead = ++calls === 1
+      yield* ['call ', String(calls)]
+    })
+    Object.assign(process.env, { MODEL_URL: url, MODEL: 'scripted' })
+    const { openAgents, outputOf } = await import('./dist/agents.js')
+    const althing = await open('memory:')
+    const live = outputOf(althing, 'ada', '1')
+    const { read } = live
+    Object.getPrototypeOf(live).read = function (options) {
+      if (!failsNextRead) return read.call(this, options)
+      failsNextRead = false
+      return Promise.reject(new AlthingError('unavailable', 'the store is slow', { outcome: 'none' }))
+    }
+    const agents = openAgents(althing)
+    await agents.host()
+    await agents.call('ada', 'ask', { id: '1', question: 'hello' })
+    for await (const _ of live.follow());
+    console.log((await agents.call('ada', 'history'))[0].answer)
+    await althing.close()`
+  expect(await run(folder, process.execPath, '--input-type=module', '--eval', program)).toContain('call 1')
+})
+
 /** Every call gets different text. The last word waits for `release`, so that a fault hits all turns mid-answer. */
 class SlowModel {
   readonly calls = new Map<string, { readonly caller: string; readonly answer: string }[]>()

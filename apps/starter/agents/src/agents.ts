@@ -71,10 +71,16 @@ async function streamAnswer(self: ActorContext<object>, live: LiveStream, messag
   try {
     // The user may have stopped this turn while it waited.
     if ((await live.read())?.error !== 'stopped')
-      await live.produce(
+      // A complete answer is not read back. If that read failed, the retry would pay for the model again.
+      return await live.produce(
         self,
         async ({ write, signal }) => {
-          for await (const text of askModel(messages, signal)) write(text)
+          let answer = ''
+          for await (const text of askModel(messages, signal)) {
+            write(text)
+            answer += text
+          }
+          return { answer, error: undefined }
         },
         { end: false },
       )
