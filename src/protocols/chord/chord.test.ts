@@ -108,6 +108,18 @@ describe('Chord (Stoica et al. 2003)', () => {
     expect(isIdeal(ring, 4)).toBe(true)
   })
 
+  test('a node that joins gets its keys at once, without waiting for a refresh', () => {
+    const options = { successorsMax: 8, copies: 1, stabiliseMs: 500, refreshMs: 600_000 }
+    const ring = new ChordRing(new SeededRandom(1), hash, options)
+    ring.startAll([0], 8)
+    const keys = Array.from({ length: 20 }, (_, i) => `key-${i}`)
+    for (const key of keys) ring.ask(0, { type: 'put', key, value: bytesFromText(key) })
+    ring.network.runUntil(5_000)
+    ring.join(chordIdEnd - 1, 0)
+    ring.network.runUntil(10_000)
+    expect(new Set(ring.node(chordIdEnd - 1)?.ownKeys())).toEqual(new Set(keys))
+  })
+
   test('a ring of 60 forms from one node by joins, and keys are handed over on join and leave', () => {
     const random = new SeededRandom(1)
     const options = { successorsMax: 8, copies: 1, stabiliseMs: 500, fixFingersMs: 200, timeoutMs: 300 }

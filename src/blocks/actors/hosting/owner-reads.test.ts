@@ -10,10 +10,11 @@ import { openCounters, spawnHost, untilShared, idsOf } from '../actors.test-supp
 
 /** A store that gives the oldest state that a read allows. */
 function stalest(app: App): App {
-  const txn: App['store']['txn'] = (request, options) => {
+  const txn: App['store']['txn'] = async (request, options) => {
     const revision = options?.minRevision
     if (revision === undefined) return app.store.txn(request, options)
-    return app.store.txn({ then: (request.then ?? []).map((each) => ({ ...each, revision: revision || 1 })) })
+    const then = (request.then ?? []).map((each) => ({ ...each, revision: revision || 1 }))
+    return { ...(await app.store.txn({ then })), revision }
   }
   return { ...app, store: overriding(app.store, { txn }) }
 }
