@@ -127,8 +127,10 @@ for (const [engine, newUrl] of Object.entries(engines)) {
     const { page } = browser
     await visitAlone(page, newUrl())
     const links = page.locator('nav li a')
+    // The menu is complete once the page knows what the engine offers.
+    await page.waitForResponse(/\/snapshot$/)
     expect(await links.filter({ hasText: /Members|Groups|Shards/ }).count()).toBe(0)
-    expect(await links.filter({ hasText: 'Files' }).count()).toBe(engine === 'Redis' ? 0 : 1)
+    await expect.poll(() => links.filter({ hasText: 'Files' }).count()).toBe(engine === 'Redis' ? 0 : 1)
     for (const link of await links.all()) {
       await link.click()
       await page.waitForResponse(/\/snapshot$/)

@@ -101,7 +101,7 @@ describe('the built files', () => {
     const text = entryPoints
       .map((entry) => read(`reference/api/${entry.name.replaceAll('/', '-')}.html`))
       .join('')
-    expect(text).toMatch(/<strong>maxWaiters\?<\/strong>.*\n.*Default/)
+    expect(text).toMatch(/<strong>maxWaiters\?<\/strong>.*\n<p>(?:(?!<\/p>)[\s\S])*Default/)
     expect(text).toContain('<strong>tryAcquire</strong>')
     expect(text).not.toContain('<strong>#')
   })
