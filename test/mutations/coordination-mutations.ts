@@ -423,7 +423,7 @@ export const coordinationMutations: readonly Mutation[] = [
     find: 'writeTxn(store, { compare, then },',
     replace: 'writeTxn(store, { compare: compare.slice(0, 0), then },',
     source: 'a version that was checked before the write, and not with it',
-    expected: ['tree-numbers', 'tree-multi', 'counted-once', 'held-is-in-store'],
+    expected: ['tree-numbers', 'tree-multi', 'counted-once', 'held-is-in-store', 'ephemeral-nodes'],
     recipe: 'tree',
   },
   {

@@ -20,7 +20,7 @@ export const shardMutations: readonly Mutation[] = [
     find: "request.freshness === 'any' || !model().prepared.block(footprint)",
     replace: 'true',
     source: 'a prepared transaction may be decided, and seen on another shard',
-    expected: [...history, 'causal', 'sequential'],
+    expected: [...history, ...sessions, 'causal', 'sequential'],
     recipe: 'shards',
   },
   {

@@ -17,7 +17,7 @@ export const znodeMutations: readonly Mutation[] = [
     find: 'if (isDeleted || draft.isNew || draft.isCounterPinned)',
     replace: 'if (draft.isCounterPinned)',
     source: 'a child that came after the read is left without its parent',
-    test,
+    test: 'blocks/tree/tree.test.ts',
   },
   {
     name: 'znode-set-at-a-stale-version',

@@ -4,9 +4,12 @@ import {
   type App,
   type Bed,
   eventually,
+  failureOf,
   keysUnder,
   settle,
+  simulate,
   sleep,
+  testInSimulator,
   withBed,
 } from '../../core/block/test-bed.test-support.ts'
 import { Barriers, type DoubleBarrier } from './barriers.ts'
@@ -133,6 +136,22 @@ describe('a double barrier', () => {
       expect(await keysUnder(app.store, '/althing/double-barriers/')).toEqual([])
       await barriers.close()
     }))
+
+  testInSimulator('a pause', 'a party that stalls past its ttl is not let in', async () => {
+    for (let seed = 1; seed <= 4; seed++)
+      await simulate(async (app, bed) => {
+        let failure: unknown
+        const stalled = bed.spawn('stalled', async (own) => {
+          failure = await failureOf(new Barriers(own).enter('work', { parties: 2, ttl: doomedTtl }))
+        })
+        await sleep(app.world, 3_000)
+        stalled.pause()
+        await (await new Barriers(app).enter('work', { parties: 2 })).leave()
+        stalled.resume()
+        await settle(app.world)
+        expect(failure).toMatchObject({ code: 'lost' })
+      }, seed)
+  })
 
   test('a party that dies inside holds the others up for its ttl at most, and its lost fires first', () =>
     withBed(async (app, bed) => {

@@ -5,6 +5,7 @@ import {
   type App,
   eventually,
   keysUnder,
+  overriding,
   settle,
   sleep,
   TestBed,
@@ -26,6 +27,19 @@ function reason(code: string, why?: string) {
 }
 
 describe('nodes', () => {
+  test('are not deleted if a child arrives between the check and the write', () =>
+    withBed(async (app) => {
+      const tree = new Tree(app)
+      await tree.create('/app', some)
+      const txn: App['store']['txn'] = async (request, options) => {
+        if (request.then?.some(({ op }) => op === 'delete')) await tree.create('/app/late', some)
+        return await app.store.txn(request, options)
+      }
+      const overtaken = new Tree({ ...app, store: overriding(app.store, { txn }) })
+      await expect(overtaken.delete('/app')).rejects.toMatchObject(reason('conflict', 'not-empty'))
+      expect(await names(tree, '/app')).toEqual(['late'])
+    }))
+
   test('are created, read, set by version and deleted, with the stat of ZooKeeper', () =>
     withBed(async (app) => {
       const tree = new Tree(app)

@@ -135,6 +135,8 @@ describe('a call', () => {
         .map(({ body }) => decodeCommand(body as Uint8Array))
         .filter(({ type }) => type === 'txn')
       expect(commands.length).toBeGreaterThan(1)
+      // Session 0 would not detect the repeat.
+      expect(commands[0]).not.toMatchObject({ session: 0 })
       for (const command of commands) expect(command).toEqual(commands[0])
       await store.close()
     })
