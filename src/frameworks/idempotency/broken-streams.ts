@@ -19,10 +19,13 @@ export function watchForBrokenStream(response: ServerResponse, reply: object, on
   const stopped = (source: Readable): void => {
     if (!source.readableEnded) dependOnClient()
   }
-  response.once('close', () => {
+  const closed = (): void => {
     isClosed = true
+    if (!response.writableEnded) onRefusedPipeline(response, dependOnClient)
     check()
-  })
+  }
+  if (response.closed) closed()
+  else response.once('close', closed)
   response.on('pipe', (source: Readable) => source.once('close', () => stopped(source)))
   response.on('unpipe', stopped)
   beforeCall(response, 'destroy', onBroken)
@@ -33,6 +36,21 @@ export function watchForBrokenStream(response: ServerResponse, reply: object, on
     // Fastify takes the status from a Response only during the call.
     if (body instanceof ReadableStream) queueMicrotask(dependOnClient)
   })
+}
+
+/**
+ * Newer versions of Node.js refuse a `pipeline` into a closed response, without an event or a call. They only read
+ * `closed`. A handler may read it too and still finish, so the stack must tell them apart.
+ */
+function onRefusedPipeline(response: ServerResponse, listener: () => void): void {
+  if (!response.closed) return
+  const get = (): boolean => {
+    const trace = { stack: '' }
+    Error.captureStackTrace(trace, get)
+    if (/^.*\n.*node:internal\/streams\/pipeline:/.test(trace.stack)) listener()
+    return true
+  }
+  Object.defineProperty(response, 'closed', { get, set() {}, configurable: true })
 }
 
 function beforeCall(target: object, name: string, listener: (first: unknown) => void): void {

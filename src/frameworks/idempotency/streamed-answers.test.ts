@@ -79,6 +79,9 @@ describe.each(
   Object.entries({
     'Express, pipe': onExpress((all, response) => Readable.from(all).pipe(response)),
     'Express, pipeline': onExpress((all, response) => pipeline(Readable.from(all), response).catch(() => {})),
+    'Express, pipeline whose error is not caught': onExpress((all, response) =>
+      pipeline(Readable.from(all), response),
+    ),
     'Fastify, Node.js stream': onFastify((all) => Readable.from(all)),
     'Fastify, web stream': onFastify(web),
     'Fastify, Response': onFastify((all) => new Response(web(all))),
@@ -94,6 +97,11 @@ describe.each(
 test.each(['before', 'midway'])('a generator runs to its end if its client leaves %s', async (leaves) => {
   const serve = onExpress((all, response) => pipeline(all, response).catch(() => {}))
   expect(await repeated(serve, leaves)).toBe('paid')
+})
+
+test('a handler that sees that its client has left can still finish', async () => {
+  const serve = onExpress((_, response) => response.closed && setTimeout(() => response.end('paid'), 20))
+  expect(await repeated(serve, 'before')).toBe('paid')
 })
 
 test('a file for a client that has left does not free the key', async () => {
