@@ -31,7 +31,7 @@ describe.each(releases)('a node of %s', (release) => {
   const recorded = readJson<Contents>(`${release}/node.answers.json`)
   const shop = tokenOf('shop', recorded)
 
-  test('starts with all that was in it, answers as before, and goes on', async () => {
+  test('starts with all that was in it, answers as before, and goes on', newestInCi(release), async () => {
     const folder = scratchFolder('node')
     unpackFolder(readStored(`${release}/node.json.gz`), folder)
     const node = await NodeOfRelease.start(command, folder)

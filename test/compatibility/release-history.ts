@@ -1,15 +1,17 @@
 export interface PastRelease {
   readonly commit: string
+  /** Its number in the changelog. Up to 0.3.0, every package called itself 0.1.0. */
+  readonly version?: string
   /** The value of `ALTHING_COMPATIBILITY` that its programs need. */
   readonly compatibility?: string
 }
 
-/** Version 0.2.0. */
-export const newestRelease: PastRelease = { commit: 'e6541b5' }
+export const newestRelease: PastRelease = { commit: '90648135', version: '0.3.0' }
 
-/** Oldest first. The second is version 0.1.0. */
+/** Oldest first. */
 export const releaseHistory: readonly PastRelease[] = [
   { commit: 'd5745e6', compatibility: '0.1' },
-  { commit: '9de544b', compatibility: '0.1' },
+  { commit: '9de544b', version: '0.1.0', compatibility: '0.1' },
+  { commit: 'e6541b5', version: '0.2.0', compatibility: '0.2' },
   newestRelease,
 ]

@@ -28,7 +28,7 @@ export async function loadRelease(checkout: string) {
   const load = async <Module>(path: string): Promise<Module> =>
     (await import(pathToFileURL(join(checkout, exports[path]?.default ?? path)).href)) as Module
   return {
-    name: execFileSync('git', ['rev-parse', 'HEAD'], { cwd: checkout, encoding: 'utf8' }).slice(0, 7),
+    name: execFileSync('git', ['rev-parse', 'HEAD'], { cwd: checkout, encoding: 'utf8' }).slice(0, 8),
     checkout,
     command: join(checkout, bin.althing),
     main: await load<typeof import('althing')>('.'),
