@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { version } from '../world/version.ts'
+import { version } from '../core/base/version.ts'
 import { endQuietlyWithReader } from './output.ts'
 import { reportFailure, usageFailure } from './report.ts'
 import { checkTypedValues } from './typed-values.ts'

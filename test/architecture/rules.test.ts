@@ -79,7 +79,7 @@ describe('the rules themselves', () => {
   })
 
   test("only the console's lab runs the engine of the lab", () => {
-    const [engine, other] = ['testing/lab/run-lab.ts', 'world/version.ts']
+    const [engine, other] = ['testing/lab/run-lab.ts', 'world/logger.ts']
     const from = (view: string, target: string) =>
       consoleViolations([
         source(`console/src/views/${view}/a.ts`, `import { a } from '../../../../src/${target}'`),

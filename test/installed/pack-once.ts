@@ -1,5 +1,5 @@
 // The global setup of this suite: one checkout and one archive for all its files, which get them with `inject`.
-// `ALTHING_TEST_ARCHIVE=althing-0.1.0.tgz` uses an archive that is already packed, and saves the install and the build.
+// `ALTHING_TEST_ARCHIVE=althing-0.4.0.tgz` uses an archive that is already packed, and saves the install and the build.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'

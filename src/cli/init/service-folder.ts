@@ -7,7 +7,7 @@ import { makeFolder } from '../../world/make-folder.ts'
 export class ServiceFolder {
   readonly #path: string
   /**
-   * `npm install ./althing-0.1.0.tgz` in an empty folder writes a package.json with that one dependency. It loses nothing when the rest is added. This is that dependency, if
+   * `npm install ./althing-VERSION.tgz` in an empty folder writes a package.json with that one dependency. It loses nothing when the rest is added. This is that dependency, if
    * the command runs from it.
    */
   readonly installedFrom: string | undefined

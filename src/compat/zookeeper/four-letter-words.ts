@@ -2,7 +2,7 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { parseAddress } from '../../core/contracts/address.ts'
 import { nodesPrefix } from '../../blocks/tree/tree-path.ts'
-import { version } from '../../world/version.ts'
+import { version } from '../../core/base/version.ts'
 import type { Connection } from './connection.ts'
 import type { DoorParts } from './door-parts.ts'
 import { sessionsPrefix, sessionTimeoutMsMax, sessionTimeoutMsMin } from './session.ts'

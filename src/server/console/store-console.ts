@@ -2,7 +2,7 @@ import { itself, OperatorCalls } from '../../cluster/operating/operator-calls.ts
 import { type OpenedStore, openedStores } from '../../core/block/opened-store.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import { version } from '../../world/version.ts'
+import { version } from '../../core/base/version.ts'
 import { metricsRoute } from '../http/cluster/system-routes.ts'
 import { ConsoleFiles, type ConsoleMode } from '../http/console-files.ts'
 import { blockRoutes, createHttpApp, storeRoutes } from '../http/http-app.ts'
