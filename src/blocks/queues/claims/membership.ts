@@ -1,3 +1,4 @@
+import { type ProcessRecord, version } from '../../../core/base/version.ts'
 import { isAbsent, isPresent, putJson } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
@@ -14,7 +15,7 @@ import { Chore } from './chore.ts'
 import type { Decide } from './claim.ts'
 
 /** In `members/WORKER`. */
-export interface MemberRecord {
+export interface MemberRecord extends ProcessRecord {
   readonly program: string
   /** It shares the queue's jobs with workers of version 0.1.0. */
   readonly lendsJobs?: boolean | undefined
@@ -61,7 +62,7 @@ export class Membership {
     const { link, program, lendsJobs } = this.#parts
     const call = { signal: this.signal }
     await this.#barOldDispatcher([
-      putJson(link.keys.of('members', this.name), { program, lendsJobs }, this.lease.id),
+      putJson(link.keys.of('members', this.name), { althing: version, program, lendsJobs }, this.lease.id),
     ])
     // Until now, the queue could return to the old layout.
     link.upgrades.forget(link.queue)
@@ -148,7 +149,7 @@ export class Membership {
     const key = link.keys.of('members', this.name)
     await link.store.txn({
       compare: [isPresent(key)],
-      then: [putJson(key, { program, lendsJobs, perSecond }, this.lease.id)],
+      then: [putJson(key, { althing: version, program, lendsJobs, perSecond }, this.lease.id)],
     })
     this.#meter.reported = perSecond
   }
