@@ -1,11 +1,12 @@
 import { detached } from '../base/async-context.ts'
-import { type ByteString, prefixRange } from '../base/bytes.ts'
+import type { ByteString } from '../base/bytes.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { reportFailure } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { KeyValue, Store } from '../contracts/store.ts'
 import { pause, untilAborted } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
+import { AddressedWatch, type Addressee } from './addressed-watch.ts'
 import { SharedReads } from './shared-reads.ts'
 
 /** Prefixes of keys that end with an id. */
@@ -16,17 +17,18 @@ export interface EndPlaces {
   readonly ended: readonly ByteString[]
 }
 
-interface Waiters {
+interface Waiters extends Addressee {
   readonly end: Deferred<KeyValue | undefined>
   callers: number
 }
 
 const retryMs = 200
 const readsMax = 64
+const failure = 'could not watch the store for the results that callers are waiting for; retrying'
 
-/** Waits for the end of jobs, tasks and the like. All callers of a process share one watch, which exists only while somebody waits. */
+/** Waits for the end of jobs, tasks and the like. It watches only while somebody waits. */
 export class EndWatch {
-  readonly #store: Store
+  readonly #watches: ReadonlyMap<ByteString, AddressedWatch>
   readonly #world: World
   readonly #reads: SharedReads
   readonly #places: EndPlaces
@@ -34,10 +36,11 @@ export class EndWatch {
   /** These may have ended before the watch began. */
   readonly #unread = new Set<string>()
   #isReading = false
-  #following: AbortController | undefined
 
   constructor(store: Store, world: World, places: EndPlaces) {
-    this.#store = store
+    this.#watches = new Map(
+      places.ended.map((prefix) => [prefix, new AddressedWatch({ store, world, prefix, failure })]),
+    )
     this.#world = world
     this.#reads = new SharedReads(store, world)
     this.#places = places
@@ -45,14 +48,8 @@ export class EndWatch {
 
   /** The record of the end; `undefined` when the store knows nothing of this id. */
   async of(id: string, signal: AbortSignal | undefined): Promise<KeyValue | undefined> {
-    const known = this.#waiting.get(id) ?? { end: createDeferred(), callers: 0 }
-    known.callers += 1
-    this.#waiting.set(id, known)
-    if (this.#following === undefined) {
-      this.#following = new AbortController()
-      const over = this.#following.signal
-      for (const prefix of this.#places.ended) void detached(() => this.#follow(prefix, over))
-    } else void detached(() => this.#read([id]))
+    const known = this.#waiting.get(id) ?? this.#follow(id)
+    if (known.callers++ > 0) known.missed(0)
     try {
       return await untilAborted(known.end.promise, signal)
     } finally {
@@ -60,38 +57,31 @@ export class EndWatch {
       if (known.callers === 0) {
         this.#waiting.delete(id)
         this.#unread.delete(id)
+        for (const [prefix, watch] of this.#watches) watch.remove(prefix + id, known)
       }
-      if (this.#waiting.size === 0) this.close()
     }
   }
 
-  close(): void {
-    this.#following?.abort()
-    this.#following = undefined
-    this.#unread.clear()
-  }
-
-  async #follow(prefix: ByteString, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      try {
-        for await (const batch of this.#store.watch({ ...prefixRange(prefix), signal })) {
-          if (batch.kind === 'created' || batch.kind === 'resync') void this.#read(this.#waiting.keys())
-          if (batch.kind !== 'events') continue
-          for (const event of batch.events)
-            if (event.type === 'put')
-              this.#waiting.get(event.kv.key.slice(prefix.length))?.end.resolve(event.kv)
-        }
-      } catch (error) {
-        if (!signal.aborted) this.#failIfRefused(error)
-      }
-      await pause(this.#world, retryMs, signal)
+  #follow(id: string): Waiters {
+    const end = createDeferred<KeyValue | undefined>()
+    const waiters: Waiters = {
+      end,
+      callers: 0,
+      heard: (event) => event.type === 'put' && end.resolve(event.kv),
+      missed: () => void detached(() => this.#read(id)),
+      failed: (error) => isAlthingError(error, 'permission-denied') && end.reject(error),
     }
+    this.#waiting.set(id, waiters)
+    for (const [prefix, watch] of this.#watches) watch.add(prefix + id, waiters)
+    return waiters
   }
 
-  async #read(ids: Iterable<string>): Promise<void> {
-    for (const id of ids) this.#unread.add(id)
+  async #read(wanted: string): Promise<void> {
+    this.#unread.add(wanted)
     if (this.#isReading) return
     this.#isReading = true
+    // The watch reports its other ids in this turn.
+    await Promise.resolve()
     while (this.#unread.size > 0) {
       const reads: Promise<void>[] = []
       for (const id of this.#unread) {
@@ -111,21 +101,11 @@ export class EndWatch {
       const end = ends.find((each) => each !== undefined)
       if (end !== undefined || work === undefined) awaited?.end.resolve(end)
     } catch (error) {
-      this.#failIfRefused(error)
-      if (this.#following === undefined || !this.#waiting.has(id)) return
+      if (isAlthingError(error, 'permission-denied')) return awaited?.end.reject(error)
+      reportFailure(this.#world, failure, error)
+      if (!this.#waiting.has(id)) return
       this.#unread.add(id)
-      await pause(this.#world, retryMs, this.#following.signal)
+      await pause(this.#world, retryMs)
     }
-  }
-
-  #failIfRefused(error: unknown): void {
-    if (isAlthingError(error, 'permission-denied'))
-      for (const { end } of this.#waiting.values()) end.reject(error)
-    else
-      reportFailure(
-        this.#world,
-        'could not watch the store for the results that callers are waiting for; retrying',
-        error,
-      )
   }
 }

@@ -53,9 +53,10 @@ export class Box {
   isDirty = false
   /** The last pass took every letter up to this revision. `undefined` if some may be waiting in the store. */
   completeAt: number | undefined
-  /** Only in a spread type, whose boxes are read and watched one by one. */
+  /** Only in a spread type, whose boxes are read one by one. */
   isReading = false
-  watch: { readonly store: Store; stop(): void } | undefined
+  /** `store` is the partition's home in a spread type. */
+  watch: { readonly store?: Store; stop(): void } | undefined
   alarm: { readonly atMs: number; readonly timer: Timer } | undefined
   readonly #accounts = new Map<string, Account>()
   /** New letters that a commit or the watch has reported with their contents. */

@@ -1,6 +1,8 @@
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
+import { AddressedWatch, type Addressee } from '../../../core/block/addressed-watch.ts'
+import { keepWatching } from '../../../core/block/keep-watching.ts'
 import { deleteKey, isPresent, writtenAt } from '../../../core/block/key-operations.ts'
 import { loopFailed, reportFailure } from '../../../core/contracts/background-failure.ts'
 import { untilBeatMs } from '../../../core/contracts/beat.ts'
@@ -53,12 +55,13 @@ const retryMs = 1_000
 const horizonMs = 60_000
 /** An outbox without a watch is also read every so many ticks, to find replayed dead letters. */
 const pollTicks = 5
+const watchFailure = 'could not watch for messages to actors'
 
 /**
  * Delivers the tells, due timers or effects of a host's partitions. Each is a key that is deleted with its effect, so it
  * survives any crash. New letters come straight from the commit or the watch. A backlog stays in the store, and is read in passes.
  *
- * In a spread type, a host watches only its own partitions' mail. It learns of timers and effects from its commits.
+ * In a spread type, a host watches only mail, in each partition's home. It learns of timers and effects from its commits.
  */
 export class Postman {
   readonly #parts: ActorParts
@@ -70,7 +73,9 @@ export class Postman {
   readonly #readGapMs: number
   readonly #boxes = new Map<number, Box>()
   readonly #due = new Set<Box>()
-  readonly #wholeWatch: LinkedSignal
+  readonly #watchedRoot: string
+  /** Of the main store, until the type is spread. */
+  #watch: AddressedWatch | undefined
   #ticks = 0
   #inFlight = 0
   #isReading = false
@@ -83,14 +88,24 @@ export class Postman {
     this.#signal = signal
     this.#reads = reads
     this.#readGapMs = lingerMs
-    this.#wholeWatch = new LinkedSignal([signal])
     this.#isStopped = parts.isStandIn === true && route.tray !== 'outbox'
-    void this.#listen(parts.store, this.#wholeWatch.signal)
+    // A host learns of effects from its commits. Others add one only by replaying, and so deleting, a dead letter.
+    this.#watchedRoot = route.tray === 'outbox' ? `${parts.kind.keys.root}dead/` : this.#root
+    this.#watch = new AddressedWatch({
+      store: parts.store,
+      world: parts.world,
+      prefix: this.#watchedRoot,
+      hasFolders: true,
+      failure: watchFailure,
+      subject: { actors: parts.kind.name },
+    })
+    signal.addEventListener('abort', () => this.#watch?.clear(), { once: true })
   }
 
   /** Call it once the type is spread. */
   spread(): void {
-    this.#wholeWatch.abort()
+    this.#watch?.clear()
+    this.#watch = undefined
   }
 
   /** Call it for each key that a commit has put. */
@@ -114,12 +129,10 @@ export class Postman {
     const box = this.#boxes.get(partition.index) ?? new Box(partition)
     this.#boxes.set(partition.index, box)
     this.#ring(box)
+    if (box.watch === undefined && !this.#signal.aborted) this.#watchMain(box)
     const store = partition.seat?.isCurrent === true ? partition.seat.home.store : undefined
-    if (this.#route.tray !== 'mail' || store === undefined || store === box.watch?.store) return
-    const watch = new LinkedSignal([this.#signal])
-    box.watch?.stop()
-    box.watch = { store, stop: () => watch.abort() }
-    void this.#listen(store, watch.signal, box)
+    if (this.#route.tray === 'mail' && store !== undefined && store !== box.watch?.store)
+      this.#watchHome(box, store)
   }
 
   /** Call it when letters to an actor have been deleted without a delivery. */
@@ -146,35 +159,40 @@ export class Postman {
     for (const { alarm } of this.#boxes.values()) alarm?.timer.cancel()
   }
 
-  async #listen(store: Store, signal: AbortSignal, only?: Box): Promise<void> {
-    const { world, kind } = this.#parts
-    // A host learns of effects from its commits. Others add one only by replaying, and so deleting, a dead letter.
-    const [root, change] =
-      this.#route.tray === 'outbox' ? [`${kind.keys.root}dead/`, 'delete'] : [this.#root, 'put']
-    const range = prefixRange(only === undefined ? root : `${root}${only.partition.index}/`)
-    while (!signal.aborted) {
-      try {
-        for await (const batch of store.watch({ ...range, signal })) {
-          if (only === undefined) this.#reads.saw(batch.revision)
-          if (batch.kind !== 'events')
-            for (const box of only === undefined ? this.#boxes.values() : [only]) this.#ring(box)
-          else
-            for (const event of batch.events) {
-              if (event.type !== change) continue
-              const { key } = event.type === 'put' ? event.kv : event
-              const box = this.#boxes.get(Number.parseInt(key.slice(root.length), 10))
-              if (box === undefined) continue
-              if (event.type === 'put') this.#arrive(box, event.kv)
-              else this.#ring(box)
-            }
-        }
-      } catch (error) {
-        await loopFailed(world, signal, 'could not watch for messages to actors', error, {
-          actors: kind.name,
-        })
-      }
-      await pause(world, retryMs, signal)
+  #watchMain(box: Box): void {
+    const address = `${this.#watchedRoot}${box.partition.index}/`
+    const addressee: Addressee = {
+      heard: (event, revision) => {
+        this.#reads.saw(revision)
+        if (this.#route.tray === 'outbox') {
+          if (event.type === 'delete') this.#ring(box)
+        } else if (event.type === 'put') this.#arrive(box, event.kv)
+      },
+      missed: (revision) => {
+        this.#reads.saw(revision)
+        this.#ring(box)
+      },
     }
+    box.watch = { stop: () => this.#watch?.remove(address, addressee) }
+    this.#watch?.add(address, addressee)
+  }
+
+  #watchHome(box: Box, store: Store): void {
+    const { world, kind } = this.#parts
+    const watch = new LinkedSignal([this.#signal])
+    box.watch?.stop()
+    box.watch = { store, stop: () => watch.abort() }
+    void keepWatching({
+      store,
+      world,
+      range: prefixRange(`${this.#root}${box.partition.index}/`),
+      signal: watch.signal,
+      failure: watchFailure,
+      subject: { actors: kind.name },
+      onBatch: (batch) => {
+        if (batch.kind !== 'events' || batch.events.some(({ type }) => type === 'put')) this.#ring(box)
+      },
+    })
   }
 
   /** Revisions of different homes or shards cannot be compared, so their letters are always read. */

@@ -1,9 +1,9 @@
+import type { Addressee } from '../../../core/block/addressed-watch.ts'
 import { withoutDeadline } from '../../../core/block/call-scope.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
-import type { CallOptions, KeyValue, Store } from '../../../core/contracts/store.ts'
+import type { CallOptions, KeyValue, Store, WatchEvent } from '../../../core/contracts/store.ts'
 import { keepingAlive, untilAborted } from '../../../core/contracts/waiting.ts'
-import type { HeadListener } from './head-watch.ts'
 import type { LiveParts } from './live-parts.ts'
 import { type Cursor, endId, eventId, type Head, type Page, pageKey } from './live-records.ts'
 import type { LiveEvent } from './live-types.ts'
@@ -31,7 +31,7 @@ export async function olderChunks(
 }
 
 /** Derives events from its cursor and the newest head. It buffers nothing, so a slow consumer costs no memory. */
-export class LiveFollower implements HeadListener {
+export class LiveFollower implements Addressee {
   readonly #parts: LiveParts
   readonly #key: string
   readonly #signal: AbortSignal
@@ -52,7 +52,17 @@ export class LiveFollower implements HeadListener {
     this.#signal = signal
   }
 
-  changed(head: KeyValue | undefined, revision: number): void {
+  heard(event: WatchEvent): void {
+    if (event.type === 'put') this.#changed(event.kv, event.kv.modRevision)
+    else this.#changed(undefined, event.modRevision)
+  }
+
+  /** Its own read tells the follower whether the error is permanent. */
+  failed(): void {
+    this.missed()
+  }
+
+  #changed(head: KeyValue | undefined, revision: number): void {
     if (revision <= this.#revision) return
     this.#head = head
     this.#revision = revision
@@ -117,7 +127,7 @@ export class LiveFollower implements HeadListener {
     this.#head = undefined
     this.#revision = 0
     const [head] = await this.#insist(() => this.#parts.reads.read([this.#key]))
-    if (head !== undefined) this.changed(head, head.modRevision)
+    if (head !== undefined) this.#changed(head, head.modRevision)
   }
 
   async #catchUp(head: Head, position: number): Promise<Event[]> {

@@ -1,8 +1,9 @@
+import { AddressedWatch } from '../../../core/block/addressed-watch.ts'
 import { SharedReads } from '../../../core/block/shared-reads.ts'
 import { SharedWrites } from '../../../core/block/shared-writes.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { HeadWatch } from './head-watch.ts'
+import { liveHeadsPrefix } from '../bus-keys.ts'
 import { PacedWrites } from './paced-writes.ts'
 
 /** Shared by all live streams of a process. */
@@ -13,7 +14,7 @@ export interface LiveParts {
   readonly reads: SharedReads
   readonly writes: SharedWrites
   readonly pace: PacedWrites
-  readonly heads: HeadWatch
+  readonly heads: AddressedWatch
 }
 
 export function createLiveParts(store: Store, world: World, closing: AbortSignal): LiveParts {
@@ -24,6 +25,11 @@ export function createLiveParts(store: Store, world: World, closing: AbortSignal
     reads: new SharedReads(store, world),
     writes: new SharedWrites(store, () => false),
     pace: new PacedWrites(world),
-    heads: new HeadWatch(store, world),
+    heads: new AddressedWatch({
+      store,
+      world,
+      prefix: liveHeadsPrefix,
+      failure: 'could not watch live streams; retrying',
+    }),
   }
 }

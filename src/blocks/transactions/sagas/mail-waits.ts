@@ -1,4 +1,4 @@
-import { detached } from '../../../core/base/async-context.ts'
+import { keepWatching } from '../../../core/block/keep-watching.ts'
 import type { Branches } from './branches.ts'
 import type { Journal } from './journal.ts'
 import { type Mail, mailRange } from './mailbox.ts'
@@ -85,14 +85,18 @@ export class MailWaits {
     const { parts, path } = this.#journal
     if (this.#waiters.size === 0 || runningSteps === 0 || this.#watched === over) return
     this.#watched = over
-    const watch = detached(() => parts.store.watch(mailRange(path)))
-    onOver.add(() => watch.close())
-    const follow = async (): Promise<void> => {
-      for await (const batch of watch)
+    const stop = new AbortController()
+    onOver.add(() => stop.abort())
+    void keepWatching({
+      store: parts.store,
+      world: parts.world,
+      range: mailRange(path),
+      signal: stop.signal,
+      failure: 'could not watch for signals to a running workflow; retrying',
+      onBatch: (batch) => {
         if (batch.kind !== 'events' || batch.events.some(({ type }) => type === 'put')) this.refresh()
-    }
-    // Without the watch, the mail is only later.
-    detached(follow).catch(() => {})
+      },
+    })
   }
 
   async #read(): Promise<void> {

@@ -1,0 +1,149 @@
+import { type ByteString, prefixRange } from '../base/bytes.ts'
+import type { KeyRange, WatchBatch, WatchEvent } from '../contracts/store.ts'
+import { keepWatching, type KeepWatchingOptions } from './keep-watching.ts'
+
+export interface AddressedWatchOptions
+  extends Pick<KeepWatchingOptions, 'store' | 'world' | 'failure' | 'subject'> {
+  readonly prefix: ByteString
+  /** Each address is a folder directly under the prefix, and ends with `/`. By default it is one key. */
+  readonly hasFolders?: boolean
+}
+
+export interface Addressee {
+  heard(event: WatchEvent, revision: number): void
+  /** Changes up to this revision may not have been reported, so read them. Always called before the first event. */
+  missed(revision: number): void
+  /** The watch has failed, and will be reopened unless the store is closed. */
+  failed?(error: unknown): void
+}
+
+interface Feed {
+  readonly stop: AbortController
+  readonly addresses: Set<ByteString>
+  /** Of its last batch, or 0 if it failed before any. A new addressee then reads at once. */
+  revision?: number
+}
+
+/** One useful event pays for this many of other processes, since a separate watch has its costs too. */
+const wastePerEvent = 3
+const freeWaste = 8
+/** With more addresses, a process keeps the shared watch whatever it hears. */
+const maxWatches = 512
+/** After a split, this many new addresses get their own watch before sharing is tried again. */
+const addsAfterSplit = 64
+
+/**
+ * Follows the keys under a prefix that concern this process, at a cost that does not grow with the work of others.
+ * Addresses share one watch of the prefix while its events are mostly theirs. Otherwise it is split, without a gap, into one watch each.
+ */
+export class AddressedWatch {
+  readonly #options: AddressedWatchOptions
+  readonly #entries = new Map<ByteString, { feed: Feed; readonly addressees: Set<Addressee> }>()
+  #shared: Feed | undefined
+  #waste = 0
+  #separateAdds = 0
+
+  constructor(options: AddressedWatchOptions) {
+    this.#options = options
+  }
+
+  /** The address includes the prefix. */
+  add(address: ByteString, addressee: Addressee): void {
+    const entry = this.#entries.get(address) ?? { feed: this.#feedFor(address), addressees: new Set() }
+    this.#entries.set(address, entry)
+    entry.feed.addresses.add(address)
+    entry.addressees.add(addressee)
+    if (entry.feed.revision !== undefined) addressee.missed(entry.feed.revision)
+  }
+
+  /** Idempotent. */
+  remove(address: ByteString, addressee: Addressee): void {
+    const entry = this.#entries.get(address)
+    if (entry?.addressees.delete(addressee) !== true || entry.addressees.size > 0) return
+    this.#entries.delete(address)
+    entry.feed.addresses.delete(address)
+    if (entry.feed !== this.#shared) entry.feed.stop.abort()
+    if (this.#entries.size === 0) this.#endShared()
+  }
+
+  /** Removes all addressees. */
+  clear(): void {
+    for (const { feed } of this.#entries.values()) feed.stop.abort()
+    this.#entries.clear()
+    this.#endShared()
+  }
+
+  #feedFor(address: ByteString): Feed {
+    if (this.#shared !== undefined) return this.#shared
+    if (this.#entries.size < maxWatches && this.#separateAdds-- > 0) return this.#open(this.#rangeOf(address))
+    this.#shared = this.#open(prefixRange(this.#options.prefix))
+    return this.#shared
+  }
+
+  #rangeOf(address: ByteString): KeyRange {
+    return this.#options.hasFolders === true ? prefixRange(address) : { key: address }
+  }
+
+  #open(range: KeyRange, fromRevision?: number): Feed {
+    const feed: Feed = { stop: new AbortController(), addresses: new Set() }
+    const onBatch = (batch: WatchBatch): void => this.#deliver(feed, batch)
+    const onError = (error: unknown): void => {
+      feed.revision ??= 0
+      for (const addressee of this.#addresseesOf(feed)) addressee.failed?.(error)
+    }
+    // A store may refuse at once, before the feed has its addresses.
+    queueMicrotask(
+      () =>
+        void keepWatching({
+          ...this.#options,
+          range,
+          fromRevision,
+          signal: feed.stop.signal,
+          onBatch,
+          onError,
+        }),
+    )
+    return feed
+  }
+
+  *#addresseesOf({ addresses }: Feed): Iterable<Addressee> {
+    for (const address of addresses) yield* this.#entries.get(address)?.addressees ?? []
+  }
+
+  #deliver(feed: Feed, batch: WatchBatch): void {
+    feed.revision = batch.revision
+    if (batch.kind !== 'events') {
+      for (const addressee of this.#addresseesOf(feed)) addressee.missed(batch.revision)
+      return
+    }
+    const { prefix, hasFolders } = this.#options
+    let waste = 0
+    for (const event of batch.events) {
+      const { key } = event.type === 'put' ? event.kv : event
+      const entry = this.#entries.get(hasFolders ? key.slice(0, key.indexOf('/', prefix.length) + 1) : key)
+      waste += entry?.feed === feed ? -wastePerEvent : 1
+      if (entry?.feed === feed)
+        for (const addressee of entry.addressees) addressee.heard(event, batch.revision)
+    }
+    if (feed !== this.#shared) return
+    this.#waste = Math.max(0, this.#waste + waste)
+    if (this.#waste > freeWaste + feed.addresses.size && this.#entries.size <= maxWatches)
+      this.#split(batch.revision + 1)
+  }
+
+  #split(fromRevision: number): void {
+    for (const [address, entry] of this.#entries) {
+      if (entry.feed !== this.#shared) continue
+      entry.feed = this.#open(this.#rangeOf(address), fromRevision)
+      entry.feed.addresses.add(address)
+    }
+    this.#separateAdds = addsAfterSplit
+    this.#waste = 0
+    this.#endShared()
+  }
+
+  #endShared(): void {
+    this.#shared?.stop.abort()
+    this.#shared = undefined
+  }
+}
