@@ -253,13 +253,15 @@ test('the variable is the default of the option, and other values are refused', 
     expect((await queue.add('a', {})).id === '1').toBe(compatibility === '0.2')
   }
   await expect(open('memory:', { compatibility: 0.1 as never })).rejects.toThrow(
-    /compatibility.*the string '0.1' or '0.2'/,
+    /compatibility.*the string '0.1', '0.2' or '0.3'/,
   )
   vi.stubEnv('ALTHING_COMPATIBILITY', 'old')
   await expect(open('memory:')).rejects.toThrow(/ALTHING_COMPATIBILITY.*old/)
 })
 
 test('the manual lists every difference', () => {
-  const rows = Object.values(differences).map((row) => `| ${row['0.1']} | ${row['0.2']} |`)
+  const rows = Object.values(differences).flatMap((row) =>
+    '0.1' in row ? `| ${row['0.1']} | ${row['0.2']} |` : [],
+  )
   expect(readFileSync('docs/operations/upgrades.md', 'utf8')).toContain(rows.join('\n'))
 })

@@ -3,7 +3,10 @@ import { invalidArgument } from './errors.ts'
 import { warnOnce } from './known-options.ts'
 import type { Compatibility, World } from './world.ts'
 
-/** Every difference that the setting controls. The table in docs/operations/upgrades.md is checked against it. */
+/** The last release with the older behaviour, and the first with the newer. */
+type Row = Record<'0.1' | '0.2', string> | Record<'0.2' | '0.3', string>
+
+/** Every difference that the setting controls. The tables in docs/operations/upgrades.md are checked against it. */
 export const differences = {
   'compensation-key': {
     '0.1': "A compensation gets its step's `key`.",
@@ -90,21 +93,30 @@ export const differences = {
       'Its schedulers use UTC and multiples of `every`. They have no delayed job, and native workers advance them too.',
     '0.2': 'They follow BullMQ, and only its own workers advance them.',
   },
-} as const satisfies Record<string, Record<Compatibility, string>>
+  'redis-key-prefix': {
+    '0.2': "A new Redis store ignores the client's `keyPrefix`.",
+    '0.3': 'Each `keyPrefix` gets its own store, unless you set `prefix`.',
+  },
+} as const satisfies Record<string, Row>
 
 export type Difference = keyof typeof differences
 
 /** The option, or else `ALTHING_COMPATIBILITY`. Throws `invalid-argument`. */
 export function chosenCompatibility(option?: unknown): Compatibility | undefined {
   const given = option ?? (globalThis.process?.env['ALTHING_COMPATIBILITY']?.trim() || undefined)
-  if (given === undefined || given === '0.1' || given === '0.2') return given
+  if (given === undefined || given === '0.1' || given === '0.2' || given === '0.3') return given
   const field = given === option ? 'compatibility' : 'ALTHING_COMPATIBILITY'
-  throw invalidArgument(field, given, "the string '0.1' or '0.2'")
+  throw invalidArgument(field, given, "the string '0.1', '0.2' or '0.3'")
 }
 
-/** Whether to behave as 0.1 did. The name ties each caller to a row of {@link differences}. May read the environment, so ask once. */
-export function keeps(world: Pick<World, 'compatibility'>, _difference: Difference): boolean {
-  return chosenCompatibility(world.compatibility) === '0.1'
+/** Whether a program written for `release` expects the older behaviour of this row. */
+export function predates(release: Compatibility | undefined, difference: Difference): boolean {
+  return release === '0.1' || (release === '0.2' && '0.3' in differences[difference])
+}
+
+/** Whether to keep the older behaviour. The name ties each caller to a row of {@link differences}. May read the environment, so ask once. */
+export function keeps(world: Pick<World, 'compatibility'>, difference: Difference): boolean {
+  return predates(chosenCompatibility(world.compatibility), difference)
 }
 
 /** The world that carries the option to the engine and the blocks. */

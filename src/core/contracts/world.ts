@@ -21,7 +21,7 @@ export interface World {
 }
 
 /** The release whose behaviour applies where 0.1 and 0.2 contradict each other. */
-export type Compatibility = '0.1' | '0.2'
+export type Compatibility = '0.1' | '0.2' | '0.3'
 
 export interface Clock {
   /**
