@@ -93,6 +93,22 @@ export const differences = {
       'Its schedulers use UTC and multiples of `every`. They have no delayed job, and native workers advance them too.',
     '0.2': 'They follow BullMQ, and only its own workers advance them.',
   },
+  'saga-limits': {
+    '0.2': 'An exceeded limit, a misused call or a result that is not JSON fails the step or workflow.',
+    '0.3': 'It parks the workflow.',
+  },
+  'unread-start': {
+    '0.2': 'A `signalWithStart` that the running workflow never reads is dropped.',
+    '0.3': 'It starts the next run.',
+  },
+  'step-stop': {
+    '0.2': 'Nothing waits for a step that has timed out or lost a race, unless you set `stopTimeout`.',
+    '0.3': 'Retries and compensations wait for it to stop.',
+  },
+  'saga-drain': {
+    '0.2': 'A drain lets running workflows continue until they end or wait.',
+    '0.3': 'It stops them between steps.',
+  },
   'redis-key-prefix': {
     '0.2': "A new Redis store ignores the client's `keyPrefix`.",
     '0.3': 'Each `keyPrefix` gets its own store, unless you set `prefix`.',

@@ -20,7 +20,7 @@ export interface World {
   readonly compatibility?: Compatibility | undefined
 }
 
-/** The release whose behaviour applies where 0.1 and 0.2 contradict each other. */
+/** The release whose behaviour applies where two releases contradict each other. */
 export type Compatibility = '0.1' | '0.2' | '0.3'
 
 export interface Clock {

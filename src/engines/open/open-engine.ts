@@ -31,8 +31,8 @@ export interface EngineOptions extends ClientSecurity {
    */
   readonly world?: World
   /**
-   * Set `'0.1'` to run a program written for Althing 0.1 unchanged. docs/operations/upgrades.md lists the differences.
-   * Default: `ALTHING_COMPATIBILITY`, or else `'0.3'`.
+   * Set `'0.1'` or `'0.2'` to run a program written for that release unchanged. docs/operations/upgrades.md
+   * lists the differences. Default: `ALTHING_COMPATIBILITY`, or else `'0.3'`.
    */
   readonly compatibility?: Compatibility
   /**

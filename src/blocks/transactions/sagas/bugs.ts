@@ -1,5 +1,6 @@
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { wishOf } from '../../queues/job-errors.ts'
+import { sagaKeeps, type SagaRecord } from './saga-record.ts'
 
 /** Where a saga's function is when it throws. `replaying`: an earlier pass got further with the same results. */
 export type Stage = 'before-steps' | 'first-pass' | 'replaying' | 'resumed'
@@ -14,10 +15,12 @@ const languageErrors: readonly unknown[] = [
 ]
 
 /** Whether an error of a saga's function is a programming error. Any other is a decision to undo the saga. */
-export function isBug(error: unknown, stage: Stage): boolean {
+export function isBug(error: unknown, stage: Stage, record: SagaRecord): boolean {
+  if (sagaKeeps(record, 'saga-errors')) return false
   if (stage === 'before-steps' || wishOf(error).reason === 'rejected') return false
   if (stage === 'replaying') return true
   if (isAlthingError(error, 'invalid-argument') && stage === 'resumed') return true
+  if (isAlthingError(error) && sagaKeeps(record, 'saga-limits')) return false
   // The function has awaited the loser of a race.
   if (isAlthingError(error, 'aborted') && error.details?.['step'] !== undefined) return true
   // Althing has refused a call. Failed steps have other codes.

@@ -132,7 +132,10 @@ export class Calls {
     const pass = this.#pass
     const { record, journal, world } = pass
     const { name, plan } = pending
-    const goesOn = pass.goesOn()
+    const mayGoOn = pass.goesOn()
+    // A step that is left to another worker stays out of the history, or one of 0.2 would compensate it.
+    if (mayGoOn && plan.kind === 'step' && pass.mustYield) pass.hasYielded = true
+    const goesOn = mayGoOn && !(pass.hasYielded && known === undefined)
     // A first step may have run without a stored start, and must then be in the history.
     if (!goesOn && !(plan.kind === 'step' && pass.mayHaveBegun)) return void pass.branches.halt()
     const step =

@@ -52,6 +52,7 @@ interface Task {
 export const pauses = { minMs: 200, maxMs: 30_000 }
 const interruptionsMax = 25
 const resultsBytesMax = 32 * 1024 * 1024
+const resultsTooLarge = `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
 const heartbeatSaveMs = 1_000
 const conflictsMax = 30
 
@@ -75,18 +76,25 @@ export class Efforts {
     return this.#persist({ step, effort, work })
   }
 
-  /** Ends a step with its result as JSON text. Past the limit on all results it is still kept, since it has happened. */
+  /** Ends a step with its result as JSON text. A saga that parks at the limit on all results still keeps it, since it has happened. */
   keepText(step: StepRecord, result: string): void {
     const pass = this.#pass
+    if (this.#failsAtLimit(result)) return pass.refuse(step, refusal('too-large', resultsTooLarge))
     pass.settle(step, 'done', { result, progress: undefined, dueMs: undefined, isUncertain: undefined })
     this.#count(result)
+  }
+
+  #failsAtLimit(result = ''): boolean {
+    const { parksAtLimits, journal } = this.#pass
+    if (parksAtLimits || result === '') return false
+    return journal.history.resultBytes + Buffer.byteLength(result) > resultsBytesMax
   }
 
   #count(result: string): void {
     const { history, record } = this.#pass.journal
     history.resultBytes += Buffer.byteLength(result)
     if (result === '' || history.resultBytes <= resultsBytesMax || record.state !== 'running') return
-    record.parked ??= `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
+    record.parked ??= resultsTooLarge
     this.#pass.log(
       'error',
       'a workflow is parked: it has stopped until an operator intervenes',
@@ -128,6 +136,9 @@ export class Efforts {
       // A suspended saga goes on later, so a step whose start is stored must keep its compensation.
       if (!isOpen() || (!mayStart() && !pass.isSuspended)) {
         pass.change(step, { attempts, unended, isUncertain, undo: attempts === 0 ? undefined : step.undo })
+        // A worker of 0.2 that takes over a rollback compensates every open step without attempts.
+        if (isOpen() && attempts === 0 && record.state === 'compensating')
+          pass.change(step, { attempts: 1, isUncertain: false })
         if (isOpen()) await branches.halt()
         return
       }
@@ -216,6 +227,7 @@ export class Efforts {
       const data = new StoreChanges(journal.parts.store)
       const value = await this.#call(task, (context) => work.run(context, data))
       const result = effort === step ? resultOfTransaction(value) : undefined
+      if (this.#failsAtLimit(result)) throw reject(refusal('too-large', resultsTooLarge))
       const change = (): (() => void) => {
         const { unended } = effort
         Object.assign(effort, { state: 'done', unended: undefined })
@@ -263,7 +275,7 @@ export class Efforts {
           'aborted',
           'it lost a race: the step was cancelled, because another member of saga.race() finished first',
         )
-        if (step.undo === undefined) attempt.abandon(reason)
+        if (step.undo === undefined || this.#abandons(work)) attempt.abandon(reason)
         else attempt.stopping.abort(reason)
       }
     const name = effort === step ? 'althing.transactions.step' : 'althing.transactions.compensate'
@@ -284,6 +296,10 @@ export class Efforts {
     }
   }
 
+  #abandons({ stopMs }: Work): boolean {
+    return stopMs === 0 && sagaKeeps(this.#pass.record, 'step-stop')
+  }
+
   /** The saga's timeout asks a step to stop. The rollback waits for it, within the step's own timeout. */
   #stopAtDeadline({ work }: Task, attempt: Attempt): Timer | undefined {
     const pass = this.#pass
@@ -293,7 +309,7 @@ export class Efforts {
       if (pass.record.isFinal === true) return
       const reason = new AlthingError('timeout', 'the workflow timed out', { retryable: false })
       pass.timeOut()
-      if (work.isRepeatable === true && !isCommit(pass.record)) attempt.stopping.abort(reason)
+      if (work.isRepeatable === true && !isCommit(pass.record) && !this.#abandons(work)) attempt.stopping.abort(reason)
       else attempt.end(reason)
     })
   }
@@ -322,7 +338,8 @@ export class Efforts {
     const beat = (progress?: unknown): void => {
       if (attempt.isOver) return
       attempt.beat()
-      if (progress !== undefined) effort.progress = textWithin('progress', progress, valueBytesMax)
+      const textOf = sagaKeeps(pass.record, 'saga-limits') ? jsonText : textWithin
+      if (progress !== undefined) effort.progress = textOf('progress', progress, valueBytesMax)
       isDue = true
       if (resting === undefined) void save()
     }

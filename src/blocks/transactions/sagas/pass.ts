@@ -1,5 +1,6 @@
 import { stackOf } from '../../../core/base/error-text.ts'
 import { failureText } from '../../../core/base/failure-text.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Attempt } from './attempt.ts'
@@ -64,13 +65,13 @@ export class Pass {
   get mustYield(): boolean {
     const { record } = this
     const { parts, path } = this.journal
-    if (parts.jobs.isDraining?.(record.queue) !== true) return false
+    if (parts.jobs.isDraining?.(record.queue) !== true || keeps(this.world, 'saga-drain')) return false
     return !isCommit(record) && !parts.awaited.has(path) && parts.store.capabilities.durability !== 'memory'
   }
 
-  /** Whether a limit of Althing parks the saga. In version 0.1 it failed the step. */
+  /** Whether a limit of Althing parks the saga. Before version 0.3 it failed the step. */
   get parksAtLimits(): boolean {
-    return this.record.isFinal === true || !sagaKeeps(this.record, 'saga-errors')
+    return this.record.isFinal === true || !sagaKeeps(this.record, 'saga-limits')
   }
 
   timeOut(): void {

@@ -31,6 +31,7 @@ import {
   newEffort,
   payloadBytesMax,
   placeOf,
+  sagaKeeps,
   type SagaRecord,
   type StepRecord,
   stepKeyOf,
@@ -95,10 +96,7 @@ export class SagaContext implements Saga {
       'stopTimeout',
     ])
     const limits = limitsOf(options)
-    const stopMs = durationArgument(
-      'stopTimeout',
-      options.stopTimeout ?? Math.min(stopTimeouts.maxMs, Math.max(stopTimeouts.minMs, limits.timeoutMs)),
-    )
+    const stopMs = durationArgument('stopTimeout', options.stopTimeout ?? this.#defaultStopMs(limits.timeoutMs))
     const undo: Undo = (step) => ({
       stopMs,
       backoff: limits.backoff,
@@ -143,7 +141,7 @@ export class SagaContext implements Saga {
         ? undefined
         : {
             timeoutMs: stepTimeoutMs,
-            stopMs: stopTimeouts.maxMs,
+            stopMs: this.#defaultStopMs(stepTimeoutMs),
             run: (context) =>
               options.compensate?.(valueIn(step.result) as Result, {
                 ...context,
@@ -344,6 +342,11 @@ export class SagaContext implements Saga {
     if (forMs === undefined) return
     this.#pass.change(step, { dueMs: step.atMs + forMs })
     this.#pass.branches.hasNews = true
+  }
+
+  #defaultStopMs(timeoutMs: number): number {
+    if (sagaKeeps(this.record, 'step-stop')) return 0
+    return Math.min(stopTimeouts.maxMs, Math.max(stopTimeouts.minMs, timeoutMs))
   }
 
   #untilReplayed(): Promise<void> {

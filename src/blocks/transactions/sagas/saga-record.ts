@@ -1,7 +1,8 @@
-import type { Difference } from '../../../core/contracts/compatibility.ts'
+import { type Difference, predates } from '../../../core/contracts/compatibility.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
+import type { Compatibility } from '../../../core/contracts/world.ts'
 import { Expiry } from '../../../core/block/expiry.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
@@ -181,10 +182,10 @@ export interface SagaRecord {
   readonly steps: StepRecord[]
   pages?: number
   /**
-   * Set if the saga was started by Althing 0.1.0, or with `compatibility: '0.1'`. It then keeps that
-   * version's behaviour until it ends, whichever process runs it.
+   * The release whose behaviour the saga keeps until it ends, whichever process runs it. Releases 0.2 and 0.3
+   * did not record their own, so their sagas follow the worker's `compatibility`.
    */
-  rules?: '0.1' | undefined
+  rules?: Compatibility | undefined
   /**
    * The index of the first recorded step that the workflow's code must reach again when it is replayed.
    * Absent until a worker newer than 0.1.0 has run the saga.
@@ -292,6 +293,6 @@ export function newEffort(): Effort {
 }
 
 /** Like `keeps`, for the differences that a saga carries with it. */
-export function sagaKeeps({ rules }: SagaRecord, _difference: Difference): boolean {
-  return rules === '0.1'
+export function sagaKeeps({ rules }: SagaRecord, difference: Difference): boolean {
+  return predates(rules, difference)
 }

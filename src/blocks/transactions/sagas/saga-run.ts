@@ -41,6 +41,7 @@ export class SagaRun {
   constructor(journal: Journal, definition: SagaDefinition) {
     const { record } = journal
     if (record.checkedFrom === undefined) upgrade(record, journal.parts.world)
+    record.rules ??= adoptedRules(record, journal.parts.world)
     if (sagaKeeps(record, 'saga-replay')) record.checkedFrom = record.steps.length
     this.journal = journal
     this.#record = record
@@ -154,7 +155,7 @@ export class SagaRun {
 
   #bodyFailed(error: unknown): void {
     const record = this.#record
-    if (!sagaKeeps(record, 'saga-errors') && isBug(error, this.#stage)) return this.#suspend(error)
+    if (isBug(error, this.#stage, record)) return this.#suspend(error)
     if (record.state !== 'running') return
     const { error: text, stack } = this.#pass.failureOf(error)
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
@@ -230,6 +231,12 @@ export class SagaRun {
     if (needed !== undefined) return await saga.efforts.undo(step, undo, needed)
     this.#pass.change(step, { undo: undefined })
   }
+}
+
+/** A saga with steps but no rules is from 0.2 or 0.3. It stays unmarked until the setting says that it is from 0.2. */
+function adoptedRules({ steps }: SagaRecord, world: World): SagaRecord['rules'] {
+  if (keeps(world, 'saga-limits')) return '0.2'
+  return steps.length === 0 ? '0.3' : undefined
 }
 
 /** Version 0.1.0 matched steps by name alone, and left received signals in the store. */

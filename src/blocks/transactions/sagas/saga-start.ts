@@ -1,4 +1,4 @@
-import { keeps } from '../../../core/contracts/compatibility.ts'
+import { chosenCompatibility } from '../../../core/contracts/compatibility.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { deleteKey, isAbsent, isPresent, putJson } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
@@ -45,7 +45,7 @@ export function newRecord(
     keepMs: durationArgument('keepFor', keepFor, 1_000),
     state: 'running',
     steps: [],
-    rules: keeps(world, 'compensation-key') ? '0.1' : undefined,
+    rules: chosenCompatibility(world.compatibility),
   }
 }
 
