@@ -49,9 +49,9 @@ export class PolledWatch {
     if (this.state === 'current') this.state = 'behind'
   }
 
-  /** Gives it its part of `events`, which are all there are up to `upTo`. */
-  deliver(events: readonly HistoryEvent[], upTo: number, nowMs: number): void {
-    if (upTo < this.nextRevision) return
+  /** Gives it its part of `events`, which are all there are up to `upTo`. Returns whether it had a part. */
+  deliver(events: readonly HistoryEvent[], upTo: number, nowMs: number): boolean {
+    if (upTo < this.nextRevision) return false
     const { key: from } = this.request
     const end = rangeEnd(this.request)
     const own: WatchEvent[] = []
@@ -63,9 +63,10 @@ export class PolledWatch {
       own.push(this.wantsPrevious || event.previous === undefined ? event : withoutPrevious(event))
     }
     this.nextRevision = upTo + 1
-    if (own.length === 0) return
+    if (own.length === 0) return false
     this.lastPushMs = nowMs
     this.push({ kind: 'events', revision: last, events: own })
+    return true
   }
 
   push(batch: WatchBatch): void {

@@ -29,6 +29,7 @@ import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import { checkRequest } from '../../cluster/store/request-limits.ts'
 import { BatchQueue } from './batch-queue.ts'
 import type { Calls } from './calls.ts'
+import type { ChangeNotices } from './change-notices.ts'
 import { HistoryLine } from './history-line.ts'
 import { LeaseCalls } from './lease-calls.ts'
 import type { ServerCommands, ServerConnection } from './server.ts'
@@ -40,6 +41,8 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> {
   readonly calls: Calls<Call, Answer>
   readonly connection: ServerConnection<Call, Answer>
   readonly commands: ServerCommands<Call, Answer, Command, Reply>
+  /** Default: the client hears of every change. */
+  readonly notices?: ChangeNotices | undefined
   readonly capabilities: StoreCapabilities
   readonly history: HistoryBounds
   /** The name of the server's history; see `HistoryPage.epoch`. */
@@ -97,7 +100,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.#writes = new BatchQueue(calls, commands.writes, { isMutation: true, sentMax: 1 })
     this.#gets = new BatchQueue(calls, commands.gets, { isMutation: false, sentMax: 2 })
     this.#leases = new LeaseCalls(calls, commands)
-    this.#feed = new WatchFeed({ calls, connection, commands, line: this.#line })
+    this.#feed = new WatchFeed({ calls, connection, commands, notices: options.notices, line: this.#line })
     const { broadcasts } = commands
     this.broadcast = new ServerBroadcast({ calls, connection, broadcasts, capabilities })
     this.#dropHistoryAtMs = history.keepRevisions === 0 && history.keepMs === 0 ? Infinity : -Infinity

@@ -2,12 +2,14 @@ import { closedError } from '../../cluster/store/command-store.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
 import type { Watch, WatchRequest } from '../../core/contracts/store.ts'
+import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { problemOfWatch } from '../../cluster/store/watch-validation.ts'
 import { type Calls, mayPass } from './calls.ts'
+import type { ChangeNotices } from './change-notices.ts'
 import type { HistoryLine } from './history-line.ts'
 import { PolledWatch } from './polled-watch.ts'
-import type { HistoryPage, ServerCommands, ServerConnection } from './server.ts'
+import type { HistoryPage, ListenerEvents, ServerCommands, ServerConnection } from './server.ts'
 import { ServerListener } from './server-listener.ts'
 
 /** How often it is looked for changes of which no message told. */
@@ -16,7 +18,9 @@ const pollMs = 1_000
 const attemptMs = 2_500
 const watchesMax = 10_000
 const untoldMax = 3
-/** Every write to the store prompts a reading. After so many in a row that found nothing, each is followed by a rest of some times its own length. */
+/** How long a reading waits for the server to learn of new ranges. */
+const followMs = 100
+/** Every write of an older client prompts a reading. After so many in a row that found nothing, each is followed by a rest of some times its own length. */
 const idle = { readings: 8, restFactor: 10, restMsMax: 20 }
 /** If so many more readings each skip several revisions, notifications only cost wake-ups. The feed then reads after each longest rest, without them. */
 const flood = { readings: 4, revisions: 2 }
@@ -25,6 +29,7 @@ export interface WatchFeedParts {
   readonly calls: Calls<never, unknown>
   readonly connection: ServerConnection<never, unknown>
   readonly commands: Pick<ServerCommands<never, never, never, never>, 'history' | 'range'>
+  readonly notices?: ChangeNotices | undefined
   readonly line: HistoryLine
 }
 
@@ -39,9 +44,13 @@ export class WatchFeed {
   readonly #line: HistoryLine
   readonly #storeName: string
   readonly #listener: ServerListener
+  readonly #notices: ChangeNotices | undefined
   readonly #watches = new Set<PolledWatch>()
   /** All current watches have been given what there is up to here. */
   #published = 0
+  /** When the server is next told the ranges. Never, until the client listens. */
+  #followAtMs = Infinity
+  #isFollowing = false
   #isRunning = false
   /** There may be something to do that the running round does not see. */
   #isWoken = false
@@ -56,15 +65,18 @@ export class WatchFeed {
   #failures = 0
   #isClosed = false
 
-  constructor({ calls, connection, commands, line }: WatchFeedParts) {
+  constructor({ calls, connection, commands, notices, line }: WatchFeedParts) {
     this.#world = calls.world
     this.#calls = calls
     this.#commands = commands
     this.#line = line
     this.#storeName = connection.name
-    this.#listener = new ServerListener(this.#world, (events) => connection.listen('changes', events), {
+    this.#notices = notices
+    const listen = (events: ListenerEvents) => notices?.listen(events) ?? connection.listen('changes', events)
+    this.#listener = new ServerListener(this.#world, listen, {
       listening: (mute) => {
         this.#mute = mute
+        this.#followAtMs = -Infinity
         this.#wake(true)
       },
       heard: () => this.#wake(true),
@@ -96,6 +108,7 @@ export class WatchFeed {
       if (believed !== undefined) watch.historyLost(believed)
     }
     this.#listener.start()
+    if (this.#followAtMs < Infinity) this.#followAtMs = -Infinity
     this.#emptyReadings = 0
     this.#wake()
     return watch.stream
@@ -113,6 +126,7 @@ export class WatchFeed {
     this.#watches.delete(watch)
     if (this.#watches.size > 0) return
     this.#listener.stop()
+    this.#followAtMs = Infinity
     this.#poll?.cancel()
   }
 
@@ -186,10 +200,35 @@ export class WatchFeed {
   }
 
   async #round(): Promise<void> {
+    if (this.#world.clock.monotonicMs() >= this.#followAtMs && !this.#isFollowing) await this.#follow()
     await this.#start()
     for (const watch of [...this.#watches]) if (watch.state === 'behind') await this.#catchUp(watch)
     await this.#readOn()
     this.#reportProgress()
+  }
+
+  /** A change that precedes the request for its notices is found by the reading that follows the request. */
+  async #follow(): Promise<void> {
+    this.#followAtMs = this.#world.clock.monotonicMs() + pollMs
+    const asked = this.#notices?.follow([...this.#watches].map(({ request }) => request))
+    if (asked === undefined) return
+    let isLate = false
+    this.#isFollowing = true
+    const answered = asked
+      .catch((error: unknown) => {
+        if (!this.#isClosed)
+          reportFailure(
+            this.#world,
+            'could not ask for change notifications; watches poll until it succeeds',
+            error,
+          )
+      })
+      .finally(() => {
+        this.#isFollowing = false
+        if (isLate) this.#wake()
+      })
+    await settledWithin(this.#world, answered, followMs, false)
+    isLate = true
   }
 
   /** Those that wait to be told where the store is begin with the next revision. */
@@ -259,11 +298,13 @@ export class WatchFeed {
         this.#isWoken = true
       }
       const nowMs = this.#world.clock.monotonicMs()
-      for (const watch of current) if (watch.state === 'current') watch.deliver(page.events, page.upTo, nowMs)
+      let hasFound = false
+      for (const watch of current)
+        if (watch.state === 'current' && watch.deliver(page.events, page.upTo, nowMs)) hasFound = true
       // After a loss it stands where the histories part.
       if (page.lostAfter === undefined) this.#published = Math.max(this.#published, page.upTo)
       this.#emptyReadings = wasTold && page.events.length === 0 ? this.#emptyReadings + 1 : 0
-      this.#judgeListener(page.events.length > 0, wasTold || this.#wasTold)
+      this.#judgeListener(hasFound, wasTold || this.#wasTold)
       if (page.upTo >= page.newest) return
     }
   }

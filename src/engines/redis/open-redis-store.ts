@@ -11,6 +11,7 @@ import { findServer, type FoundServer } from './find-server.ts'
 import { choosePlace } from './key-prefix.ts'
 import { type CheckedOptions, checkOptions, type RedisStoreOptions } from './options.ts'
 import { layoutVersion } from './place.ts'
+import { RedisNotices } from './redis-notices.ts'
 import { RedisCommands } from './redis-commands.ts'
 import { RedisConnection, type ScriptCall } from './redis-connection.ts'
 import { redisError } from './redis-errors.ts'
@@ -126,6 +127,7 @@ function storeOn(
     calls,
     connection,
     commands,
+    notices: new RedisNotices({ world, factory, place, timeoutMs, isCluster: settings.mode === 'cluster' }),
     capabilities,
     history,
     epoch,

@@ -60,9 +60,19 @@ local function recordOf(key, mod)
   if mod == 0 then return '' end
   return call('HGET', DATA, field(mod, key)) or ''
 end
+-- Most revisions concern other clients, so they are fetched several at a time.
+local records, fetchedFrom = {}, 0
+local function logOf(number)
+  if records[number - fetchedFrom] == nil then
+    local fields = {}
+    for each = number, math.min(revision, number + 31) do fields[#fields + 1] = digits(each) end
+    records, fetchedFrom = call('HMGET', LOG, unpack(fields)), number - 1
+  end
+  return records[number - fetchedFrom] or ''
+end
 while upTo < revision and upTo - after < scannedMax and changes < changesMax do
   local next, first = upTo + 1, #events
-  local record = call('HGET', LOG, digits(next)) or ''
+  local record = logOf(next)
   eachChange(record, upTo == after and position or 1, function(key, before, isPut, place)
     changes = changes + 1
     if not isWanted(key) then return true end

@@ -31,6 +31,9 @@ local function boundHistory(keepBytes)
       break
     end
   end
+  local every = math.max(1, math.floor(keepBytes / retired / 4))
+  mustWakeAll = call('HINCRBY', META, 'sliceCount', 1) >= every
+  if mustWakeAll then call('HDEL', META, 'sliceCount') end
   call('HSET', META, 'slices', slices, 'retired', '0', 'compacted', digits(compacted))
 end
 `
@@ -89,11 +92,12 @@ for _, lease in ipairs(due) do
     endLease(tonumber(lease))
   end
 end
-if commit() then
-  call('HSET', META, 'revision', digits(revision))
-  redis.pcall('PUBLISH', channel, digits(revision))
-end
+local hasChanged = commit()
 boundHistory(tonumber(take() or 0))
+if hasChanged or mustWakeAll then
+  call('HSET', META, 'revision', digits(revision))
+  announceChanges(channel)
+end
 if isCut then return 20 end
 local first = call('ZRANGE', EXPIRY, 0, 0, 'WITHSCORES')
 if #first == 0 then return -1 end

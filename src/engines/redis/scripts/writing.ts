@@ -1,9 +1,10 @@
 import { reserveSize } from '../../../core/contracts/store-reserve.ts'
+import { announcing } from './announcing.ts'
 
 /**
  * What changes keys. Nothing is changed before all that can be refused has been looked at: a script is not undone.
  */
-export const writing = String.raw`
+export const writing = String.raw`${announcing}
 local deletedMax, leasesMax, leaseKeysMax = 10000, 200000, 10000
 
 local function leaseBounds(lease)
@@ -102,6 +103,7 @@ local function commit()
   local parts = {}
   for i, change in ipairs(pending) do
     parts[i] = struct.pack('>I4', #change[1]) .. change[1] .. struct.pack('>dB', change[2], change[3])
+    changedKeys[#changedKeys + 1] = change[1]
     -- Bytes that only the history needs, with Redis's own overhead.
     retired = retired + 2 * #change[1] + 160 + (change[2] > 0 and call('HSTRLEN', DATA, field(change[2], change[1])) or 0)
   end
@@ -252,7 +254,7 @@ end
 if revision > before then
   boundHistory(at < #ARGV and tonumber(ARGV[#ARGV]) or 0)
   call('HSET', META, 'revision', digits(revision))
-  redis.pcall('PUBLISH', channel, digits(revision))
+  announceChanges(channel)
 end
 local kept = redis.pcall('HSET', SESSION, 'sequence', digits(sequence), 'answer', cmsgpack.pack(replies))
 if isOutOfMemory(kept) then

@@ -52,9 +52,10 @@ end
 -- Redis creates a script's functions again on each call, which costs more than adding a job. So these parts are defined on demand.
 local function defineClaim() ${claiming} end
 local function defineUpkeep() ${upkeep} end
+local announceKeys
 local function defineTxn()
   ${scanning}${reading}${writing}
-  readTxn = takeTxn
+  readTxn, announceKeys = takeTxn, announceChanges
   function refusalOfTxn(txn)
     -- The compares may ask for fences.
     for _, q in pairs(queues) do flushed(q, 'jobs') end
@@ -128,7 +129,7 @@ end
 for _, q in pairs(queues) do mustRemember = storeQueue(q) or mustRemember end
 if revision > before then
   call('HSET', META, 'revision', digits(revision))
-  redis.pcall('PUBLISH', channel, digits(revision))
+  announceKeys(channel)
 end
 if mustRemember or revision > before then remember(answer) end
 return answer
