@@ -211,7 +211,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
       const send = client.query.bind(client)
       const query = async (config: pg.QueryConfig) => {
         const result = await send(config)
-        if (lost.length > 0 || !/^select.*apply_plain_txn\(\$1/.test(config.text)) return result
+        if (lost.length > 0 || !/^call .*late_plain_txn\(\$1/.test(config.text)) return result
         lost.push(config)
         throw Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' })
       }
@@ -228,9 +228,11 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
     await pool.end()
   })
 
-  test('a watch misses nothing during or after a flood of other writes, which mutes its notifications', async () => {
+  test('a watch misses nothing during or after a flood of writes by 0.3, which mutes its notifications', async () => {
     const options = fresh()
     const pool = new pg.Pool({ connectionString: server.url })
+    const flooder = new pg.Pool({ connectionString: server.url })
+    const flood = `select ${options.schema}.apply_puts(gen_random_uuid(), 1, '{a,b,c}', '{1,2,3}')`
     const mutes: boolean[] = []
     pool.on('connect', (client) => {
       const send = client.query.bind(client)
@@ -246,14 +248,14 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
       await batches.next()
       for (const isOver of [false, true]) {
         mutes.length = 0
-        while (!mutes.includes(true)) await Promise.all(['a', 'b', 'c'].map((key) => put(store, key, '')))
+        while (!mutes.includes(true)) await flooder.query(flood)
         if (isOver) await expect.poll(() => mutes.at(-1)).toBe(false)
         const modRevision = await put(store, 'watched', '')
         expect((await batches.next()).value).toMatchObject({ events: [{ kv: { modRevision } }] })
         await expect.poll(() => mutes.at(-1)).toBe(false)
       }
     })
-    await pool.end()
+    await Promise.all([pool.end(), flooder.end()])
   })
 
   test.each(['drop function NAME', 'revoke execute on function NAME from public'])(

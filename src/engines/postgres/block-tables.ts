@@ -5,16 +5,25 @@ import type { Row } from './library.ts'
 import type { MigrationSeries } from './migrations.ts'
 import type { PostgresAccess } from './open-postgres-store.ts'
 import type { Statement } from './postgres-connection.ts'
+import { mayHaveCommitted } from './postgres-errors.ts'
+import { canCall } from './sql/edit-function.ts'
 
 export interface BlockSchema extends MigrationSeries {
   /** What the tables hold, for error messages. */
   readonly contents: string
   /** An option of `open` that stores these contents elsewhere. */
   readonly alternative: string
+  /** A function or procedure that shows that `patch` is installed. */
+  readonly patchMark?: string
 }
 
 /** The identities of a store's tables, so that a block that is opened again needs no connection. */
-const identities = new WeakMap<PostgresAccess['connection'], Record<string, string>>()
+const identities = new WeakMap<PostgresAccess['connection'], Record<string, Prepared>>()
+
+interface Prepared {
+  readonly id: string
+  readonly isPatched: boolean
+}
 
 /** A block's own tables in the store's schema. The first write creates them, so a client that only looks needs no new privileges. */
 export class BlockTables {
@@ -31,7 +40,11 @@ export class BlockTables {
 
   /** Distinguishes these tables from another database's. `undefined` until they are known to exist. */
   get identity(): string | undefined {
-    return identities.get(this.access.connection)?.[this.#schema.table]
+    return this.#prepared?.id
+  }
+
+  get isPatched(): boolean {
+    return this.#prepared?.isPatched === true
   }
 
   async exist(): Promise<boolean> {
@@ -69,6 +82,14 @@ export class BlockTables {
     return { name: `${place.name}.${name}`, text, values }
   }
 
+  /** A call of a function that returns JSON, through the `procedure` that flushes late if the tables have it. See `replyOf`. */
+  lateStatement(name: string, procedure: string, values: readonly unknown[]): Statement {
+    if (!this.isPatched) return this.statement(name, values)
+    const { place } = this.access
+    const text = `call ${place.schema}.${procedure}(${values.map((_, i) => `$${i + 1}, `).join('')}null)`
+    return { name: `${place.name}.${procedure}`, text, values, commitsMidway: mayHaveCommitted }
+  }
+
   async call<Reply>(name: string, values: readonly unknown[], signal?: AbortSignal): Promise<Reply> {
     return (await this.run(this.statement(name, values), signal))[0]?.reply as Reply
   }
@@ -88,15 +109,29 @@ export class BlockTables {
     }
   }
 
+  get #prepared(): Prepared | undefined {
+    return identities.get(this.access.connection)?.[this.#schema.table]
+  }
+
   get #table(): string {
     return `${this.access.place.schema}.${this.#schema.table}`
   }
 
   async #prepare(): Promise<void> {
-    const row = await this.access.prepare(this.#schema, identityQuery(this.#table)).catch(unchanged)
-    const { connection } = this.access
-    identities.set(connection, { ...identities.get(connection), [this.#schema.table]: row.id as string })
+    const { connection, place } = this.access
+    const { table, patchMark } = this.#schema
+    const text = `select (${identityQuery(this.#table)}), ${patchMark === undefined ? 'false' : canCall(place.schema, patchMark)} as patched`
+    const { id, patched } = await this.access.prepare(this.#schema, text).catch(unchanged)
+    identities.set(connection, {
+      ...identities.get(connection),
+      [table]: { id: id as string, isPatched: patched === true },
+    })
   }
+}
+
+/** The result of a `lateStatement`. A procedure gives it as text. */
+export function replyOf(row: Row | undefined): unknown {
+  return typeof row?.reply === 'string' ? JSON.parse(row.reply) : row?.reply
 }
 
 /** The microsecond at which the tables were created. */

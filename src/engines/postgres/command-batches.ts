@@ -1,11 +1,14 @@
 import { storeLimits } from '../../core/contracts/store.ts'
 import type { Random } from '../../core/contracts/world.ts'
 import type { Batches } from '../polling/server.ts'
-import { type Command, isPut, jsonOf, type Put, sizeOf, type TxnReplyJson } from './command-json.ts'
+import { ClientSession } from './client-session.ts'
+import { type Command, isPut, jsonOf, sizeOf, type TxnReplyJson } from './command-json.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import { plainTxnValues } from './plain-txn-values.ts'
 import type { Statement } from './postgres-connection.ts'
+import { mayHaveCommitted } from './postgres-errors.ts'
+import type { SchemaFeatures } from './schema-features.ts'
 
 /**
  * Commands of one client, one statement at a time, each with the number by which the server knows a repeat of it. The replies are those of the server, refusals too. A batch of nothing but lone puts
@@ -14,39 +17,46 @@ import type { Statement } from './postgres-connection.ts'
 export function commandBatches(
   { schema }: Place,
   random: Random,
-  hasPlainTxn: boolean,
+  { hasPlainTxn = false, sharesSyncs = false }: SchemaFeatures,
 ): Batches<Command, object, Statement, readonly Row[]> {
-  const client = uuidOf(random.bytes(16))
-  const apply = `select ${schema}.apply_batch($1, $2, $3, $4) as reply`
-  const applyPlain = `select ${schema}.apply_plain_txn($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) as reply`
-  const putOne = `select ${schema}.apply_puts($1, $2, array[$3::bytea], array[$4::bytea]) as first`
-  const putMany = `select ${schema}.apply_puts($1, $2, $3, $4) as first`
-  const putStatement = (puts: readonly Put[], number: number): Statement => {
-    const [first] = puts as readonly [Put]
-    if (puts.length === 1)
-      return { name: `althing_put_${schema}`, text: putOne, values: [client, number, first.key, first.value] }
-    const keys = puts.map(({ key }) => key)
-    const values = puts.map(({ value }) => value)
-    return { name: `althing_puts_${schema}`, text: putMany, values: [client, number, keys, values] }
+  const session = new ClientSession(random)
+  /** `parameters` follow the client and the batch's number. */
+  const form = (label: string, routine: string, parameters: string) => {
+    const retired = `$${parameters.split(',').length + 3}`
+    const name = `althing_${label}${sharesSyncs ? '+' : '_'}${schema}`
+    const text = sharesSyncs
+      ? `call ${schema}.late_${routine}($1, $2, ${parameters}, ${retired}, null)`
+      : `select ${schema}.apply_${routine}($1, $2, ${parameters})::text as reply`
+    return (...values: unknown[]): Statement =>
+      sharesSyncs
+        ? { name, text, values: [session.id, ...values, session.retired], commitsMidway: mayHaveCommitted }
+        : { name, text, values: [session.id, ...values] }
   }
+  const apply = form('batch', 'batch', '$3, $4')
+  const applyPlain = form('plain', 'plain_txn', '$3, $4, $5, $6, $7, $8, $9, $10, $11')
+  const putOne = form('one', 'puts', 'array[$3::bytea], array[$4::bytea]')
+  const putMany = form('many', 'puts', '$3, $4')
   return {
     bytesOf: sizeOf,
     callOf: (commands, number, isRepeat) => {
-      const puts = commands.filter(isPut)
-      if (puts.length === commands.length) return putStatement(puts, number)
-      const mayBePlain = hasPlainTxn && !isRepeat && commands.length === 1
-      const [only] = commands
-      const plain = mayBePlain && typeof only === 'object' && !isPut(only) ? plainTxnValues(only) : undefined
-      if (plain !== undefined)
-        return { name: `althing_txn_${schema}`, text: applyPlain, values: [client, number, ...plain] }
-      const json = `[${commands.map(jsonOf).join(',')}]`
-      const values = [client, number, json, storeLimits.rangeReplyBytesMax]
-      return { name: `althing_apply_${schema}`, text: apply, values }
+      session.sending()
+      const only = commands.length === 1 ? commands[0] : undefined
+      if (only !== undefined && isPut(only)) return putOne(number, only.key, only.value)
+      if (commands.every(isPut))
+        return putMany(
+          number,
+          commands.map(({ key }) => key),
+          commands.map(({ value }) => value),
+        )
+      const plain = hasPlainTxn && !isRepeat && typeof only === 'object' ? plainTxnValues(only) : undefined
+      if (plain !== undefined) return applyPlain(number, ...plain)
+      return apply(number, `[${commands.map(jsonOf).join(',')}]`, storeLimits.rangeReplyBytesMax)
     },
-    repliesOf: ([row], commands) =>
-      typeof row?.first === 'number'
-        ? repliesOfPuts(row.first, commands.length)
-        : (row?.reply as readonly object[]),
+    repliesOf: ([row], commands) => {
+      if (sharesSyncs) session.answered()
+      const reply = JSON.parse(row?.reply as string) as number | readonly object[]
+      return typeof reply === 'number' ? repliesOfPuts(reply, commands.length) : reply
+    },
   }
 }
 
@@ -54,9 +64,4 @@ function repliesOfPuts(first: number, count: number): readonly TxnReplyJson[] {
   const replies: TxnReplyJson[] = []
   for (let i = 0; i < count; i++) replies.push({ revision: first + i, succeeded: true, replies: [{}] })
   return replies
-}
-
-export function uuidOf(bytes: Uint8Array): string {
-  const hex = Buffer.from(bytes).toString('hex')
-  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
 }

@@ -15,7 +15,10 @@ import type { Statement } from './postgres-connection.ts'
  *     numbers   the newest revision; then, where there is the key, its create and mod revision, version and lease
  *     value     null where there is no such key
  */
-export function getBatches({ schema }: Place): Batches<ByteString, RangeReply, Statement, readonly Row[]> {
+export function getBatches(
+  { schema }: Place,
+  sharesSyncs = false,
+): Batches<ByteString, RangeReply, Statement, readonly Row[]> {
   const columns = `concat_ws(' ', m.revision,
   k.create_revision, k.mod_revision, k.version, k.lease) as numbers, k.value`
   // A plan for one key is made once; one for an array of them is made anew, for its length.
@@ -23,6 +26,7 @@ export function getBatches({ schema }: Place): Batches<ByteString, RangeReply, S
   const many = `select ${columns}
 from ${schema}.meta m cross join unnest($1::bytea[]) with ordinality wanted(wanted_key, place)
 left join ${schema}.keys k on k.key = wanted.wanted_key order by wanted.place`
+  const flushed = { name: `althing_gets+${schema}`, text: `select * from ${schema}.flushed_gets($1)` }
   return {
     bytesOf: (key) => key.length,
     callOf: (keys) => {
@@ -31,6 +35,7 @@ left join ${schema}.keys k on k.key = wanted.wanted_key order by wanted.place`
         return { text, values: [encodeTxn(readingOf(keys.map((key) => ({ key })))), Number.MAX_SAFE_INTEGER] }
       }
       const values = keys.map(bufferOf)
+      if (sharesSyncs) return { name: flushed.name, text: flushed.text, values: [values] }
       return values.length === 1
         ? { name: `althing_get_${schema}`, text: one, values }
         : { name: `althing_gets_${schema}`, text: many, values: [values] }

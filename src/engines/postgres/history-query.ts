@@ -15,11 +15,18 @@ export interface Span {
   readonly end: ByteString
 }
 
+interface HistoryOptions {
+  readonly after: number
+  readonly previous: boolean
+  /** Stops at the flush mark. */
+  readonly isFlushed: boolean
+}
+
 /** Events, and bytes of them, read with one statement. A revision is never cut: a single one may be larger. */
 const eventsMax = 1_000
 const bytesMax = 4 * 1024 * 1024
 /** Spans that are named to the server; of more, it is told the one that holds them all. */
-const spansMax = 64
+const spansMax = 1_024
 /** Each poll names its spans, so from this many on, their common prefix is sent only once. */
 const minSpansForPrefix = 8
 
@@ -41,9 +48,9 @@ export function spansOf(ranges: readonly KeyRange[]): readonly Span[] {
 export function historyStatement(
   { schema }: Place,
   spans: readonly Span[],
-  options: { readonly after: number; readonly only?: number; readonly previous: boolean },
+  options: HistoryOptions & { readonly only?: number },
 ): Statement {
-  const { after, only, previous } = options
+  const { after, only, previous, isFlushed } = options
   const { array, edges, shared } = spanArguments(spans, '$5')
   const concerned = isInSpans('h.key', array)
   // Without an upper bound the planner may expect a third of the table, and scan all of it.
@@ -57,7 +64,7 @@ export function historyStatement(
     : ''
   return {
     text: `select ${momentColumns(schema)}, e.*${previous ? ', p.*' : ''}
-from ${metaRow(schema)}
+from ${metaRow(schema, isFlushed)}
 left join lateral (
   select * from (
     select f.*, count(*) over () as available,
@@ -77,13 +84,17 @@ order by e.revision, e.key`,
 export function readHistoryStatement(
   { schema }: Place,
   spans: readonly Span[],
-  { after, previous }: { readonly after: number; readonly previous: boolean },
+  { after, previous, isFlushed }: HistoryOptions,
 ): Statement {
   const { array, edges, shared } = spanArguments(spans, '$4')
+  const moment = isFlushed
+    ? `(select case when m.revision = n then n else ${schema}.await_flush(m.revision, n, ${array}) end as revision, m.compact_revision
+from ${metaRow(schema, true)}, ${schema}.newest_revision() n) m`
+    : metaRow(schema, false)
   return {
-    name: `althing_log${shared.length}_${schema}`,
-    text: `select ${momentColumns(schema)}, e.* from ${metaRow(schema)}
-left join ${schema}.read_history($1, ${array}, ${eventsMax + 1}, ${bytesMax}, $3) e on true order by e.revision, e.key`,
+    name: `althing_log${shared.length}${isFlushed ? '+' : '-'}${schema}`,
+    text: `select ${momentColumns(schema)}, e.* from ${moment}
+left join ${schema}.read_history($1, ${array}, ${eventsMax + 1}, ${bytesMax}, $3) e on e.revision <= m.revision order by e.revision, e.key`,
     values: [after, edges, previous, ...shared],
   }
 }

@@ -7,6 +7,9 @@ import type { Place } from './place.ts'
 const insufficientPrivilege = '42501'
 /** The name of a table or index, a type or a function is taken. */
 const duplicates: readonly unknown[] = ['42P07', '42710', '42723']
+/** A lock timeout, and a deadlock. */
+const lockFailures: readonly unknown[] = ['55P03', '40P01']
+const patchAttempts = 2
 
 /**
  * Brings the tables to the version of this program: each migration that is missing in one transaction, under an advisory lock, so that any number of programs may start at the same time. Without
@@ -19,8 +22,11 @@ export async function migrate(
   mayMigrate: boolean,
 ): Promise<void> {
   await applyMissing(client, place, series, mayMigrate)
-  if (mayMigrate && series.patch !== undefined)
-    await run(client, series.patch(place.schema, place.channel)).catch(() => {})
+  const patch = mayMigrate ? series.patch?.(place.schema, place.channel) : undefined
+  for (let attempt = 0; patch !== undefined && attempt < patchAttempts; attempt++) {
+    const state = await run(client, patch).catch(({ code }: { readonly code?: string }) => code)
+    if (!lockFailures.includes(state)) return
+  }
 }
 
 async function applyMissing(

@@ -5,6 +5,7 @@ import { keeping } from './sql/keeping.ts'
 import { plainTxn } from './sql/plain-txn.ts'
 import { putting } from './sql/putting.ts'
 import { reading } from './sql/reading.ts'
+import { sharedSyncs } from './sql/shared-syncs.ts'
 import { tables } from './sql/tables.ts'
 import { writing } from './sql/writing.ts'
 
@@ -46,5 +47,10 @@ const migrations: readonly Migration[] = [
 export const storeSchema: MigrationSeries = {
   table: 'migrations',
   migrations,
-  patch: (schema, channel) => inlinedWrites(schema) + plainTxn(schema, channel) + readHistory(schema),
+  patch: (schema, channel) =>
+    `select pg_advisory_xact_lock(hashtextextended('${schema}_patch', 0));` +
+    inlinedWrites(schema) +
+    plainTxn(schema, channel) +
+    readHistory(schema) +
+    sharedSyncs(schema, channel),
 }

@@ -25,8 +25,8 @@ import { postgresRenewal } from './renewal-thread.ts'
 import { asynchronousStandby, capabilitiesOf, replicationQuery, settingsQuery } from './server-settings.ts'
 import { warnOfSettings } from './setting-warnings.ts'
 import { isDirect } from './timeline.ts'
-import { canReadHistory } from './sql/read-history.ts'
-import { hasPlainTxnQuery } from './sql/plain-txn.ts'
+import { PostgresNotices } from './postgres-notices.ts'
+import { type SchemaFeatures, schemaFeatures, unsharedSyncs } from './schema-features.ts'
 
 export type { PostgresStoreOptions }
 /** A store in PostgreSQL; see `docs/engines/postgres.md`. */
@@ -108,6 +108,7 @@ async function openOn(
       calls,
       connection,
       commands,
+      notices: functions.sharesSyncs === true ? new PostgresNotices(calls, connection, place) : undefined,
       capabilities,
       history,
       openJobs,
@@ -162,13 +163,14 @@ async function prepareSchema(
   world: World,
   client: PostgresClient,
   { place, mayMigrate }: CheckedOptions,
-): Promise<{ readonly hasPlainTxn: boolean; readonly hasReadHistory: boolean }> {
+): Promise<SchemaFeatures> {
   await migrate(client, place, storeSchema, mayMigrate)
   if (await adoptEarlierSchema(client, place, mayMigrate))
     warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')
-  const text = `${hasPlainTxnQuery(place.schema)}, ${canReadHistory(place.schema)} as reads`
-  const { rows } = await client.query({ text, types })
-  return { hasPlainTxn: rows[0]?.found === true, hasReadHistory: rows[0]?.reads === true }
+  const features = await schemaFeatures(client, place)
+  if (features.sharesSyncs !== true)
+    world.logger.log('warn', unsharedSyncs.message, { advice: unsharedSyncs.advice })
+  return features
 }
 
 /** Where a pooler before the server refuses connections that bring settings: again without them. */

@@ -29,6 +29,7 @@ import { notifyingBatches } from './notified-messages.ts'
 import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
 import { rangeReplyOf, rangeStatement } from './range-query.ts'
+import type { SchemaFeatures } from './schema-features.ts'
 import type { Timeline } from './timeline.ts'
 
 const leasesPerSweep = 500
@@ -58,16 +59,20 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   readonly #place: Place
   readonly #timeline: Timeline
   readonly #hasReadHistory: boolean
+  readonly #sharesSyncs: boolean
+  /** The newest revision at the last sweep, flushed or not. */
+  #sweptAt = 0
 
   constructor(
     calls: Calls<Statement, readonly Row[]>,
     place: Place,
     timeline: Timeline,
-    { hasPlainTxn = false, hasReadHistory = false } = {},
+    features: SchemaFeatures = {},
   ) {
-    this.#hasReadHistory = hasReadHistory
-    this.writes = commandBatches(place, calls.world.random, hasPlainTxn)
-    this.gets = getBatches(place)
+    this.#hasReadHistory = features.hasReadHistory === true
+    this.#sharesSyncs = features.sharesSyncs === true
+    this.writes = commandBatches(place, calls.world.random, features)
+    this.gets = getBatches(place, this.#sharesSyncs)
     this.broadcasts = notifyingBatches(place)
     this.#calls = calls
     this.#place = place
@@ -93,9 +98,13 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     const plain = await this.#readKeys(txn, attempt)
     if (plain !== undefined) return plain
     const { schema } = this.#place
+    // Jobs have no history, so a transaction with their keys reads the newest state, and waits for its flush.
+    const isFlushed =
+      this.#sharesSyncs &&
+      ![...txn.compare, ...txn.then, ...txn.else].some(({ key }) => jobKeyPattern.test(key))
     const [row] = await this.#run(attempt, {
-      name: `althing_read_${schema}`,
-      text: `select ${schema}.read_txn($1, $2) as reply`,
+      name: `althing_read${isFlushed ? '+' : '_'}${schema}`,
+      text: `select ${schema}.${isFlushed ? 'flushed_' : ''}read_txn($1, $2) as reply`,
       values: [encodeTxn(txn), storeLimits.rangeReplyBytesMax],
     })
     return this.txnReplyOf(row?.reply as object, txn)
@@ -105,7 +114,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   async range(request: RangeRequest, attempt: Attempt, bytesMax?: number): Promise<RangeReply> {
     if (request.end === undefined && jobKeyPattern.test(request.key))
       return rangesOf(await this.readTxn(readingOf([request]), attempt))[0] as RangeReply
-    const rows = await this.#run(attempt, rangeStatement(this.#place, request, bytesMax))
+    const rows = await this.#run(attempt, rangeStatement(this.#place, request, this.#sharesSyncs, bytesMax))
     return rangeReplyOf(rows, request)
   }
 
@@ -136,17 +145,30 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
 
   async history({ ranges, after, previous }: HistoryQuery, attempt: Attempt): Promise<HistoryPage> {
     const spans = spansOf(ranges)
+    const options = { after, previous, isFlushed: this.#sharesSyncs }
     const statementOf = this.#hasReadHistory ? readHistoryStatement : historyStatement
-    const rows = await this.#run(attempt, statementOf(this.#place, spans, { after, previous }))
+    const rows = await this.#run(attempt, statementOf(this.#place, spans, options))
     this.#timeline.see(Number(rows[0]?.newest))
     const found = historyPageOf(rows)
     if ('page' in found) return found.page
     const only = found.cutRevision
-    const statement = historyStatement(this.#place, spans, { after, only, previous })
+    const statement = historyStatement(this.#place, spans, { ...options, only })
     return wholeRevisionOf(await this.#run(attempt, statement), only)
   }
 
   async endLeases(attempt: Attempt): Promise<number | undefined> {
+    if (this.#sharesSyncs) {
+      const { schema } = this.#place
+      const text = `call ${schema}.late_sweep(${leasesPerSweep}, $1, null)`
+      const [row] = await this.#run(attempt, {
+        name: `althing_sweep_${schema}`,
+        text,
+        values: [this.#sweptAt],
+      })
+      const [nextMs, newest] = JSON.parse(row?.reply as string) as [number | null, number]
+      this.#sweptAt = newest
+      return nextMs ?? undefined
+    }
     const next = await this.#call(attempt, 'sweep_leases', [leasesPerSweep])
     return typeof next === 'number' ? next : undefined
   }

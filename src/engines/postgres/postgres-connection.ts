@@ -20,7 +20,7 @@ export interface Statement {
   /** The name under which the statement is prepared, once per connection. */
   readonly name?: string
   /** Whether the statement commits partway, and so may take effect even if it fails. */
-  readonly commitsMidway?: boolean
+  readonly commitsMidway?: boolean | ((error: unknown) => boolean)
 }
 
 export interface PostgresConnectionOptions {
@@ -89,7 +89,8 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
       if (isOfNames(error)) this.#usesNames = false
       if (attempt.wasSent)
         problem = isOfServer(error) ? await afterRefusal(client, attempt, error) : (error as Error)
-      if (statement?.commitsMidway === true) attempt.wasSent = true
+      const { commitsMidway = false } = statement ?? {}
+      if (commitsMidway === true || (commitsMidway && commitsMidway(error))) attempt.wasSent = true
       throw problem ?? error
     } finally {
       attempt.onAbandoned = undefined

@@ -65,6 +65,15 @@ export function isOfServer(error: unknown): error is Error & { readonly code: st
   return typeof code === 'string' && typeof severity === 'string'
 }
 
+/** Whether a late write may have failed after its first commit. The error's context names the functions that were running. */
+export function mayHaveCommitted(error: unknown): boolean {
+  if (!isOfServer(error)) return true
+  const { where } = error as { readonly where?: string }
+  // Without a context, only errors in the call itself are known to precede it.
+  if (where === undefined) return !/^(22|26|3F|42)/.test(error.code)
+  return !/\b(apply_\w+|begin_late_write|log_append|log_events)\(/.test(where)
+}
+
 /** As PgBouncer (`08P01`) and Amazon's RDS Proxy (`0A000`) refuse a connection that brings settings with it. */
 export function isOfPooler(error: unknown): boolean {
   return (

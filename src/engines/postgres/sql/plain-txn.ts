@@ -1,12 +1,11 @@
 import { storeLimits } from '../../../core/contracts/store.ts'
 import { commitDurably } from './block-terms.ts'
 
-const lookUp = (schema: string): string =>
-  `to_regprocedure('${schema}.apply_plain_txn(uuid, bigint, bytea[], bigint[], bigint[], bytea[], bytea[], bytea[], bigint[], bigint[], text)')`
-
-/** Whether the optional function exists, and this role may call it. */
-export const hasPlainTxnQuery = (schema: string): string =>
-  `select has_function_privilege(${lookUp(schema)}, 'execute') as found`
+/** The types after the client and the batch's number. */
+export const plainTxnTypes =
+  'bytea[], bigint[], bigint[], bytea[], bytea[], bytea[], bigint[], bigint[], text'
+/** Some schemas have another function of this name. */
+export const plainTxnFunction = `apply_plain_txn(uuid, bigint, ${plainTxnTypes})`
 
 /**
  * `apply_batch` for a lone transaction that writes single keys, with fewer statements and no JSON to parse. A null value deletes its key.
@@ -14,7 +13,7 @@ export const hasPlainTxnQuery = (schema: string): string =>
  */
 export const plainTxn = (schema: string, channel: string): string => `
 do $patch$ begin
-  if ${lookUp(schema)} is not null then return; end if;
+  if to_regprocedure('${schema}.${plainTxnFunction}') is not null then return; end if;
   if not (select pg_has_role(relowner, 'usage') from pg_class where oid = '${schema}.keys'::regclass) then return; end if;
   create function ${schema}.apply_plain_txn(
     p_client uuid, p_sequence bigint, p_compared bytea[], p_modified bigint[], p_created bigint[], p_expected bytea[], p_keys bytea[], p_values bytea[],

@@ -1,7 +1,3 @@
-/** Whether the optional function exists, and this role may call it. */
-export const canReadHistory = (schema: string): string =>
-  `has_function_privilege(to_regproc('${schema}.read_history'), 'execute')`
-
 /** `bounds` is a sorted array in which the starts and ends of spans alternate. */
 export const isInSpans = (key: string, bounds: string): string => `width_bucket(${key}, ${bounds}) % 2 <> 0`
 

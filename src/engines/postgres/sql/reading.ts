@@ -106,7 +106,7 @@ $$;
 }
 
 /** A transaction that only reads, at the moment of the calling statement. */
-function readTxn(schema: string): string {
+export function readTxn(schema: string): string {
   return `
 create function ${schema}.read_txn(p_txn jsonb, p_budget bigint) returns jsonb language plpgsql stable as $$
 declare

@@ -15,7 +15,8 @@ export function tables(schema: string): string {
 }
 
 /** `meta` as `m`, for lateral joins. By its size on disk the planner may expect a thousand rows, and then spends 100 ms on compiling the query. */
-export const metaRow = (schema: string): string => `(select * from ${schema}.meta where id = 1) m`
+export const metaRow = (schema: string, isFlushed: boolean): string =>
+  isFlushed ? `${schema}.flushed_meta() m` : `(select * from ${schema}.meta where id = 1) m`
 
 function storeTables(schema: string): string {
   return `

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { detached } from '../../../../core/base/async-context.ts'
 import { textFromBytes } from '../../../../core/base/bytes.ts'
 import { untilTickMs } from '../../../../core/contracts/beat.ts'
@@ -5,16 +6,20 @@ import type { Partition, ReadReply, ReadRequest } from '../../../../core/contrac
 import { pause } from '../../../../core/contracts/waiting.ts'
 import { ServerListener } from '../../../../engines/polling/server-listener.ts'
 import type { BlockTables } from '../../../../engines/postgres/block-tables.ts'
+import { hasCommonListener } from '../../../../engines/postgres/sql/watched-spans.ts'
 import { keyOf } from '../server-log/log-server.ts'
 import { WaitingReads } from '../server-log/waiting-reads.ts'
 
 const notifyEveryMs = 20
 const pollMs = { min: 25, max: 250 }
 const probeEveryMs = 2_000
+/** A partition's channel is left when no read has waited there for so long. */
+const lingerMs = 2_000
 
 /**
  * Wakes reads that wait. `NOTIFY` holds a server-wide lock while its transaction commits, so an append never sends one.
  * Its client sends one afterwards, for all recent appends, in a transaction that has nothing to sync.
+ * Each partition has a channel. The common one serves clients of 0.3, while there are any.
  * One poll for all waiting reads finds the rest: users' transactions, dead producers, and everything behind a pooler.
  */
 export class AppendNotices {
@@ -23,26 +28,26 @@ export class AppendNotices {
   readonly #channel: string
   readonly #reads: WaitingReads
   readonly #listener: ServerListener
+  readonly #partitions = new Map<string, { readonly listener: ServerListener; neededMs: number }>()
   readonly #waiting = new Set<Partition & { readonly offset: number; probeAtMs: number }>()
   readonly #unannounced = new Set<string>()
   #isAnnouncing = false
   #isPolling = false
 
   constructor(tables: BlockTables, closing: AbortSignal) {
-    const { world, connection, place } = tables.access
+    const { world, place } = tables.access
     this.#tables = tables
     this.#closing = closing
     this.#channel = `${place.channel}:log`
     this.#reads = new WaitingReads(world)
-    this.#listener = new ServerListener(world, (events) => connection.listenTo(this.#channel, events), {
-      listening: () => {},
-      heard: (key) => this.#reads.wake(textFromBytes(key)),
-      broken: () => {},
+    this.#listener = this.#listenerOn(this.#channel)
+    closing.addEventListener('abort', () => {
+      this.#listener.stop()
+      this.#leaveUnused(Infinity)
     })
-    closing.addEventListener('abort', () => this.#listener.stop())
   }
 
-  /** Wakes only this client's reads. It suffices for events, whose commit notifies other clients. */
+  /** Wakes only this client's reads. It suffices where the commit has notified the other clients. */
   wake(of: Partition): void {
     this.#reads.wake(keyOf(of))
   }
@@ -66,6 +71,7 @@ export class AppendNotices {
         const reply = await look()
         if (request.waitMs === 0 || reply.next > request.offset || signal.aborted) return reply
         this.#waiting.add(waiting)
+        this.#follow(keyOf(from))
         if (!this.#isPolling) void detached(() => this.#poll())
         return reply
       })
@@ -74,14 +80,45 @@ export class AppendNotices {
     }
   }
 
+  #listenerOn(channel: string): ServerListener {
+    const { world, connection } = this.#tables.access
+    return new ServerListener(world, (events) => connection.listenTo(channel, events), {
+      listening: () => {},
+      heard: (key) => this.#reads.wake(textFromBytes(key)),
+      broken: () => {},
+    })
+  }
+
+  #channelOf(key: string): string {
+    return `althing:${createHash('sha256').update(`${this.#channel}:${key}`).digest('base64url').slice(0, 16)}`
+  }
+
+  #follow(key: string): void {
+    if (this.#closing.aborted) return
+    const listener = this.#partitions.get(key)?.listener ?? this.#listenerOn(this.#channelOf(key))
+    this.#partitions.set(key, { listener, neededMs: this.#tables.access.world.clock.monotonicMs() })
+    detached(() => listener.start())
+  }
+
+  #leaveUnused(sinceMs: number): void {
+    for (const [key, { listener, neededMs }] of this.#partitions)
+      if (neededMs < sinceMs && this.#partitions.delete(key)) listener.stop()
+  }
+
   async #announce(): Promise<void> {
     this.#isAnnouncing = true
+    const { schema, channel } = this.#tables.access.place
+    const isCommon = this.#tables.isPatched ? hasCommonListener(schema, channel) : 'true'
+    const text = `select set_config('synchronous_commit', 'off', true), pg_notify(case when ${isCommon} then $1 else own end, key)
+from unnest($2::text[], $3::text[]) n(key, own)`
     while (this.#unannounced.size > 0 && !this.#closing.aborted) {
-      const values = [this.#channel, [...this.#unannounced]]
+      const keys = [...this.#unannounced]
+      const values = [this.#channel, keys, keys.map((key) => this.#channelOf(key))]
       this.#unannounced.clear()
-      const text = 'select pg_notify($1, key) from unnest($2::text[]) key'
       // Polls make up for a lost notification.
-      await this.#tables.run({ text, values }).catch(() => {})
+      await this.#tables
+        .run({ name: `althing_tell${Number(isCommon === 'true')}${schema}`, text, values })
+        .catch(() => {})
       await pause(this.#tables.access.world, notifyEveryMs, this.#closing)
     }
     this.#isAnnouncing = false
@@ -103,6 +140,8 @@ export class AppendNotices {
   async #wakeDue(): Promise<boolean> {
     const nowMs = this.#tables.access.world.clock.monotonicMs()
     const reads = [...this.#waiting]
+    for (const read of reads) this.#follow(keyOf(read))
+    this.#leaveUnused(nowMs - lingerMs)
     const probed = reads.filter(({ probeAtMs }) => probeAtMs <= nowMs)
     for (const read of probed) read.probeAtMs = nowMs + probeEveryMs
     const asked = [...reads, ...probed.map((read) => ({ ...read, offset: read.offset + 1 }))]

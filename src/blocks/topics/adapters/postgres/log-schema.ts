@@ -3,6 +3,7 @@ import { appending } from './sql/appending.ts'
 import { deleting } from './sql/deleting.ts'
 import { events } from './sql/events.ts'
 import { joinedReads } from './sql/joined-reads.ts'
+import { lateAppends } from './sql/late-appends.ts'
 import { reading } from './sql/reading.ts'
 import { staging } from './sql/staging.ts'
 import { tables } from './sql/tables.ts'
@@ -20,4 +21,6 @@ export const logSchema: BlockSchema = {
         `set local search_path = ${schema}, pg_temp;${tables}${appending}${reading}${deleting}${events(channel)}${staging}${joinedReads}`,
     },
   ],
+  patch: lateAppends,
+  patchMark: 'log_late_append',
 }

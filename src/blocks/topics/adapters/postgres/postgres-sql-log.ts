@@ -3,7 +3,7 @@ import { invalidArgument } from '../../../../core/contracts/errors.ts'
 import { sqlFailureOf, type SqlQuery } from '../../../../core/contracts/sql-transaction.ts'
 import type { CallOptions } from '../../../../core/contracts/store.ts'
 import { BatchQueue } from '../../../../engines/polling/batch-queue.ts'
-import type { BlockTables } from '../../../../engines/postgres/block-tables.ts'
+import { type BlockTables, replyOf } from '../../../../engines/postgres/block-tables.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import type { Row } from '../../../../engines/postgres/library.ts'
 import type { Statement } from '../../../../engines/postgres/postgres-connection.ts'
@@ -43,9 +43,11 @@ export class PostgresSqlLog implements SqlLog {
         bytesOf: ({ json }) => json.length,
         callOf(appends, _, isRepeat) {
           for (const append of appends) append.isRepeat = isRepeat
-          return tables.statement('log_events', [`[${appends.map(({ json }) => json).join()}]`])
+          return tables.lateStatement('log_events', 'log_late_events', [
+            `[${appends.map(({ json }) => json).join()}]`,
+          ])
         },
-        repliesOf: ([row]) => row?.reply as number[],
+        repliesOf: ([row]) => replyOf(row) as number[],
       },
       // While the server works on one batch, the callers of the other prepare their next appends.
       { isMutation: true, sentMax: 2, requestsMax: 32 },
@@ -82,7 +84,8 @@ export class PostgresSqlLog implements SqlLog {
     const revision = await this.#events.submit(sent, call)
     if (revision === 0) return sent.isRepeat === true ? 'unknown' : 'declined'
     this.#tables.access.connection.timeline.see(revision)
-    this.#notices.wake(events)
+    if (this.#tables.isPatched) this.#notices.appended(events)
+    else this.#notices.wake(events)
     return 'appended'
   }
 

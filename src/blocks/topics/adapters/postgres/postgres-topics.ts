@@ -12,7 +12,7 @@ import type {
   TransactionMarker,
 } from '../../../../core/contracts/log.ts'
 import { checkTopic } from '../../../../core/contracts/log-arguments.ts'
-import { BlockTables } from '../../../../engines/postgres/block-tables.ts'
+import { BlockTables, replyOf } from '../../../../engines/postgres/block-tables.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
 import { postgresError } from '../../../../engines/postgres/postgres-errors.ts'
 import { Purger } from '../../../../engines/postgres/purger.ts'
@@ -114,9 +114,15 @@ class PostgresTopics implements LogServer {
       records.every(({ key }) => key !== undefined),
     ]
     const stamp = [producer && hexOf(producer.id), producer?.epoch, producer?.sequence, transaction]
-    const values = [...batch, ...stamp, original?.offset, original?.timeMs]
+    const values = [to.topic, to.partition, ...batch, ...stamp, original?.offset, original?.timeMs]
     return call.change(async () => {
-      const reply = await this.#on<number | [ErrorCode, string]>(to, 'log_append', values, call)
+      if (!(await this.#tables.exist())) throw noPartition(to)
+      const [row] = await this.#tables.run(
+        this.#tables.lateStatement('log_append', 'log_late_append', values),
+        call.signal,
+      )
+      const reply = replyOf(row) as number | [ErrorCode, string] | null
+      if (reply === null) throw noPartition(to)
       if (typeof reply !== 'number') throw refusal(reply[0], `cannot append to ${nameOf(to)}: ${reply[1]}`)
       if (transaction === undefined) this.notices.appended(to)
       return reply

@@ -1,0 +1,85 @@
+import { editFunction, patchOnce } from '../../../../../engines/postgres/sql/edit-function.ts'
+import { asOwner, isLate, lateWrite } from '../../../../../engines/postgres/sql/flush-marks.ts'
+import {
+  endLateWrite,
+  hasSharedSyncs,
+  quietWhenLate,
+} from '../../../../../engines/postgres/sql/shared-syncs.ts'
+
+/** Lets appends and events share syncs, as the store's writes do. Readers of every release stop at a partition's flush mark. */
+export const lateAppends = (schema: string): string =>
+  patchOnce(
+    schema,
+    'log_partitions',
+    'log_late_append',
+    marks + reads(schema) + writes(schema),
+    hasSharedSyncs(schema),
+  )
+
+const marks = `
+  lock table log_partitions in exclusive mode;
+  -- Marks of earlier tables of the same name must not count.
+  delete from flushed where scope > 0;
+  insert into flushed (scope, position) select id, high from log_partitions where high > 0;
+
+  create function log_mark_change() returns trigger language plpgsql ${asOwner} as $$
+  begin
+    if tg_op = 'DELETE' then delete from flushed where scope = old.id;
+    -- An event becomes readable together with its stream's head.
+    elsif tg_name = 'events_are_marked' then
+      insert into flushed (scope, position, needs) values (new.id, new.high, newest_revision()) on conflict do nothing;
+    elsif new.high > flushed_position(new.id) then perform mark_flushed(new.high, new.id), flush_seen(newest_revision());
+    end if;
+    return null;
+  end $$;
+  create trigger change_is_marked after update or delete on log_partitions
+    for each row when (not ${isLate}) execute function log_mark_change();
+  create constraint trigger events_are_marked after update on log_partitions initially deferred
+    for each row when (current_setting(${lateWrite}, true) = 'store') execute function log_mark_change();`
+
+const flushedKey = (key: string) =>
+  [`keys where key = decode(${key}, 'hex')`, `flushed_key(decode(${key}, 'hex'))`] as const
+const flushedHead = ['log_head(', 'log_flushed_head('] as const
+
+const reads = (schema: string): string => `
+  create function log_flushed(p log_partitions) returns log_partitions language plpgsql stable as $$
+  declare v_mark bigint := ${schema}.flushed_position(p.id);
+  begin
+    if v_mark < p.high then
+      p.high := v_mark;
+      p.stable := least(p.stable, v_mark);
+      p.open := (select coalesce(jsonb_object_agg(key, value), '{}') from jsonb_each(p.open) where (value->1)::bigint < v_mark);
+    end if;
+    return p;
+  end $$;
+  ${editFunction('log_state', ['return log_hold', 'p := log_hold'], ['return p;', 'return log_flushed(p);'])}
+  ${editFunction('log_scan', ['v_next := greatest(', 'p := log_flushed(p); v_next := greatest('])}
+  ${editFunction('log_poll', ['p.stable)', 'case when w.at < p.stable then least(p.stable, flushed_position(p.id)) else p.stable end)'])}
+  ${editFunction('log_head', flushedHead, flushedKey(`e->>'head'`), flushedKey(`e->>'pending'`))}
+  ${editFunction('log_stage_events', flushedHead)}
+  ${editFunction('log_joined_key', flushedKey(`r->>'key'`))}
+  ${editFunction('log_joined_stream', flushedHead, flushedKey(`r->>'head'`), flushedKey(`r->>'pending'`))}`
+
+/** Staged batches are already acknowledged, and must not vanish behind the mark. A write that takes them in is therefore not late. */
+const writes = (schema: string): string => `
+  ${editFunction('log_hold', ['p.time_ms := greatest(', `perform set_config(${lateWrite}, '', true); p.time_ms := greatest(`])}
+  ${editFunction('log_events', quietWhenLate(schema))}
+
+  create procedure log_late_events(p_appends jsonb, inout reply text) language plpgsql as $$
+  declare v_from bigint := ${schema}.begin_late_write(); v_to bigint; v_done boolean;
+  begin
+    reply := ${schema}.log_events(p_appends);
+    if not ${isLate} then return; end if;${endLateWrite(schema)}
+  end $$;
+
+  create procedure log_late_append(text, bigint, int, bytea, boolean, text, bigint, bigint, bigint, bigint, bigint, inout reply text)
+  language plpgsql as $$
+  declare v_void text := set_config(${lateWrite}, 'log', true); v_id bigint; v_high bigint;
+  begin
+    reply := ${schema}.log_append($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11);
+    if reply is null or not ${isLate} then return; end if;
+    v_void := set_config('synchronous_commit', 'off', true) || set_config('enable_seqscan', 'off', true);
+    select id, high into v_id, v_high from ${schema}.log_partitions where topic = $1 and number = $2;
+    commit;
+    v_void := concat(${schema}.mark_flushed(v_high, v_id), ${schema}.mark_store_flushed());
+  end $$;`

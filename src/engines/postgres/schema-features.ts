@@ -1,0 +1,23 @@
+import { type PostgresClient, types } from './library.ts'
+import type { Place } from './place.ts'
+import { canCall } from './sql/edit-function.ts'
+import { plainTxnFunction } from './sql/plain-txn.ts'
+
+/** The optional patches that the store's schema has, and that this role may use. Only the schema's owner installs them. */
+export interface SchemaFeatures {
+  readonly hasPlainTxn?: boolean
+  readonly hasReadHistory?: boolean
+  readonly sharesSyncs?: boolean
+}
+
+export async function schemaFeatures(client: PostgresClient, { schema }: Place): Promise<SchemaFeatures> {
+  const text = `select ${canCall(schema, plainTxnFunction)} as "hasPlainTxn", ${canCall(schema, 'read_history')} as "hasReadHistory",
+  ${canCall(schema, 'late_batch')} as "sharesSyncs"`
+  return (await client.query({ text, types })).rows[0] as SchemaFeatures
+}
+
+export const unsharedSyncs = {
+  message: "the schema lacks an update, so this process's writes wait for each other process's disk sync",
+  advice:
+    'run `migratePostgres` as the owner of the schema while no dump is running, then restart the process',
+}

@@ -1,0 +1,104 @@
+import { commitDurably, entrySettings, oftenVacuumed } from './block-terms.ts'
+import { editFunction } from './edit-function.ts'
+
+/** A setting of the transaction: `store` or `log` if it commits without a flush, and empty otherwise. */
+export const lateWrite = `'althing.late_write'`
+export const isLate = `coalesce(current_setting(${lateWrite}, true), '') <> ''`
+
+/** These functions run in every call, and each setting costs time. */
+export const byIndex = 'set enable_seqscan = off'
+export const asOwner = 'security definer set search_path from current'
+
+/**
+ * How far readers may read. A mark is inserted by a transaction that commits synchronously, so PostgreSQL shows it only
+ * once everything before it is durable. Marks are appended and read from the top, so dead rows cost nothing.
+ *
+ * Scope 0 is the store, whose positions are revisions. Other scopes are partitions of topics, whose positions are offsets.
+ * A mark with `needs` counts from that revision of the store on.
+ */
+export const flushMarks = (schema: string): string => `
+  create table flushed (
+    scope bigint not null default 0, position bigint not null, needs bigint not null default 0,
+    writer bigint not null default txid_current(), primary key (scope, position, writer)
+  ) with (${oftenVacuumed});
+  insert into flushed (position) select revision from store_head;
+
+  create function newest_revision() returns bigint language plpgsql stable ${byIndex} as $$
+  begin return (select revision from ${schema}.store_head order by era desc limit 1); end $$;
+
+  create function flushed_revision() returns bigint language plpgsql stable ${byIndex} as $$
+  begin return (select position from ${schema}.flushed where scope = 0 order by position desc limit 1); end $$;
+
+  create function flushed_position(p_scope bigint) returns bigint language plpgsql stable ${entrySettings} as $$
+  begin
+    return coalesce((
+      select position from flushed where scope = p_scope and (needs = 0 or needs <= (select flushed_revision())) order by position desc limit 1
+    ), 0);
+  end $$;
+
+  -- Call it in the last transaction of a statement: inside a procedure, statement_timeout can end a commit's wait for the standby.
+  create function mark_flushed(p_position bigint, p_scope bigint default 0) returns boolean language plpgsql as $$
+  begin
+    ${commitDurably}
+    insert into ${schema}.flushed (scope, position) values (p_scope, p_position) on conflict do nothing;
+    -- A cancelled wait for the standby is reported only as a warning.
+    return set_config('client_min_messages', 'warning', true) is not null;
+  end $$;
+
+  create function mark_store_flushed() returns boolean language plpgsql as $$
+  declare v_newest bigint := ${schema}.newest_revision();
+  begin return case when v_newest > ${schema}.flushed_revision() then ${schema}.mark_flushed(v_newest) else false end; end $$;
+
+  create function forget_marks() returns void language plpgsql set search_path from current as $$
+  begin
+    delete from flushed f using (select scope, flushed_position(scope) as top from flushed group by scope offset 0) s
+    where f.scope = s.scope and f.position <= s.top and f.ctid <> (
+      select ctid from flushed where scope = s.scope and position = s.top order by needs limit 1);
+    delete from watched_spans where ctid = any(array(select ctid from watched_spans where until < now() for update skip locked));
+  end $$;
+  ${editFunction(
+    'mark_and_compact',
+    [`from ${schema}.meta;`, `from ${schema}.flushed_meta();`],
+    [`delete from ${schema}.sessions`, `perform ${schema}.forget_marks(); delete from ${schema}.sessions`],
+  )}`
+
+/**
+ * Keeps SQL that knows no marks correct, such as that of 0.3. All of it goes through `meta` or `leases`, which become views.
+ * A transaction that sees unflushed changes there, or makes changes, sets a mark with its own commit.
+ */
+export const flushingViews = (schema: string): string => `
+  create function flush_seen(p_revision bigint) returns boolean language plpgsql ${asOwner} as $$
+  begin
+    while p_revision > flushed_revision() loop
+      if current_setting('transaction_read_only') = 'off' then
+        ${commitDurably}
+        perform set_config('althing.commit_level', current_setting('synchronous_commit'), true);
+        insert into flushed (position) values (0) on conflict do nothing;
+        exit;
+      end if;
+      -- Only a fresh snapshot on the primary is sure to see the writer's mark.
+      exit when current_setting('transaction_isolation') <> 'read committed' or pg_is_in_recovery();
+      perform pg_sleep(0.002);
+    end loop;
+    return true;
+  end $$;
+
+  -- Functions reserve revisions and give them back, so the position is known only at the commit.
+  create function mark_at_commit() returns trigger language plpgsql ${asOwner} as $$
+  begin
+    -- A reader that has since turned off its wait for the flush proves nothing.
+    if tg_op = 'UPDATE' or current_setting('synchronous_commit') = current_setting('althing.commit_level', true) then
+      perform mark_store_flushed();
+    end if;
+    return null;
+  end $$;
+  create constraint trigger read_is_flushed after insert on flushed initially deferred
+    for each row when (new.position = 0) execute function mark_at_commit();
+  create constraint trigger write_is_flushed after update on store_head initially deferred
+    for each row when (not ${isLate}) execute function mark_at_commit();
+
+  create view meta as select id, revision, compact_revision, next_lease from store_head
+    where era >= (select era from store_head order by era desc limit 1) and (${isLate} or flush_seen(revision));
+  create view leases as select * from store_leases where (select ${isLate} or flush_seen(newest_revision()));
+  ${editFunction('keep_alive', [`${schema}.leases`, `${schema}.store_leases`])}
+  ${editFunction('purge_history', [`${schema}.meta`, `${schema}.flushed_meta()`])}`

@@ -1,0 +1,82 @@
+import { entrySettings } from './block-terms.ts'
+import { byIndex } from './flush-marks.ts'
+import { isInSpans } from './read-history.ts'
+import { comparesHold, rangeReply, readTxn } from './reading.ts'
+
+/** A watch that has waited so long leaves the rest to its next poll. */
+const maxWait = `interval '500 milliseconds'`
+
+/** The row that `key` had in `keys` at a revision, if any. The condition's form makes the planner use the index by key. */
+const versionAt = (schema: string, key: string, revision: string): string => `select * from (
+        select o.key, o.value, o.create_revision, o.revision as mod_revision, o.version, o.lease from ${schema}.history o
+        where o.key >= ${key} and (o.key, o.revision) <= (${key}, ${revision}) order by o.key desc, o.revision desc limit 1
+      ) v where v.version > 0`
+
+const keyAt = (schema: string, key: string, revision: string): string =>
+  `select * from ${schema}.keys n where n.key = ${key} and n.mod_revision <= ${revision} union all ${versionAt(schema, key, revision)} limit 1`
+
+/** Reads of the store as it was at its flush mark. They take keys that have changed since from the history, so they wait for no writer. */
+export const flushedReads = (schema: string): string => `
+  create function flushed_meta(out id smallint, out revision bigint, out compact_revision bigint, out next_lease bigint)
+  language plpgsql stable ${byIndex} as $$
+  begin
+    select h.id, ${schema}.flushed_revision(), h.compact_revision, h.next_lease into id, revision, compact_revision, next_lease
+    from ${schema}.store_head h order by era desc limit 1;
+  end $$;
+
+  create function flushed_key(p_key bytea) returns setof keys language plpgsql stable rows 1 ${entrySettings} as $$
+  declare v_at bigint := flushed_revision();
+  begin return query ${keyAt(schema, 'p_key', 'v_at')}; end $$;
+
+  -- The columns are those of get-batches.ts.
+  create function flushed_gets(p_keys bytea[]) returns table (numbers text, value bytea)
+  language plpgsql stable ${byIndex} set plan_cache_mode = force_generic_plan as $$
+  declare v_at bigint := (select position from ${schema}.flushed where scope = 0 order by position desc limit 1);
+  begin
+    return query select concat_ws(' ', v_at, k.create_revision, k.mod_revision, k.version, k.lease), k.value
+    from unnest(p_keys) with ordinality w(wanted, place) left join lateral (${keyAt(schema, 'w.wanted', 'v_at')}) k on true order by w.place;
+  end $$;
+
+  -- One row for each key of a range that has changed after a revision: its version then, or nulls, and whether it exists now.
+  create function changed_keys(p_at bigint, p_from bytea, p_end bytea) returns table (
+    key bytea, value bytea, create_revision bigint, mod_revision bigint, version bigint, lease bigint, exists_now boolean
+  ) language plpgsql stable rows 1 ${entrySettings} as $$
+  begin
+    return query select k.*, exists (select from keys n where n.key = c.key)
+    from (select distinct h.key from (
+      select l.key from history l where l.revision > p_at order by l.revision offset 0
+    ) h where h.key >= p_from and h.key < p_end) c
+    left join lateral (${versionAt(schema, 'c.key', 'p_at')}) k on true;
+  end $$;
+
+  -- A notice precedes its flush. So a watch waits for the changes that concern it, and learns how far it may read.
+  create function await_flush(p_flushed bigint, p_newest bigint, p_bounds bytea[]) returns bigint language plpgsql ${entrySettings} as $$
+  declare
+    v_awaited bigint;
+    v_start timestamptz := clock_timestamp();
+  begin
+    select revision into v_awaited from history
+    where revision > p_flushed and revision <= p_newest and ${isInSpans('key', 'p_bounds')} order by revision desc limit 1;
+    if not found then return p_flushed; end if;
+    while flushed_revision() < v_awaited and clock_timestamp() < v_start + ${maxWait} loop
+      perform pg_sleep(greatest(0.0009, date_part('epoch', clock_timestamp() - v_start) / 6));
+    end loop;
+    return least(flushed_revision(), p_newest);
+  end $$;
+${flushedTxn(schema)}`
+
+/** `read_txn` and its parts, under the prefix `flushed_`. */
+function flushedTxn(schema: string): string {
+  const at = `(select ${schema}.flushed_revision())`
+  const changed = `
+    union all select c.key, c.value, c.create_revision, c.mod_revision, c.version, c.lease
+    from ${schema}.changed_keys(${at}, v_from, v_end) c where v_at is null and c.version > 0`
+  const key = `decode(v_compare->>1, 'hex')`
+  return [
+    comparesHold(schema).replace(`.keys where key = ${key}`, `.flushed_key(${key})`),
+    rangeReply(schema, changed).replace('k.key < v_end', `k.key < v_end and k.mod_revision <= ${at}`),
+    readTxn(schema).replace('.meta;', '.flushed_meta();'),
+  ]
+    .join('')
+    .replaceAll(/\.(?=compares_hold|range_reply|read_txn)/g, '.flushed_')
+}

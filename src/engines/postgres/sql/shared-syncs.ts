@@ -1,0 +1,117 @@
+import { grantLikeKeys } from './block-terms.ts'
+import { editFunction, hasFunction, patchOnce } from './edit-function.ts'
+import { flushingViews, flushMarks, lateWrite } from './flush-marks.ts'
+import { flushedReads } from './flushed-reads.ts'
+import { plainTxnFunction, plainTxnTypes } from './plain-txn.ts'
+import { hasCommonListener, spanTtlMs, watchedSpans } from './watched-spans.ts'
+
+/** A SQL condition: the schema has this patch. */
+export const hasSharedSyncs = (schema: string): string => hasFunction(schema, 'begin_late_write')
+
+/**
+ * Lets processes share syncs. A late write commits without waiting, which frees the store's lock. It then notifies its
+ * watchers, and waits for the flush by committing a mark. See `docs/decisions/0107-postgres-reads-at-a-flush-mark.md`.
+ */
+export const sharedSyncs = (schema: string, channel: string): string =>
+  patchOnce(
+    schema,
+    'keys',
+    'begin_late_write',
+    `perform set_config('check_function_bodies', 'off', true);
+  ${[renameTables, watchedSpans, flushMarks, flushingViews, flushedReads, lateWrites].map((part) => part(schema)).join('')}
+  ${lateSweeps(schema, channel)}
+  ${grantLikeKeys('meta, leases, flushed, watched_spans')}`,
+  )
+
+/**
+ * Under a long snapshot, a row that is updated in place is found only behind all its dead versions. The head's key changes
+ * every 64 revisions, which bounds that chain. Two functions now take a row of either the table or its view.
+ */
+const renameTables = (schema: string): string => `
+  lock table meta, leases;
+  ${['apply_txn', 'refusal_of_branch']
+    .map(
+      (name) => `${editFunction(name, ['p_meta meta', 'p_meta record'])}
+  drop function ${name}(jsonb, meta, bigint);`,
+    )
+    .join('')}
+  comment on function ${schema}.apply_txn is 'Plain writes are inline';
+  alter table leases rename to store_leases;
+  alter table meta rename to store_head;
+  alter table store_head drop constraint meta_pkey, drop constraint meta_id_check,
+    add era bigint generated always as (revision / 64) stored primary key, replica identity full;`
+
+/** The end of a procedure that has set `v_from` by `begin_late_write`, and declares `v_to` and `v_done`. */
+export const endLateWrite = (schema: string): string => `
+    v_to := ${schema}.end_late_write();
+    commit;
+    if ${schema}.announce(v_from, v_to) then commit; end if;
+    v_done := ${schema}.mark_flushed(v_to);`
+
+/** An edit for a function that a late write calls. */
+export const quietWhenLate = (schema: string) => ['pg_notify(', `${schema}.notify_unless_late(`] as const
+
+const lateWrites = (schema: string): string => `
+  -- Waiters for a row lock all wake at each commit. The advisory lock lets them come one by one.
+  create function begin_late_write() returns bigint language plpgsql as $$
+  declare
+    v_void text := concat(set_config(${lateWrite}, 'store', true), set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true),
+      pg_advisory_xact_lock(hashtextextended('${schema}_write', 0)));
+  begin return (select revision from ${schema}.store_head order by era desc limit 1); end $$;
+
+  create function end_late_write() returns bigint language plpgsql as $$
+  declare v_void text := set_config('synchronous_commit', 'off', true);
+  begin return (select revision from ${schema}.store_head order by era desc limit 1); end $$;
+  ${editFunction('apply_puts', quietWhenLate(schema))}
+  ${editFunction(plainTxnFunction, quietWhenLate(schema))}
+  if ${hasFunction(schema, 'apply_commands')} then ${editFunction('apply_commands', quietWhenLate(schema))}
+  else ${editFunction('apply_batch', quietWhenLate(schema))}
+  end if;
+  ${lateProcedure(schema, 'puts', 'bytea[], bytea[]')}
+  ${lateProcedure(schema, 'batch', 'jsonb, bigint')}
+  ${lateProcedure(schema, 'plain_txn', plainTxnTypes)}`
+
+/** `late_NAME` runs `apply_NAME`. `p_retired` is a former id of the client, whose session is no longer needed. */
+function lateProcedure(schema: string, name: string, ownTypes: string): string {
+  const types = `uuid, bigint, ${ownTypes}`
+  const parameters = types.split(',').map((_, i) => `$${i + 1}`)
+  return `
+  create procedure late_${name}(${types}, p_retired uuid, inout reply text) language plpgsql as $$
+  declare v_from bigint := ${schema}.begin_late_write(); v_to bigint; v_done boolean;
+  begin
+    reply := ${schema}.apply_${name}(${parameters.join(', ')});
+    if p_retired is not null then delete from ${schema}.sessions where client = p_retired; end if;${endLateWrite(schema)}
+  end $$;`
+}
+
+/**
+ * Every client sweeps several times a second. So `sweep_leases` learns that a client of 0.3 or older runs, and `late_sweep`
+ * sets the mark for a writer that died: `p_seen` is the newest revision at the client's previous sweep.
+ */
+const lateSweeps = (schema: string, channel: string): string => `
+  ${editFunction('sweep_leases', ['.sweep_leases(', '.sweep_due('], [`${schema}.leases`, `${schema}.store_leases`], quietWhenLate(schema))}
+  create or replace function sweep_leases(p_max int) returns double precision language plpgsql as $$
+  begin
+    if not ${hasCommonListener(schema, channel, spanTtlMs / 2)} and pg_try_advisory_xact_lock(hashtextextended('${channel}_common', 0)) then
+      declare v_level text := current_setting('synchronous_commit');
+      begin perform ${schema}.watch_spans('${channel}', '{"(,)"}', null), set_config('synchronous_commit', v_level, true); end;
+    end if;
+    return ${schema}.sweep_due(p_max);
+  end $$;
+
+  create procedure late_sweep(p_max int, p_seen bigint, inout reply text) language plpgsql as $$
+  declare
+    v_void text := set_config(${lateWrite}, 'store', true);
+    v_next double precision := ${schema}.sweep_due(p_max);
+    v_from bigint := ${schema}.flushed_revision();
+    v_to bigint := ${schema}.newest_revision();
+    v_has_swept boolean := pg_current_xact_id_if_assigned() is not null;
+  begin
+    reply := json_build_array(v_next, v_to);
+    if not v_has_swept and (least(p_seen, v_to) <= v_from or current_setting('transaction_read_only') = 'on') then return; end if;
+    v_void := set_config('synchronous_commit', 'off', true);
+    commit;
+    if v_has_swept and ${schema}.announce(v_from, v_to) then commit; end if;
+    -- While commits stall, one client waits for all.
+    if pg_try_advisory_xact_lock(hashtextextended('${channel}_flush', 0)) then perform ${schema}.mark_store_flushed(); end if;
+  end $$;`

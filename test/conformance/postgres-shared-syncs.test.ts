@@ -1,0 +1,234 @@
+import * as current from 'althing'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { all } from '../../src/blocks/topics/changed-log.test-support.ts'
+import type { RangeRequest, Store } from '../../src/core/contracts/store.ts'
+import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { importOf03 } from './last-release.test-support.ts'
+
+let server: PostgresServer
+const types = { paid: {} }
+const paid = (data: number) => [{ type: 'paid' as const, data }]
+const dataOf = async (items: AsyncIterable<{ data: unknown }>) => (await all(items)).map(({ data }) => data)
+const numberOf = async (sql: string) => Number(Object.values((await server.query(sql))[0] ?? {})[0])
+const waitingCommits = () =>
+  numberOf(
+    `select count(*) from pg_stat_activity where wait_event = 'SyncRep' and query !~ 'sweep|compact|purge'`,
+  )
+
+async function connect(schema: string, release = current): Promise<current.Althing> {
+  const althing = await release.open(`${server.url}?schema=${schema}`, { timeout: '2m' })
+  onTestFinished(() => althing.close())
+  return althing
+}
+
+async function session(sql: string): Promise<pg.Client> {
+  const client = new pg.Client(server.url)
+  await client.connect()
+  onTestFinished(() => client.end())
+  await client.query(sql)
+  return client
+}
+
+/** Commits wait for a standby that does not exist, until the returned function is called. */
+async function stallCommits(): Promise<() => Promise<void>> {
+  const resume = () => server.set('synchronous_standby_names', '')
+  await server.set('synchronous_standby_names', 'away')
+  // The checkpointer makes the setting effective.
+  await server.query('checkpoint')
+  onTestFinished(resume)
+  return resume
+}
+
+function readEveryWay(store: Store): Promise<unknown[]> {
+  const whole = { key: 'a', end: 'z' }
+  const gets = ['a', 'b', 'c', 'd'].map((key) => ({ key }))
+  const ranges: RangeRequest[] = [
+    ...gets,
+    whole,
+    { ...whole, limit: 1 },
+    { ...whole, limit: 2, order: 'descending' },
+    { key: 'a', end: 'c', countOnly: true },
+  ]
+  const compare = [{ target: 'version', key: 'b', op: '=', value: 1 }] as const
+  return Promise.all([
+    ...ranges.map((range) => store.range(range)),
+    ...[gets, ranges].map((reads) =>
+      store.txn({ compare, then: reads.map((range) => ({ op: 'range', ...range })) }),
+    ),
+  ])
+}
+
+describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL', () => {
+  beforeAll(async () => {
+    server = await PostgresServer.start({ shared_preload_libraries: 'pg_stat_statements' })
+    await server.query('create extension pg_stat_statements')
+  })
+  afterAll(() => server?.stop())
+
+  test('writers wait for the flush together, and nobody sees their changes before it', async ({ skip }) => {
+    const client = () => connect('together')
+    const [reader, first, second, third, loser] = await Promise.all([
+      client(),
+      client(),
+      client(),
+      client(),
+      client(),
+    ])
+    const old = await connect('together', await importOf03({ skip }))
+    for (const key of ['a', 'b', 'c']) await reader.store.put(key, 1)
+    const before = await readEveryWay(reader.raw)
+    const { revision } = await reader.raw.range({ key: 'a' })
+    const resume = await stallCommits()
+
+    const writes = [first.store.put('a', 2), second.store.delete('b'), third.store.put('d', 1)]
+    await expect.poll(waitingCommits).toBe(3)
+    const comparison = loser.raw.txn({
+      compare: [{ target: 'version', key: 'a', op: '=', value: 1 }],
+      then: [{ op: 'delete', key: 'a' }],
+    })
+    const oldReads = Promise.all([old.store.get('a'), old.raw.leases()])
+    await expect.poll(waitingCommits).toBeGreaterThanOrEqual(5)
+    expect(await readEveryWay(reader.raw)).toEqual(before)
+    const watch = reader.raw.watch({ key: 'a', end: 'z', fromRevision: revision + 1, progressMs: 10 })
+    const late = watch[Symbol.asyncIterator]()
+    await late.next()
+    expect((await late.next()).value).toEqual({ kind: 'progress', revision })
+
+    await resume()
+    await Promise.all(writes)
+    expect(await comparison).toMatchObject({ succeeded: false, revision: revision + 3 })
+    expect((await oldReads)[0]?.value).toBe(2)
+    expect(await readEveryWay(reader.raw)).toEqual(await readEveryWay(old.raw))
+  })
+
+  test('appends to one partition wait together, and readers stop before them', async ({ skip }) => {
+    const client = () => connect('appends')
+    const [reader, ...writers] = await Promise.all([client(), client(), client()])
+    const old = await connect('appends', await importOf03({ skip }))
+    const write = (round: number) =>
+      Promise.all(
+        writers.flatMap(({ topics }, i) => [
+          topics.topic('t').publish(round),
+          topics.events('e', { types }).append(`s${i}`, paid(round), { expectedVersion: round }),
+        ]),
+      )
+    const messages = ({ topics }: current.Althing) => dataOf(topics.topic('t').read({ until: 'end' }))
+    const read = () =>
+      Promise.all([messages(reader), dataOf(reader.topics.events('e', { types }).read('s0'))])
+    const oldLog = await old.raw.openLog!()
+    const oldRead = () => oldLog.read({ topic: 't', partition: 0 }, { offset: 0 })
+    await write(0)
+    const before = [await read(), await oldRead()]
+    const resume = await stallCommits()
+    const writing = write(1)
+    await expect.poll(waitingCommits).toBe(4)
+    expect([await read(), await oldRead()]).toEqual(before)
+    await resume()
+    await writing
+    expect(await read()).toEqual([
+      [0, 0, 1, 1],
+      [0, 1],
+    ])
+    expect(await messages(old)).toEqual([0, 0, 1, 1])
+  })
+
+  test('a write whose backend died before the flush is flushed by another client', async () => {
+    const { store } = await connect('orphan')
+    await server.query(
+      `select orphan.begin_late_write(), orphan.apply_puts(gen_random_uuid(), 1, '{a}', '{7}'), orphan.end_late_write()`,
+    )
+    await expect.poll(() => store.get('a')).toMatchObject({ value: 7 })
+  })
+
+  test('a transaction that reads the store and commits asynchronously sets no mark', async () => {
+    await (await connect('hasty')).close()
+    await server.query(
+      `select hasty.begin_late_write(), hasty.apply_puts(gen_random_uuid(), 1, '{a}', '{7}'), hasty.end_late_write()`,
+    )
+    const unflushed = () => numberOf('select hasty.newest_revision() - hasty.flushed_revision()')
+    await server.query('select from hasty.meta; set local synchronous_commit = off')
+    expect(await unflushed()).toBe(1)
+    await server.query('select from hasty.meta')
+    expect(await unflushed()).toBe(0)
+    await server.query('select hasty.mark_and_compact(0, 0)')
+    expect([await numberOf('select count(*) from hasty.flushed'), await unflushed()]).toEqual([1, 0])
+  })
+
+  test("events in a user's transaction do not take the server's lock for notifications", async () => {
+    const events = (await connect('neighbour')).topics.events('e', { types })
+    await events.append('a', paid(0), { expectedVersion: 0 })
+    const transaction = await session('begin')
+    await events.append('a', paid(1), { expectedVersion: 1, transaction })
+    const resume = await stallCommits()
+    const committed = transaction.query('commit')
+    await expect.poll(waitingCommits).toBe(1)
+    await server.query(`set synchronous_commit = off; notify others`)
+    await resume()
+    await committed
+    expect(await dataOf(events.read('a'))).toEqual([0, 1])
+  })
+
+  test('clients of 0.3 work without an error while their schema is updated', async ({ skip }) => {
+    const release = await importOf03<typeof current>({ skip })
+    const olds = [await connect('busy', release), await connect('busy', release)]
+    let [rounds, isOver] = [0, false]
+    const work = async ({ store, raw, topics, queues }: current.Althing, id: number) => {
+      for (let n = 0; !isOver; n++, rounds++)
+        await Promise.all([
+          store.update<number>('count', (count = 0) => count + 1),
+          raw.grantLease({ ttlMs: 60_000 }).then(({ lease }) => raw.keepLeaseAlive(lease)),
+          raw.range({ key: 'a', end: 'z' }),
+          topics.topic('t').publish(n),
+          topics.events('e', { types }).append(`s${id}`, paid(n), { expectedVersion: n }),
+          queues.open('q').add(n),
+        ])
+    }
+    const working = olds.map(work)
+    await expect.poll(() => rounds).toBeGreaterThan(6)
+    const althing = await connect('busy')
+    working.push(work(althing, 2))
+    await expect.poll(() => numberOf(`select count(*) from busy.flushed where needs > 0`)).toBeGreaterThan(5)
+    isOver = true
+    await Promise.all(working)
+    expect(await althing.store.get('count')).toMatchObject({ value: rounds })
+    expect(await all(althing.topics.topic('t').read({ until: 'end' }))).toHaveLength(rounds)
+  })
+
+  test('a schema that a dump has locked opens as it is, and is updated by the next client', async ({
+    skip,
+  }) => {
+    await connect('dumped', await importOf03({ skip }))
+    const dump = await session('begin; lock table dumped.meta in access share mode')
+    const early = await connect('dumped')
+    await early.store.put('a', 1)
+    await dump.query('commit')
+    const late = await connect('dumped')
+    await late.store.put('a', 2)
+    expect(await early.store.update<number>('a', (a = 0) => a + 1)).toBe(3)
+    expect(await late.store.get('a')).toMatchObject({ value: 3 })
+    expect(await numberOf('select dumped.flushed_revision()')).toBe(
+      (await late.raw.range({ key: 'a' })).revision,
+    )
+  })
+
+  test('a long snapshot does not multiply the cost of a call', async () => {
+    await server.set('fsync', 'off')
+    onTestFinished(() => server.set('fsync', 'on'))
+    const { store } = await connect('snapshot')
+    let count = 0
+    const buffersOf = async (calls: number) => {
+      await server.query('select pg_stat_statements_reset()')
+      for (let i = 0; i < calls; i++) await Promise.all([store.put(`k${count++}`, 1), store.get('k0')])
+      return await numberOf(
+        `select sum(shared_blks_hit + shared_blks_read) from pg_stat_statements where query ~ 'late_puts|flushed_gets'`,
+      )
+    }
+    await buffersOf(400)
+    const before = await buffersOf(128)
+    await session('begin isolation level repeatable read; select 1')
+    await buffersOf(2_000)
+    expect(await buffersOf(128)).toBeLessThan(1.6 * before)
+    expect(await numberOf('select count(*) from snapshot.sessions')).toBe(2)
+  })
+})
