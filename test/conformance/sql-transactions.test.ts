@@ -1,10 +1,11 @@
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { openShop } from '../../docs/examples/outbox-postgres.ts'
 import type { Booking } from '../../src/blocks/transactions/sim/bank.ts'
 import { expectContract } from '../../src/blocks/transactions/commit/participant-contract.test-support.ts'
 import { mysql, postgres } from '../../src/blocks/transactions/index.ts'
 import { booksIn, opened, testSql } from '../../src/blocks/transactions/sql/sql-cases.test-support.ts'
+import { open } from '../../src/index.ts'
 import { readText } from '../architecture/source-tree.ts'
 import { isOnPath } from '../engines/servers/is-on-path.ts'
 import { startMariadb } from '../engines/servers/mariadb-server.ts'
@@ -52,6 +53,42 @@ describe.skipIf(postgresUnavailable() !== undefined)('transactions in PostgreSQL
   })
   afterAll(() => pool.end().then(() => server.stop()))
   testSql(() => postgres(pool))
+
+  test.each([
+    ['0.2', { acme: ['acme'], web: ['missing', 'public'] }],
+    ['0.3', { acme: [], web: ['acme', 'missing', 'public'] }],
+  ] as const)(
+    "with compatibility '%s', a tenant's search_path sends messages to %j",
+    async (compatibility, expected) => {
+      await server.query('create schema if not exists acme')
+      const ofTenant = new pg.Pool({ connectionString: server.url, options: '-c search_path=acme' })
+      onTestFinished(() => ofTenant.end())
+      await using althing = await open('memory:', { compatibility })
+      const table = `tenants_${compatibility.at(-1)}`
+      const sent = { acme: [] as unknown[], web: [] as unknown[] }
+      const relayed = async (name: keyof typeof sent, source: pg.Pool) => {
+        const outbox = await althing.transactions.outbox(name, postgres(source), { table })
+        outbox.relay({ to: { send: ({ data }) => sent[name].push(data) } })
+        return outbox
+      }
+      const web = await relayed('web', pool)
+      await relayed('acme', ofTenant)
+      for (const data of ['acme', 'missing', 'public'])
+        await postgres(pool).transaction(async (db) => {
+          await db.query(`set local search_path to ${data}`)
+          await web.add(db, { topic: 'invoices', key: 'a', data })
+        })
+      await expect.poll(() => sent).toEqual(expected)
+    },
+  )
+
+  test("with compatibility '0.2', an outage of the receiver parks a message", async () => {
+    await using althing = await open('memory:', { compatibility: '0.2' })
+    const outbox = await althing.transactions.outbox('hooks', postgres(pool), { table: 'hooks' })
+    await postgres(pool).transaction((db) => outbox.add(db, { topic: 'a', data: 1 }))
+    outbox.relay({ attempts: 1, to: { send: () => Promise.reject(new Error('ECONNREFUSED')) } })
+    await expect.poll(() => outbox.parked()).toHaveLength(1)
+  })
 
   test('a prepared transaction bears repeated, late and racing calls', async () => {
     const { transactions } = await opened()

@@ -1,4 +1,6 @@
 import { byteStringFromText } from '../../core/base/bytes.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
@@ -52,9 +54,11 @@ export class ActorKind {
   readonly version: number
   readonly migrate: AnyOptions['migrate']
   readonly copiesValues: boolean
+  /** Tells are handled as in 0.2: a throw discards one, and a failed wake costs it no attempt. */
+  readonly hasPlainTells: boolean
   readonly #targets: readonly ActorTarget[]
 
-  constructor(name: string, options: AnyOptions) {
+  constructor(name: string, options: AnyOptions, world: Pick<World, 'compatibility'> = {}) {
     this.name = name
     this.keys = new ActorKeys(name)
     assertKnownOptions(options, optionNames)
@@ -86,7 +90,9 @@ export class ActorKind {
     this.sleep = sleep
     this.readOnly = new Set(namesAmong('readOnly', options.readOnly, this.methods, 'methods'))
     // Definitions written for 0.2 have neither option, and may rely on a throw to discard a tell.
-    this.retry = new RetryPolicy(options.retry, this.hasTimeout || options.retry !== undefined)
+    const hasPolicy = this.hasTimeout || options.retry !== undefined
+    this.retry = new RetryPolicy(options.retry, hasPolicy)
+    this.hasPlainTells = !hasPolicy && keeps(world, 'tell-retries')
     this.version = wholeNumber('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER)
     if (migrate !== undefined || this.version > 1) assertFunction('migrate', migrate)
     this.migrate = migrate

@@ -101,7 +101,7 @@ export class ActorService extends Service {
     options: ActorsOptions<State, Memory, Methods & ActorContextMethods<State, Memory>>,
   ): Actors<Methods> {
     this.assertOpen()
-    const kind = new ActorKind(name, options as unknown as AnyOptions)
+    const kind = new ActorKind(name, options as unknown as AnyOptions, this.world)
     const { store, world, keeper } = this
     const actors = new OpenActors(
       {

@@ -1,6 +1,7 @@
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { type Place, placeOf } from '../../core/admission/places.ts'
 import { detached } from '../../core/base/async-context.ts'
+import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
@@ -119,7 +120,10 @@ export class BusService extends Service {
     warnOfUnknownOptions(options, sendOptionNames)
     const header = this.#header(subject, options)
     const { signal, timeoutMs } = options
-    await this.#send({ ...header, id: this.#newId() }, dataText(data), { signal, timeoutMs })
+    await this.#send({ ...header, id: this.#newId() }, dataText(checkLoss(this.world, 'data', data)), {
+      signal,
+      timeoutMs,
+    })
   }
 
   /**
@@ -168,7 +172,7 @@ export class BusService extends Service {
     const { timeout, signal } = withDefaults({ timeout: '5s' }, options)
     const question = {
       header: this.#header(subject, options),
-      data: dataText(data),
+      data: dataText(checkLoss(this.world, 'data', data)),
       timeoutMs: durationArgument('timeout', timeout),
       signal,
     }

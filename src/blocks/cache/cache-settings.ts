@@ -1,3 +1,4 @@
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -49,7 +50,7 @@ export interface CacheSettings<Value> {
 }
 
 /** Throws `invalid-argument`. */
-export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSettings<Value> {
+export function cacheSettings<Value>(world: World, options: CacheOptions<Value>): CacheSettings<Value> {
   warnOfUnknownOptions(options, [...Object.keys(cacheDefaults), ...withoutDefault])
   const given = withDefaults(cacheDefaults, options)
   const { load, save, mayExist, refreshAfter, maxLoads } = options
@@ -68,7 +69,11 @@ export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSetting
     staleForMs: durationArgument('staleFor', given.staleFor),
     graceForMs: durationArgument('graceFor', given.graceFor),
     waitTimeoutMs: durationArgument('waitTimeout', given.waitTimeout, 1),
-    loadWaitMs: durationArgument('loadWait', options.loadWait ?? options.waitTimeout ?? '5m', 1),
+    loadWaitMs: durationArgument(
+      'loadWait',
+      options.loadWait ?? options.waitTimeout ?? (keeps(world, 'load-wait') ? given.waitTimeout : '5m'),
+      1,
+    ),
     maxStaleMs: durationArgument('maxStale', given.maxStale, 1),
     maxLoads: maxLoads === undefined ? undefined : wholeNumber('maxLoads', maxLoads, 1, 1_000_000),
   }

@@ -61,7 +61,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     const { world, feed, shared } = parts
     this.name = name
     this.#parts = parts
-    const settings = cacheSettings(options)
+    const settings = cacheSettings(world, options)
     this.#settings = settings
     this.#local = new LocalEntries({ world, feed, settings }, options.memory)
     this.#hotKeys = new HotKeys(world.clock)

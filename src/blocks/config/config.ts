@@ -74,7 +74,7 @@ import {
 import { checkedLabels } from './staged-release.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { SecretKeys } from '../../core/contracts/secret-keys.ts'
-import { readOrLastKnown } from '../../core/block/last-known.ts'
+import { readOnce } from '../../core/block/last-known.ts'
 
 /** The guarantees that this block requires from the storage engine. */
 export const configRequirements: Requirements = {
@@ -321,7 +321,8 @@ export class ConfigService extends Service {
 
   /** Reads a scope's stable version, staged version and schema. */
   async get(scope: string, options: ReadConfigOptions = {}): Promise<ConfigDocument> {
-    return await readOrLastKnown(
+    return await readOnce(
+      this.world,
       options,
       async (call) => {
         const record = await readRecord(this.#openStore, scope, call)
@@ -345,7 +346,8 @@ export class ConfigService extends Service {
   ): Promise<EffectiveConfig> {
     registryName('service', service)
     const { instance = '', labels = {} } = options
-    const found = await readOrLastKnown(
+    const found = await readOnce(
+      this.world,
       options,
       (call) => Promise.all([globalScope, service].map((scope) => readRecord(this.#openStore, scope, call))),
       (records) => records.some(Boolean),
@@ -371,7 +373,8 @@ export class ConfigService extends Service {
 
   /** Lists every scope that has a configuration, starting with the global one. */
   async list(options: CallOptions = {}): Promise<readonly ScopeSummary[]> {
-    const scopes = await readOrLastKnown(
+    const scopes = await readOnce(
+      this.world,
       options,
       (call) => this.#scopes(call),
       ({ length }) => length > 0,

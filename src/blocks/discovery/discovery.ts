@@ -31,7 +31,7 @@ import { readWholeRange } from '../../core/block/range-pages.ts'
 import { RegistrationHandle } from './registration.ts'
 import { assertBalancerOptions, type BalancerOptions, ServiceBalancer } from './service-balancer.ts'
 import { SharedLeases } from './shared-leases.ts'
-import { type MaybeStale, readOrLastKnown } from '../../core/block/last-known.ts'
+import { type MaybeStale, readOnce } from '../../core/block/last-known.ts'
 
 /** The guarantees that this block requires from the storage engine. */
 export const discoveryRequirements: Requirements = {
@@ -123,7 +123,8 @@ export class Discovery extends Service implements ServiceDirectory {
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<readonly ServiceInstance[] & MaybeStale> {
     this.assertOpen()
-    return await readOrLastKnown(
+    return await readOnce(
+      this.world,
       options,
       async (call) => {
         const { kvs } = await readWholeRange(this.store, serviceRange(service), call)
@@ -137,7 +138,8 @@ export class Discovery extends Service implements ServiceDirectory {
   async services(options: { readonly signal?: AbortSignal } = {}): Promise<readonly string[] & MaybeStale> {
     const range = { ...prefixRange(servicesPrefix), keysOnly: true }
     this.assertOpen()
-    return await readOrLastKnown(
+    return await readOnce(
+      this.world,
       options,
       async (call) => {
         const { kvs } = await readWholeRange(this.store, range, call)

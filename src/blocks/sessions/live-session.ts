@@ -1,6 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
+import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
@@ -113,7 +114,7 @@ export class LiveSession<State> implements Session<State> {
 
   send(data: unknown): void {
     if (!this.isHere) throw refusal('closed', 'the session is no longer on this worker', { session: this.id })
-    this.#kept.add(data)
+    this.#kept.add(checkLoss(this.#keeper.world, 'data', data))
     if (this.#keeper.isDurable) this.change()
     else this.#release(this.#kept.last)
   }

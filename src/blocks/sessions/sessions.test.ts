@@ -142,6 +142,17 @@ describe('sessions', () => {
     await until(() => expect(heard).toEqual(['done']))
   })
 
+  test("with compatibility '0.2', a drain gives up on a handler that hangs", { tags: 'long' }, async () => {
+    await using althing = await open('memory:', { compatibility: '0.2' })
+    const receive = vi.fn(() => new Promise<void>(() => {}))
+    const worker = althing.sessions.open('chat', { ...counting, receive })
+    const { socket } = (await Entrance.open(worker)).connect()
+    socket.send(1)
+    await until(() => expect(receive).toHaveBeenCalled())
+    await althing.drain()
+    expect([...worker]).toEqual([])
+  })
+
   test('a worker that a client comes to asks the owner for its session', async () => {
     const { sessions } = await openStore()
     const first = sessions.open('chat', counting)

@@ -1,6 +1,7 @@
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { refusal } from '../../core/contracts/errors.ts'
@@ -143,7 +144,8 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     this.#isDraining = true
     this.#budget = budget
     await Promise.allSettled(this.#coming.values())
-    await this.#handAllOver(Math.min(overMsDefault, budget.leftMs / 2), true)
+    const awaitsHandlers = budget.leftMs < Infinity || !keeps(this.world, 'session-drain')
+    await this.#handAllOver(Math.min(overMsDefault, budget.leftMs / 2), awaitsHandlers)
   }
 
   async #handAllOver(

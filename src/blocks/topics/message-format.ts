@@ -1,4 +1,5 @@
 import { textFromBytes } from '../../core/base/bytes.ts'
+import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { logLimits, type NewRecord, type TopicSettings } from '../../core/contracts/log.ts'
 import { recordBytes } from '../../core/contracts/log-arguments.ts'
@@ -29,9 +30,9 @@ export function allSoon<T>(values: readonly Soon<T>[]): Soon<readonly T[]> {
 
 const loneSurrogate = /\p{Surrogate}/u
 
-const json = (parse: (text: string) => unknown): Codec<unknown> => ({
+const json = (world: World, parse = sharedJsonParser(world)): Codec<unknown> => ({
   encode: (data) => {
-    const text = valueJson('data', data, 'shared')
+    const text = valueJson('data', checkLoss(world, 'data', data), 'shared')
     if (text === '') throw invalidArgument('data', data, 'a JSON value')
     // Takes small buffers from a pool, which TextEncoder does not.
     return Buffer.from(text)
@@ -52,7 +53,7 @@ export class MessageFormat<Data> {
 
   constructor(options: TopicOptions<Data>, world: World) {
     this.#options = options
-    this.#codec = options.codec ?? (json(sharedJsonParser(world)) as Codec<Data>)
+    this.#codec = options.codec ?? (json(world) as Codec<Data>)
     this.#turn = options.partitioner === 'round-robin' ? world.random.integer(0, logLimits.partitionsMax) : 0
   }
 

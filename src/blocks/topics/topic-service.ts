@@ -228,7 +228,7 @@ export class TopicService extends Service {
     const consumer = new Consumer({
       ...topic,
       keys: new GroupKeys(topic.name, group),
-      settings: consumeSettings(options),
+      settings: consumeSettings(options, this.world),
       signal: options.signal,
       keeper: this.keeper,
       transactions: this.#transactions,

@@ -1,4 +1,6 @@
 import { textFromBytes } from '../../core/base/bytes.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { sharedJsonParser, valueJson } from '../../core/contracts/values.ts'
 import type { Headers } from '../../core/messages/message.ts'
 import type { BridgedMessage } from '../../blocks/queues/bridges/bridge-end.ts'
@@ -75,6 +77,7 @@ export function fromRabbit(
 export function toRabbit(
   { id, header, data }: BridgedMessage,
   nowMs: number,
+  world: Pick<World, 'compatibility'> = {},
 ): { readonly content: Buffer; readonly properties: RabbitProperties } {
   const { atMs, type, version, source, correlationId, priority, ttlMs, traceparent, contentType } = header
   const headers: Record<string, string | number | boolean> = {}
@@ -96,7 +99,10 @@ export function toRabbit(
     if (headers[name] !== undefined) properties[property] = headers[name]
     delete headers[name]
   }
-  return { content: contentOf(data, properties), properties: { ...properties, headers } }
+  return {
+    content: contentOf(checkLoss(world, 'data', data), properties),
+    properties: { ...properties, headers },
+  }
 }
 
 type Kind = 'json' | 'text' | 'bytes'

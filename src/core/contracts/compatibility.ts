@@ -3,8 +3,8 @@ import { invalidArgument } from './errors.ts'
 import { warnOnce } from './known-options.ts'
 import type { Compatibility, World } from './world.ts'
 
-/** The last release with the older behaviour, and the first with the newer. */
-type Row = Record<'0.1' | '0.2', string> | Record<'0.2' | '0.3', string>
+/** The last release with the older behaviour, and the first with the newer. `isReverted`: 0.3 went back to what 0.1 did. */
+type Row = Record<'0.1' | '0.2', string> | (Record<'0.2' | '0.3', string> & { readonly isReverted?: true })
 
 /** Every difference that the setting controls. The tables in docs/operations/upgrades.md are checked against it. */
 export const differences = {
@@ -109,6 +109,69 @@ export const differences = {
     '0.2': 'A drain lets running workflows continue until they end or wait.',
     '0.3': 'It stops them between steps.',
   },
+  'outbox-schema': {
+    '0.2': "`outbox.add` uses the table that the transaction's `search_path` finds.",
+    '0.3': 'It uses the table that the outbox was opened on.',
+  },
+  'outbox-outage': {
+    '0.2': "An outage of the receiver uses up a relay's `attempts`.",
+    '0.3': 'The relay retries until the receiver is back.',
+  },
+  'job-overrun': {
+    '0.2': 'A job that has timed out is retried while its handler may still run.',
+    '0.3': 'The retry waits for the handler, for up to a minute.',
+  },
+  'load-wait': {
+    '0.2': "A cache's `loadWait` defaults to 5 s, and an HTTP cache's to 10 s.",
+    '0.3': 'Both default to 5 minutes.',
+  },
+  'hand-over-timeout': {
+    '0.2': "A topic consumer's `handOverTimeout` defaults to 30 s.",
+    '0.3': 'It defaults to 5 minutes.',
+  },
+  'peer-address': {
+    '0.2': 'Actor hosts and compute workers listen on loopback by default.',
+    '0.3': 'They listen on the address through which they reach the store.',
+  },
+  'tell-retries': {
+    '0.2':
+      'Without `retry` or `timeout`, a tell whose actor cannot wake is retried every second. Any throw of its method discards it.',
+    '0.3': 'It becomes a dead letter after 10 attempts. `retryAfter` and `reject` apply to tells.',
+  },
+  'actor-stop': {
+    '0.2': 'Without `timeout`, a stopping actor host gives its methods one `ttl`.',
+    '0.3': 'They get five, or the whole grace period.',
+  },
+  'session-drain': {
+    '0.2': '`althing.drain()` without `grace` gives up on a session whose handler hangs.',
+    '0.3': 'It waits for the handler.',
+  },
+  'stream-drain': {
+    '0.2': 'Stream jobs keep running after `althing.drain()`.',
+    '0.3': 'They commit and stop.',
+  },
+  'event-streams': {
+    '0.2': '`shutdown` waits for no event stream.',
+    '0.3': 'It waits for those that answer a method other than GET.',
+  },
+  'gateway-grace': {
+    '0.2': 'The `--grace` of the gateway and the sidecar defaults to 5 s.',
+    '0.3': 'It defaults to 25 s.',
+  },
+  'stale-reads': {
+    '0.2': 'Single reads of `config` and `discovery` fail without a quorum.',
+    '0.3': 'They return the last known state, marked `stale`.',
+  },
+  'lossy-values': {
+    '0.2': 'A job, message or input with a `NaN`, `Error` or `Map` is refused.',
+    '0.3': 'It is written as by `JSON.stringify`, with a warning, as in 0.1.',
+    isReverted: true,
+  },
+  'window-slices': {
+    '0.2': 'The `slices` of `streams.state` defaults to true.',
+    '0.3': 'It defaults to false, which gives whole windows, as in 0.1.',
+    isReverted: true,
+  },
   'redis-key-prefix': {
     '0.2': "A new Redis store ignores the client's `keyPrefix`.",
     '0.3': 'Each `keyPrefix` gets its own store, unless you set `prefix`.',
@@ -126,13 +189,14 @@ export function chosenCompatibility(option?: unknown): Compatibility | undefined
 }
 
 /** Whether a program written for `release` expects the older behaviour of this row. */
-export function predates(release: Compatibility | undefined, difference: Difference): boolean {
-  return release === '0.1' || (release === '0.2' && '0.3' in differences[difference])
+export function expectsOlder(release: Compatibility | undefined, difference: Difference): boolean {
+  const row = differences[difference]
+  return release === '0.1' ? !('isReverted' in row) : release === '0.2' && '0.3' in row
 }
 
 /** Whether to keep the older behaviour. The name ties each caller to a row of {@link differences}. May read the environment, so ask once. */
 export function keeps(world: Pick<World, 'compatibility'>, difference: Difference): boolean {
-  return predates(chosenCompatibility(world.compatibility), difference)
+  return expectsOlder(chosenCompatibility(world.compatibility), difference)
 }
 
 /** The world that carries the option to the engine and the blocks. */

@@ -1,6 +1,7 @@
 import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Server, Socket } from 'node:net'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { pollUntil } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 
@@ -22,7 +23,7 @@ const acceptTurnsMax = 512
  */
 export class ServerDrain {
   readonly #server: HttpServer
-  readonly #world: Pick<World, 'clock' | 'timers'>
+  readonly #world: Pick<World, 'clock' | 'timers' | 'compatibility'>
   readonly #sockets = new Set<Socket>()
   /** The latest response of each connection. With TLS, these are other objects than in `#sockets`. */
   readonly #responses = new Map<Socket, ServerResponse>()
@@ -30,7 +31,7 @@ export class ServerDrain {
   #accepted = 0
   #isEnding = false
 
-  constructor(server: HttpServer, world: Pick<World, 'clock' | 'timers'>) {
+  constructor(server: HttpServer, world: Pick<World, 'clock' | 'timers' | 'compatibility'>) {
     this.#server = server
     this.#world = world
     server.on('connection', (socket) => {
@@ -62,7 +63,9 @@ export class ServerDrain {
   }
 
   get #open(): ServerResponse[] {
-    return [...this.#responses.values()].filter((each) => !each.writableFinished && !isEventFeed(each))
+    return [...this.#responses.values()].filter(
+      (each) => !each.writableFinished && !isEventFeed(this.#world, each),
+    )
   }
 
   /** From now on each answer tells its client not to use the connection again. */
@@ -86,7 +89,8 @@ export class ServerDrain {
     }
     await pollUntil(this.#world, isAnswered, { everyMs: lookMs, timeoutMs: Infinity, signal })
     // Not `response.end()`: the handler's next write would then be an uncaught error.
-    for (const [socket, response] of this.#responses) if (isEventFeed(response)) socket.destroySoon()
+    for (const [socket, response] of this.#responses)
+      if (isEventFeed(this.#world, response)) socket.destroySoon()
   }
 
   /** Closes all connections that are left, WebSockets too. */
@@ -121,8 +125,8 @@ function makeLast(response: ServerResponse): void {
 }
 
 /** An `EventSource` uses GET, and reconnects. Events in reply to another method are an answer, which no client resumes. */
-function isEventFeed(response: ServerResponse): boolean {
-  if (response.req.method !== 'GET') return false
+function isEventFeed(world: Pick<World, 'compatibility'>, response: ServerResponse): boolean {
+  if (response.req.method !== 'GET' && !keeps(world, 'event-streams')) return false
   // `getHeader` does not know the fields that were given to `writeHead`. Only the text of the head has them all.
   return /\r\ncontent-type: *text\/event-stream/i.test(String(Reflect.get(response, '_header')))
 }

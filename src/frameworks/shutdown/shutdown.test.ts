@@ -277,6 +277,15 @@ test('finishes a stream of events that answers a POST', async () => {
   expect([await answer.text(), await stopped]).toEqual(['data: 1\n\ndata: 2\n\n', clean])
 })
 
+test("with compatibility '0.2', an endless stream of events that answers a POST does not hold it up", async () => {
+  const { stop, url } = await serving(
+    (_, response) => response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: 1\n\n'),
+    { althing: await open('memory:', { compatibility: '0.2' }) },
+  )
+  const answer = await fetch(url, { method: 'POST' })
+  expect([await stop(), answer.status]).toEqual([clean, 200])
+})
+
 test('names the requests and jobs that it cut', async () => {
   const { stop, url } = await serving((_, response) => response.write('a'), { grace: '300ms' })
   const queue = althing.queues.open('mails')

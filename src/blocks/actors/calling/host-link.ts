@@ -1,6 +1,7 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { formatTraceparent } from '../../../core/contracts/trace-context.ts'
@@ -60,6 +61,7 @@ export class HostLink {
       )
     let json: string
     try {
+      checkLoss(this.#world, 'input', call.input)
       json = requestJson(call, partition, token, leftMs)
     } catch (error) {
       return call.refuse(error)

@@ -2,6 +2,7 @@ import { anySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
 import type { ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { isPermanent, loopFailed } from '../../../core/contracts/background-failure.ts'
 import { formatAddress, isLoopback, parseAddress } from '../../../core/contracts/address.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
@@ -145,7 +146,9 @@ export class Host implements ActorHost, LocalHost {
     await this.close()
   }
 
-  #closeWithin(ms: number): Promise<void> {
+  #closeWithin(wantedMs: number): Promise<void> {
+    const { world, kind } = this.#parts
+    const ms = !kind.hasTimeout && keeps(world, 'actor-stop') ? this.#settings.ttlMs : wantedMs
     this.#cutoffTimer?.cancel()
     if (ms !== Infinity && !this.#cutoff.signal.aborted)
       this.#cutoffTimer = this.#parts.world.timers.after(ms, () => this.#cutoff.abort())
@@ -197,7 +200,8 @@ export class Host implements ActorHost, LocalHost {
         keyId: () => this.#keyId,
         accept: (connection) => this.#accept(connection),
       })
-    const hosts = advertise !== undefined && isLoopback(advertise) ? [] : store.serverHosts
+    const isLocal = keeps(world, 'peer-address') || (advertise !== undefined && isLoopback(advertise))
+    const hosts = isLocal ? [] : store.serverHosts
     const listen = given ?? (await defaultPeerAddress(world, hosts, addressOptions))
     this.#listener = await open(listen)
     const bound = parseAddress(this.#listener.address)

@@ -20,7 +20,7 @@ export function tellRoute(parts: ActorParts, stage: Stage): Route {
       const { id, method, input, from = '', isTimer = false } = record
       if (typeof id !== 'string' || typeof method !== 'string') return undefined
       const isRetried = (error: unknown): boolean =>
-        (isTimer || parts.kind.retry.keeps(error)) && !isCancellation(error)
+        (isTimer || (!parts.kind.hasPlainTells && parts.kind.retry.keeps(error))) && !isCancellation(error)
       const deliver = (delivery: Delivery): void =>
         stage.deliver(requestOf(parts, kv.key, record as MailRecord, delivery, isRetried), delivery.partition)
       return { kv, actor: id, flow: from, type: isTimer ? 'timer' : 'tell', target: method, input, deliver }
@@ -104,7 +104,8 @@ function requestOf(
     },
     refuse(error) {
       // A busy host says nothing about the message, so it costs no attempt.
-      if (hasStarted || !isAlthingError(error, 'overloaded')) return delivery.failed(error)
+      const isFree = isAlthingError(error, 'overloaded') || (kind.hasPlainTells && isTimer !== true)
+      if (hasStarted || !isFree) return delivery.failed(error)
       reportFailure(world, 'could not deliver a message to an actor; retrying', error, { actors: kind.name })
       delivery.later()
     },

@@ -1,3 +1,4 @@
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { currentTraceparent } from '../../../core/messages/message.ts'
@@ -145,7 +146,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const rules = this.#rules
     checkedName('id', id)
     rules.kind.assertMethod(method)
-    const json = messageJson('input', { id, method, input } satisfies MailRecord)
+    const json = messageJson('input', checkLoss<MailRecord>(rules.world, 'input', { id, method, input }))
     const full = `${json.slice(0, -1)},${JSON.stringify({ from: this.id, ...this.#trace() }).slice(1)}`
     // A tell that fits only without its sender and trace goes without.
     const value = checkedValue(

@@ -1,3 +1,4 @@
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../../core/base/duration.ts'
@@ -12,7 +13,7 @@ import { memoryStorage, type SharedPage, sharedStorage } from './page-storage.ts
 
 export interface HttpCacheOptions {
   /** The clock, randomness, network and disk in use, real or simulated. */
-  readonly world: Pick<World, 'clock' | 'random' | 'timers' | 'logger'>
+  readonly world: Pick<World, 'clock' | 'random' | 'timers' | 'logger' | 'compatibility'>
   /** A cache from `althing.caches`, to share responses between processes. Default: this process's memory. */
   readonly cache?: Cache<SharedPage>
   /** The memory limit in bytes, if no `cache` is given. Default 64 MiB. */
@@ -65,7 +66,7 @@ export function createHttpCache(given: HttpCacheOptions): HttpCache {
     cache === undefined ? memoryStorage(world, bytesMax) : sharedStorage(cache),
     {
       bodyBytesMax: wholeNumber('bodyBytesMax', options.bodyBytesMax, 0, 2 ** 30),
-      loadWaitMs: durationArgument('loadWait', given.loadWait ?? '5m'),
+      loadWaitMs: durationArgument('loadWait', given.loadWait ?? (keeps(world, 'load-wait') ? '10s' : '5m')),
     },
   )
   return {

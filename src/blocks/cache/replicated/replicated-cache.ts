@@ -1,6 +1,7 @@
 import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { hostsOf, isLoopback } from '../../../core/contracts/address.ts'
 import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
@@ -26,7 +27,7 @@ import { decodeReplicaFrame, encodeReplicaFrame, type ReplicaMessage } from './r
 
 export interface ReplicatedCacheDependencies {
   /** The clock, randomness, network and disk in use, real or simulated. */
-  readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'network' | 'logger'>
+  readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'network' | 'logger' | 'compatibility'>
   /** The membership group. Members that open a cache with the same name share it. */
   readonly members: Membership
 }
@@ -248,7 +249,7 @@ export class ReplicatedCache<V, Read = V> {
    * `closed`.
    */
   set(key: string, value: V): void {
-    this.#write(key, jsonOf(value))
+    this.#write(key, jsonOf(checkLoss(this.#world, 'value', value)))
   }
 
   /** Deletes an entry, and returns whether it existed. */

@@ -1,3 +1,4 @@
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { Command } from 'commander'
 import { jsonMistake } from '../../../core/base/json-mistake.ts'
@@ -39,7 +40,10 @@ const takes = {
   '--cookie-secrets <file>':
     'file with secrets for sticky-session cookies, one per line; the first one signs',
   '--token-keys <file>': "file with the public keys (JWK set or PEM) that verify users' JWTs",
-  '--grace <duration>': ['how long requests in flight may take to finish after SIGTERM', '25s'],
+  '--grace <duration>': [
+    'how long requests in flight may take to finish after SIGTERM',
+    keeps({}, 'gateway-grace') ? '5s' : '25s',
+  ],
 } as const
 
 const more = `

@@ -1,3 +1,4 @@
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { Command } from 'commander'
 import { isLoopback } from '../../../core/contracts/address.ts'
@@ -14,7 +15,10 @@ const takes = {
   '--listen <address>': ['address to listen on for requests', '127.0.0.1:7481'],
   '--insecure':
     'accept connections from other machines; anyone who can reach the address can then call every service',
-  '--grace <duration>': ['how long requests in flight may take to finish after SIGTERM', '25s'],
+  '--grace <duration>': [
+    'how long requests in flight may take to finish after SIGTERM',
+    keeps({}, 'gateway-grace') ? '5s' : '25s',
+  ],
 } as const
 
 const more = `

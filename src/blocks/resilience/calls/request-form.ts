@@ -1,4 +1,6 @@
 import { types } from 'node:util'
+import type { World } from '../../../core/contracts/world.ts'
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import { valueJson } from '../../../core/contracts/values.ts'
@@ -9,13 +11,19 @@ export interface SentBody {
 }
 
 /** Forms and bytes are sent as `fetch` sends them, other objects as JSON. Rejects with `invalid-argument`. */
-export async function bodyOf(body: unknown): Promise<SentBody | undefined> {
+export async function bodyOf(
+  world: Pick<World, 'compatibility'>,
+  body: unknown,
+): Promise<SentBody | undefined> {
   if (body === undefined) return undefined
   if (typeof body === 'string' || body instanceof Uint8Array) return { bytes: body, headers: {} }
   if (Symbol.asyncIterator in Object(body))
     throw invalidArgument('body', 'a stream', 'read into memory first, because a retry must send it again')
   if (!isFormOrBytes(body))
-    return { bytes: valueJson('body', body, 'shared'), headers: { 'content-type': 'application/json' } }
+    return {
+      bytes: valueJson('body', checkLoss(world, 'body', body), 'shared'),
+      headers: { 'content-type': 'application/json' },
+    }
   const encoded = new Response(body as Blob)
   return { bytes: new Uint8Array(await encoded.arrayBuffer()), headers: Object.fromEntries(encoded.headers) }
 }

@@ -178,7 +178,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
     const { path: target, signal, key } = request
     if (!target.startsWith('/')) throw invalidArgument('path', target, 'a path that starts with /')
     const method = (request.method ?? 'GET').toUpperCase()
-    const body = await bodyOf(request.body)
+    const body = await bodyOf(this.#parts.world, request.body)
     const own = { ...body?.headers, ...fieldsOf(request.headers) }
     const { repeatable = isRepeatable(method, own) } = request
     const attempt = async ({ address, ...at }: InstanceContext): Promise<T> => {

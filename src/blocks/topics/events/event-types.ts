@@ -1,3 +1,4 @@
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -81,7 +82,10 @@ export class EventCodec<Types extends EventTypes> {
       const type = this.#types.get(event?.type)
       if (type === undefined)
         throw invalidArgument('type', event?.type, `one of ${[...this.#types.keys()].join(', ')}`)
-      encoded.push({ ...(await type.encode(event.data)), type: event.type })
+      encoded.push({
+        ...(await type.encode(checkLoss(this.#parts.world, 'data', event.data))),
+        type: event.type,
+      })
       if (!this.#declared.has(type)) used.add(type)
     }
     for (const type of used) {

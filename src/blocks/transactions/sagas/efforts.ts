@@ -309,7 +309,8 @@ export class Efforts {
       if (pass.record.isFinal === true) return
       const reason = new AlthingError('timeout', 'the workflow timed out', { retryable: false })
       pass.timeOut()
-      if (work.isRepeatable === true && !isCommit(pass.record) && !this.#abandons(work)) attempt.stopping.abort(reason)
+      if (work.isRepeatable === true && !isCommit(pass.record) && !this.#abandons(work))
+        attempt.stopping.abort(reason)
       else attempt.end(reason)
     })
   }

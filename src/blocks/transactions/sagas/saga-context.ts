@@ -1,6 +1,7 @@
 import type { Duration } from '../../../core/base/duration.ts'
 import type { Fence } from '../../../core/block/fencing.ts'
 import { keySegment } from '../../../core/block/names.ts'
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
@@ -68,6 +69,7 @@ export class SagaContext implements Saga {
   nextInput: string | undefined
   readonly #pass: Pass
   readonly #replay: Replay
+  readonly #rules: { readonly compatibility: SagaRecord['rules'] }
   #state: string | undefined
 
   constructor(pass: Pass, replay: Replay, parkAfter: number) {
@@ -78,6 +80,7 @@ export class SagaContext implements Saga {
     this.children = new Children(pass, this.efforts)
     this.#pass = pass
     this.#replay = replay
+    this.#rules = { compatibility: pass.record.rules ?? '0.3' }
   }
 
   /** `isBranch`: it calls a party of a commit, which is told to abort even after a no. */
@@ -96,7 +99,10 @@ export class SagaContext implements Saga {
       'stopTimeout',
     ])
     const limits = limitsOf(options)
-    const stopMs = durationArgument('stopTimeout', options.stopTimeout ?? this.#defaultStopMs(limits.timeoutMs))
+    const stopMs = durationArgument(
+      'stopTimeout',
+      options.stopTimeout ?? this.#defaultStopMs(limits.timeoutMs),
+    )
     const undo: Undo = (step) => ({
       stopMs,
       backoff: limits.backoff,
@@ -283,7 +289,7 @@ export class SagaContext implements Saga {
   }
 
   continueAsNew(input?: unknown): Promise<never> {
-    this.nextInput = inputText('input', input, payloadBytesMax)
+    this.nextInput = inputText('input', checkLoss(this.#rules, 'input', input), payloadBytesMax)
     return this.#pass.branches.halt()
   }
 
@@ -293,7 +299,7 @@ export class SagaContext implements Saga {
 
   setState(value: unknown): void {
     const { branches, record } = this.#pass
-    const state = inputText('state', value, valueBytesMax)
+    const state = inputText('state', checkLoss(this.#rules, 'state', value), valueBytesMax)
     if (!this.#isReplaying) record.isSharedByStep = branches.runningSteps > 0 || undefined
     else if (record.isSharedByStep === true) return
     this.#state = state

@@ -1,6 +1,8 @@
 import type { Duration } from '../../../core/base/duration.ts'
 import { readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import { checkedName, shortText } from '../../../core/block/names.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions, warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-jobs.ts'
@@ -187,7 +189,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    */
   async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
     warnOfUnknownOptions(options, ['key', ...callOptionNames])
-    const signal = signalOf(this.#form, name, value, options.key)
+    const signal = signalOf(this.#parts, this.#form, name, value, options.key)
     return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'accepted'
   }
 
@@ -208,7 +210,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     options: SignalOptions = {},
   ): Promise<SignalOutcome> {
     assertKnownOptions(options, ['key', ...callOptionNames])
-    const signal = signalOf(this.#form, name, value, options.key)
+    const signal = signalOf(this.#parts, this.#form, name, value, options.key)
     return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) as SignalOutcome
   }
 
@@ -225,7 +227,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   ): Promise<{ readonly id: string; readonly isNew: boolean }> {
     assertKnownOptions(options, ['input', 'key', 'timeout', 'keepFor', ...callOptionNames])
     const start = newRecord(this.#parts.world, this.#form, options.input, options)
-    const signal = { ...signalOf(this.#form, name, value, options.key), start }
+    const signal = { ...signalOf(this.#parts, this.#form, name, value, options.key), start }
     return {
       id,
       isNew: (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'started',
@@ -254,7 +256,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     return (await sendUpdate(
       this.#parts,
       this.#pathOf(id),
-      signalOf(this.#form, name, value, options.key),
+      signalOf(this.#parts, this.#form, name, value, options.key),
       callOf(options),
     )) as Reply
   }
@@ -293,7 +295,10 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     options: CallOptions & { readonly step?: string; readonly result?: unknown } = {},
   ): Promise<boolean> {
     warnOfUnknownOptions(options, ['step', 'result', ...callOptionNames])
-    const what = { name: options.step, result: inputText('result', options.result, valueBytesMax) }
+    const what = {
+      name: options.step,
+      result: inputText('result', checkLoss(this.#parts.world, 'result', options.result), valueBytesMax),
+    }
     return await this.#withSaga(id, options, (path) => skip(this.#parts, path, what, callOf(options)))
   }
 
@@ -355,11 +360,17 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   }
 }
 
-function signalOf({ queue }: SagaForm, name: string, value: unknown, key: string | undefined): Signal {
+function signalOf(
+  { world }: { readonly world: World },
+  { queue }: SagaForm,
+  name: string,
+  value: unknown,
+  key: string | undefined,
+): Signal {
   return {
     queue,
     name: checkedName('signal', name),
-    value: inputText('value', value, valueBytesMax),
+    value: inputText('value', checkLoss(world, 'value', value), valueBytesMax),
     key: key === undefined ? undefined : checkedKey('key', key),
   }
 }

@@ -1,4 +1,4 @@
-import { type Difference, predates } from '../../../core/contracts/compatibility.ts'
+import { type Difference, expectsOlder } from '../../../core/contracts/compatibility.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
@@ -294,5 +294,5 @@ export function newEffort(): Effort {
 
 /** Like `keeps`, for the differences that a saga carries with it. */
 export function sagaKeeps({ rules }: SagaRecord, difference: Difference): boolean {
-  return predates(rules, difference)
+  return expectsOlder(rules, difference)
 }

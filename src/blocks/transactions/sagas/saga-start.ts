@@ -1,3 +1,4 @@
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { chosenCompatibility } from '../../../core/contracts/compatibility.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { deleteKey, isAbsent, isPresent, putJson } from '../../../core/block/key-operations.ts'
@@ -40,7 +41,7 @@ export function newRecord(
     nonce: randomId(world, 16),
     queue: form.queue,
     atMs,
-    input: inputText('input', input, payloadBytesMax),
+    input: inputText('input', checkLoss(world, 'input', input), payloadBytesMax),
     deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
     keepMs: durationArgument('keepFor', keepFor, 1_000),
     state: 'running',

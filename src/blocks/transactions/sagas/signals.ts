@@ -8,7 +8,15 @@ import { History } from './history.ts'
 import { jobOfMail, mailKey, packMail, putMail } from './mailbox.ts'
 import type { Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
-import { keys, placeOf, sagaKeeps, type SagaRecord, sentSignals, signalsIn, unknownSaga } from './saga-record.ts'
+import {
+  keys,
+  placeOf,
+  sagaKeeps,
+  type SagaRecord,
+  sentSignals,
+  signalsIn,
+  unknownSaga,
+} from './saga-record.ts'
 import { recordWrite, replacing } from './saga-start.ts'
 import { takeStagedStart } from './staged-start.ts'
 
@@ -83,7 +91,8 @@ export async function sendSignal(
     }
     if ((mailbox?.version ?? 0) >= countedFrom) await assertRoom(parts, path, options)
     const mail = `signal-${id}`
-    const dropsStart = start !== undefined && (sagaKeeps(record, 'unread-start') || keeps(world, 'unread-start'))
+    const dropsStart =
+      start !== undefined && (sagaKeeps(record, 'unread-start') || keeps(world, 'unread-start'))
     const content = dropsStart ? { ...signal, start: undefined } : signal
     const { compare, then } = await mailWrite(parts, path, mail, content, open ?? record)
     const write = {

@@ -1,4 +1,6 @@
 import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
@@ -56,13 +58,15 @@ export class Outbox<Connection> {
       data,
       traceparent: currentTraceparent(),
     }
-    const text = this.#owners.tagged(inputText('data', message))
-    await table.query(
+    const text = inputText('data', checkLoss(table.world, 'data', message))
+    const shadow = keeps(table.world, 'outbox-schema') ? await table.shadowIn(connection) : undefined
+    await (shadow ?? table).query(
       connection,
       'insert into TABLE (id, lane, message, failures, due_ms) values (?, ?, ?, 0, 0)',
       id,
       lane,
-      text,
+      // This outbox's relay never reads another schema, so a tag would only keep that schema's relay away.
+      shadow === undefined ? this.#owners.tagged(text) : text,
     )
     return id
   }

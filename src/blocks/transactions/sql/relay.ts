@@ -3,6 +3,8 @@ import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { grouped } from '../../../core/base/grouped.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -132,7 +134,9 @@ export class Relay<Connection> {
   async #putOff(row: OutboxRow, error: unknown): Promise<void> {
     const table = this.#table
     const { random } = table.world
-    const isOutage = isBrokerOutage(error)
+    const isOutage = keeps(table.world, 'outbox-outage')
+      ? isAlthingError(error) && error.retryable
+      : isBrokerOutage(error)
     const pauseMs = isOutage
       ? backoffMs(random, outagePauses, this.#failedBatches)
       : backoffMs(random, pauses, row.failures)

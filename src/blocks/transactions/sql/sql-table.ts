@@ -38,6 +38,7 @@ const types = {
 /** A table of ours in the user's database. Each has the columns `id` and `due_ms`, with an index on the time. In statements its name is `TABLE`. */
 export class SqlTable<Connection> {
   readonly name: string
+  readonly #unqualifiedName: string
   readonly database: SqlDatabase<Connection>
   readonly world: World
   /** The settings under which each open transaction added its row. */
@@ -56,6 +57,7 @@ export class SqlTable<Connection> {
       throw invalidArgument('table', name, "up to 63 letters, digits and '_'")
     this.world = world
     this.database = database
+    this.#unqualifiedName = name
     this.name = schema === undefined ? name : `${schema}.${name}`
   }
 
@@ -73,6 +75,16 @@ export class SqlTable<Connection> {
       "select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass('TABLE')",
     )
     return new SqlTable(this.world, this.database, this.name, rows[0]?.schema)
+  }
+
+  /** Another schema's table of this name, if the transaction's `search_path` finds one first. Call it on a qualified table. */
+  async shadowIn(connection: Connection): Promise<SqlTable<Connection> | undefined> {
+    const name = this.#unqualifiedName
+    if (name === this.name) return undefined
+    const sql = `select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass('${name}')`
+    const [found] = (await this.database.query(connection, sql, [])).rows as readonly { schema: string }[]
+    const table = found && new SqlTable(this.world, this.database, name, found.schema)
+    return table?.name === this.name ? undefined : table
   }
 
   /** Checks a transaction that the user opened. A pool runs statements too, but outside the transaction. */

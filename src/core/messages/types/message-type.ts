@@ -1,4 +1,5 @@
 import { parseExactJson } from '../../base/exact-json.ts'
+import { checkLoss } from '../../contracts/check-loss.ts'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
 import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { StandardSchema } from '../../schemas/standard-schema.ts'
@@ -38,6 +39,8 @@ export class MessageType<Data = unknown> {
   /** The oldest message version that this type can read. */
   readonly oldest: number
   readonly schema: StandardSchema<Data> | undefined
+  /** A type belongs to no client, so only the environment applies. */
+  readonly #setting = {}
   readonly #from: Readonly<Record<number, Upgrade>>
 
   constructor(name: string, options: MessageTypeOptions<Data> = {}) {
@@ -60,7 +63,7 @@ export class MessageType<Data = unknown> {
    * @throws `invalid-argument` if it does not match the schema.
    */
   async encode(data: Data): Promise<Required<TypedData>> {
-    const text = dataText(data)
+    const text = dataText(checkLoss(this.#setting, 'data', data))
     const sent: unknown = text === '' ? undefined : parseExactJson(text)
     const { schema } = this
     const checked = await checkedData(schema, sent)

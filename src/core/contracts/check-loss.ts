@@ -1,0 +1,22 @@
+import { keeps } from './compatibility.ts'
+import { storedJson } from './values.ts'
+import type { World } from './world.ts'
+
+type Setting = Pick<World, 'compatibility'>
+
+/** Saves reading the environment for each message. */
+const refusing = new WeakMap<Setting, boolean>()
+
+/**
+ * Returns a job, message or input that is about to be sent. With `compatibility: '0.2'`, it throws `invalid-argument` if JSON would
+ * lose a part.
+ */
+export function checkLoss<Value>(world: Setting, field: string, value: Value): Value {
+  let refuses = refusing.get(world)
+  if (refuses === undefined) {
+    refuses = keeps(world, 'lossy-values')
+    refusing.set(world, refuses)
+  }
+  if (refuses) storedJson(field, value)
+  return value
+}
