@@ -1,3 +1,4 @@
+import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -174,7 +175,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   }
 
   readonly update: Delivery<Payload>['update'] = async (data) => {
-    const body = jobBody(this.header, dataText(data))
+    const body = jobBody(this.header, dataText(checkLoss(this.#link.world, 'data', data)))
     assertFits('data', Buffer.byteLength(body), limitsOf(this.#link.store.capabilities))
     // On PostgreSQL, a changed job needs a note to complete in an older snapshot: see `noted-deliveries.ts`.
     await this.#claim.change((job) => ({ change: { ...unchanged(job), body, note: job.note || '{}' } }))

@@ -1,6 +1,7 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { deleteKey } from '../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
+import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { StoredJob } from '../../core/contracts/job-store.ts'
@@ -234,7 +235,10 @@ function revival(link: QueueLink, dead: StoredJob, data: unknown, delayMs: numbe
     delayMs,
     notBeforeMs: delayMs === undefined ? undefined : atMs + delayMs,
   }
-  const body = jobBody(header, data === undefined ? dataTextIn(dead.body) : dataText(data))
+  const body = jobBody(
+    header,
+    data === undefined ? dataTextIn(dead.body) : dataText(checkLoss(link.world, 'data', data)),
+  )
   if (data !== undefined) assertFits('data', Buffer.byteLength(body), limitsOf(link.store.capabilities))
   const { job, then } = additionOf(link.keys, id, body, atMs, true, header)
   const change = {

@@ -1,3 +1,4 @@
+import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -523,8 +524,9 @@ export class Queue<Payload = unknown, Result = unknown> {
   /** Checked, and with its type and version. */
   async #encoded(payload: Payload, declares = true): Promise<Encoded> {
     const { type, schema } = this.#options
-    if (type === undefined)
-      return { text: dataText(schema === undefined ? payload : await checkedData(schema, payload)) }
+    const checked = type !== undefined || schema === undefined ? payload : await checkedData(schema, payload)
+    checkLoss(this.#parts.link.world, 'data', checked)
+    if (type === undefined) return { text: dataText(checked) }
     if (declares) {
       this.#declared ??= declareType(this.#parts.link.store, type)
       await this.#declared.catch((error: unknown) => {

@@ -1,5 +1,6 @@
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { withinScope } from '../../core/block/call-scope.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { staleToken } from '../../core/contracts/fenced-txn.ts'
 import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
@@ -376,7 +377,7 @@ export class JobWorker<Payload = unknown> {
     // Most handlers stop within this turn of the event loop.
     await settledWithin(world, ended, 0)
     const maxWaitMs = Math.min(maxOverrunMs, Math.ceil(overrunTimeouts * (this.#options.timeoutMs ?? 0)))
-    if (!isDone) this.#overruns.set(claim, { ended, maxWaitMs })
+    if (!isDone && !keeps(world, 'job-overrun')) this.#overruns.set(claim, { ended, maxWaitMs })
     throw late
   }
 
