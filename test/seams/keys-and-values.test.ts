@@ -160,6 +160,12 @@ describe('values', () => {
     expect(await (await queue.add(1)).result()).toEqual({ pending: {} })
   })
 
+  test('a checkpoint resumes with the state that was saved', async () => {
+    const state = { sum: Number.NaN, min: Infinity, seen: new Set(['a']), cents: new Map([['a', 5n]]) }
+    await (await althing.compute.checkpoint('import')).save(state)
+    expect((await althing.compute.checkpoint('import')).state).toEqual(state)
+  })
+
   test('a snapshot never turns a Date of the state into text', async () => {
     const events = althing.topics.events('dated', { types: { seen: {} }, partitions: 1 })
     await events.append('a', [{ type: 'seen', data: 1 }], { expectedVersion: 0 })

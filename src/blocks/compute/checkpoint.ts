@@ -1,9 +1,10 @@
+import { textFromBytes } from '../../core/base/bytes.ts'
+import { parseWorkingJson } from '../../core/contracts/values.ts'
 import type { CallOptions, Operation, Store } from '../../core/contracts/store.ts'
 import { staleToken } from '../../core/block/fencing.ts'
 import { deleteKey, putJson, writtenAt } from '../../core/block/key-operations.ts'
 import { keySegment } from '../../core/block/names.ts'
-import { boundedJson } from '../../core/messages/bounded-json.ts'
-import { jsonIn } from '../queues/job-record.ts'
+import { boundedWork } from '../../core/messages/bounded-json.ts'
 import { keys } from './compute-keys.ts'
 
 /** Saved progress, from which long-running work resumes after a crash. */
@@ -11,7 +12,7 @@ export interface Checkpoint<State = unknown> {
   /** The last saved state, or `undefined` on the first run. */
   readonly state: State | undefined
   /**
-   * Saves the state, as JSON of up to 512 KiB.
+   * Saves the state, as JSON of up to 512 KiB. `NaN`, `Infinity`, `Map`, `Set` and typed arrays are kept.
    * @throws `stale-token` if another process has taken over the work.
    */
   save(state: State): Promise<void>
@@ -28,9 +29,9 @@ export function checkpointOver<State>(
   write: (bytes: Uint8Array) => Promise<void>,
 ): Checkpoint<State> {
   const checkpoint = {
-    state: saved && (jsonIn(saved) as State | undefined),
+    state: saved && (parseWorkingJson(textFromBytes(saved)) as State | undefined),
     async save(state: State): Promise<void> {
-      await write(boundedJson('state', state))
+      await write(boundedWork('state', state))
       checkpoint.state = state
     },
   }

@@ -241,7 +241,7 @@ export class SessionStore {
 
 /** Throws `invalid-argument`. */
 function recordBytes(record: SessionRecord): Uint8Array {
-  return bytesFromText(resultJson('state', record))
+  return bytesFromText(resultJson('state', record, 'lossless'))
 }
 
 /** Such a session must end. From an older record, its client would repeat the same message and fail again, for ever. */
@@ -250,6 +250,6 @@ function isUnstorable(error: unknown): boolean {
 }
 
 function placed<Name extends 'owner' | 'record'>(name: Name, kv: KeyValue | undefined): SessionPlace {
-  const entry = kv === undefined ? undefined : objectFromBytes(kv.value)
+  const entry = kv === undefined ? undefined : objectFromBytes(kv.value, 'lossless')
   return entry === undefined ? {} : { [name]: { entry, kv } }
 }

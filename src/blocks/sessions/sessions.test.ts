@@ -127,6 +127,19 @@ describe('sessions', () => {
     expect(seen).toEqual(['open'])
   })
 
+  test('a total of NaN does not start again from zero on the next worker', async () => {
+    const { sessions } = await openStore()
+    const first = sessions.open('chat', { ...counting, state: () => ({ count: Number.NaN }) })
+    const entrance = await Entrance.open(first)
+    const { socket, heard, seen } = entrance.connect()
+    await until(() => expect(seen).toEqual(['open']))
+    entrance.worker = sessions.open('chat', counting)
+    await first.drain({ over: 0 })
+    socket.send('a')
+    await until(() => expect(heard).toHaveLength(1))
+    expect(heard).toEqual(['NaN: a'])
+  })
+
   test('a shutdown waits for a slow message, and then hands its session over', { tags: 'long' }, async () => {
     const althing = await openStore()
     const receive = vi.fn(async (session: Session<Count>) => {

@@ -43,3 +43,31 @@ test('internal records keep bigints of any size apart from numbers', () => {
   expect(parseExactJson('[1\t,1,1.5\t]')).toEqual([1n, 1, 1.5])
   expect(parseExactJson('[1\t,1e300]', 'shared')).toEqual([1, 1e300])
 })
+
+test('the lossless dialect gives back numbers and collections that JSON lacks', () => {
+  const text = fc.constantFrom('build', '0', '\0n1', '\0c1', 'null\t', '{}\t', '{')
+  const values = [text, fc.constantFrom(null, 1, 1e18, 5n, Number.NaN, Infinity, -Infinity)]
+  fc.assert(
+    fc.property(fc.anything({ key: text, values, withMap: true, withSet: true }), (value) => {
+      expect(parseExactJson(exactJson(value, 'lossless'), 'lossless')).toEqual(value)
+    }),
+    { seed: 3, numRuns: 500 },
+  )
+})
+
+test('the lossless dialect keeps its bytes, and other parsers read its numbers and typed arrays as before', () => {
+  const plain = [Number.NaN, Infinity, -Infinity, Float64Array.of(1), Uint8Array.of(2)]
+  const value = [...plain, new Map([[1, 2]]), new Set()]
+  const text = `[null\t,null\t\t,null\t\t\t,{"0":1}\t\t\t,{"0":2}${'\t'.repeat(10)},{"0":[1,2]}\t,{}\t\t]`
+  expect(exactJson(value, 'lossless')).toBe(text)
+  expect(parseExactJson(text, 'lossless')).toEqual(value)
+  expect(JSON.parse(exactJson(plain, 'lossless'))).toEqual(JSON.parse(JSON.stringify(plain)))
+})
+
+test('a collection with a cycle is reported as lost, and the rest is written', () => {
+  const value = { peers: new Set(), total: 1 }
+  value.peers.add(value)
+  const seen: string[] = []
+  expect(exactJson(value, 'lossless', ({ kind, place }) => seen.push(kind + place))).toBe('{"peers":{},"total":1}')
+  expect(seen.at(-1)).toBe('lost.peers')
+})

@@ -1,19 +1,21 @@
 // JSON that keeps all digits of a `bigint`, and notices what `JSON.stringify` would lose.
+import { markedCollection, markedNumber, markOfCollection, markOfNumber } from './marked-json.ts'
 
 /**
  * How a text tells a `bigint` from a number beyond 2^53. Other parsers take the tab for white space.
  *
  * - `internal`: only Althing writes it. Plain digits are a number; a `bigint` ends with a tab.
+ * - `lossless`: as `internal`, and tabs also mark `NaN`, `Infinity`, a `Map`, a `Set` and a typed array.
  * - `shared`: other programs write it too. Plain digits are a `bigint`; a number ends with a tab.
  * - `store`: as `shared`, but a number has an exponent, and -0 is kept. Conditions compare these bytes, so they must never change.
  */
-export type JsonDialect = 'internal' | 'shared' | 'store'
+export type JsonDialect = 'internal' | 'lossless' | 'shared' | 'store'
 
 /** A part of a value that would not come back as it is. */
 export interface Misfit {
   /**
    * `converted`: the content survives (`Date`). `lost`: it does not (`Map`, `NaN`). `unwritable`: there is no JSON for it.
-   * `small-bigint`: only the `internal` dialect keeps its type, and earlier versions read a number even there.
+   * `small-bigint`: only Althing's own dialects keep its type, and earlier versions read a number even there.
    */
   readonly kind: 'converted' | 'lost' | 'unwritable' | 'small-bigint'
   /** `.orders[3].at` */
@@ -50,6 +52,10 @@ function isPlainJson(value: unknown, depth = 0): boolean {
   for (const name in value)
     if (!isPlainJson((value as Record<string, unknown>)[name], depth + 1)) return false
   return true
+}
+
+function isOwn(dialect: JsonDialect): boolean {
+  return dialect === 'internal' || dialect === 'lossless'
 }
 
 function hasToJson(value: unknown): value is { toJSON(name: string): unknown } {
@@ -96,15 +102,23 @@ class JsonWriter {
   }
 
   #number(value: number): string {
-    if (!Number.isFinite(value)) this.#report('lost', value, String(value), 'a finite number')
+    if (!Number.isFinite(value)) {
+      if (this.#dialect === 'lossless') return `null${markOfNumber(value)}`
+      this.#report('lost', value, String(value), 'a finite number')
+    }
     if (this.#dialect === 'store' && Object.is(value, -0)) return '-0'
     const text = JSON.stringify(value)
-    if (this.#dialect === 'internal' || !isLongInteger(text)) return text
+    if (isOwn(this.#dialect) || !isLongInteger(text)) return text
     return this.#dialect === 'store' ? value.toExponential() : `${text}\t`
   }
 
+  /** A reader that knows the marks of collections also keeps a small `bigint`. */
+  get #isInCollection(): boolean {
+    return this.#dialect === 'lossless' && this.#containers.some((each) => markOfCollection(tagOf(each)) !== '')
+  }
+
   #bigint(value: bigint): string {
-    if (Number.isSafeInteger(Number(value)))
+    if (Number.isSafeInteger(Number(value)) && !this.#isInCollection)
       this.#report(
         'small-bigint',
         value,
@@ -118,7 +132,7 @@ class JsonWriter {
         `${value}n`,
         'a bigint below 2^1024; store larger integers as strings',
       )
-    return this.#dialect === 'internal' ? `${value}\t` : String(value)
+    return isOwn(this.#dialect) ? `${value}\t` : String(value)
   }
 
   #container(value: object): string | undefined {
@@ -136,6 +150,8 @@ class JsonWriter {
       return JSON.stringify(value)
     const tag = tagOf(value)
     if (boxes.has(tag)) return this.textOf(value.valueOf())
+    const marked = this.#dialect === 'lossless' && tag !== 'Object' ? this.#collection(value, tag) : undefined
+    if (marked !== undefined) return marked
     let text = ''
     for (const [name, item] of Object.entries(value)) {
       const part = this.#part(value, name, item)
@@ -151,6 +167,21 @@ class JsonWriter {
       )
     }
     return `{${text}}`
+  }
+
+  /** The items by their index, which is how `JSON.stringify` writes a typed array. `undefined` if it cannot be kept. */
+  #collection(value: object, tag: string): string | undefined {
+    const mark = markOfCollection(tag)
+    if (mark === '') return undefined
+    const depth = this.#names.length
+    try {
+      const items = [...(value as Iterable<unknown>)]
+      return `{${items.map((item, i) => `"${i}":${this.#part(value, i, item) ?? 'null'}`).join(',')}}${mark}`
+    } catch {
+      // A set of timers or sockets has cycles. It is reported as lost, and the rest is still written.
+      this.#containers.length = this.#names.length = depth
+      return undefined
+    }
   }
 
   #part(container: object, name: string | number, part: unknown): string | undefined {
@@ -185,9 +216,9 @@ const walkedCharsMax = 512
 /** A fraction is the nearest number, as everywhere in JavaScript. Throws a `SyntaxError`, and a `RangeError` for a number that would become `Infinity`. */
 export function parseExactJson(text: string, dialect: JsonDialect = 'internal'): unknown {
   const value = JSON.parse(text) as unknown
-  if (dialect === 'internal') return text.includes('\t') ? withBigints(text, dialect) : value
+  if (isOwn(dialect)) return text.includes('\t') ? withMarkedParts(text, dialect) : value
   if (text.length <= walkedCharsMax && !hasHugeNumber(value)) return value
-  return suspicious.test(text) ? withBigints(text, dialect) : value
+  return suspicious.test(text) ? withMarkedParts(text, dialect) : value
 }
 
 function hasHugeNumber(value: unknown): boolean {
@@ -199,19 +230,33 @@ function hasHugeNumber(value: unknown): boolean {
 }
 
 /** Sends such numbers past `JSON.parse` as texts that begin with a NUL; a text that has one there itself gets a second. */
-function withBigints(text: string, dialect: JsonDialect): unknown {
+function withMarkedParts(text: string, dialect: JsonDialect): unknown {
   const marked = text.replace(token, (part: string, colon: string | undefined, at: number) => {
     if (colon !== undefined) return part
     if (part.startsWith('"')) return part.startsWith('"\\u0000') ? `"\\u0000${part.slice(1)}` : part
     if (!Number.isFinite(Number(part)))
       throw new RangeError(`${part} in the JSON text is too large for a JavaScript number`)
-    if (!(dialect === 'internal' ? /^-?\d+$/.test(part) : isLongInteger(part))) return part
+    if (!(isOwn(dialect) ? /^-?\d+$/.test(part) : isLongInteger(part))) return part
     const hasTab = text[at + part.length] === '\t'
-    const isNumber = dialect === 'internal' ? !hasTab : hasTab && String(Number(part)) === part
+    const isNumber = isOwn(dialect) ? !hasTab : hasTab && String(Number(part)) === part
     return isNumber ? part : `"\\u0000${part}"`
   })
-  return JSON.parse(marked, (_, part: unknown) => {
-    if (typeof part !== 'string' || !part.startsWith('\0')) return part
-    return part.startsWith('\0\0') ? part.slice(1) : BigInt(part.slice(1))
-  })
+  return JSON.parse(dialect === 'lossless' ? marked.replace(tabMark, markAsText) : marked, revived)
+}
+
+/** JSON escapes a tab in a string, so this never matches inside one. */
+const tabMark = /(null|\{?\})(\t+)/g
+
+/** A collection gets a last field, which {@link revived} turns into the function that builds it. */
+function markAsText(_: string, end: string, { length }: string): string {
+  return end === 'null' ? `"\\u0000n${length}"` : `${end === '{}' ? '{' : ','}"build":"\\u0000c${length}"}`
+}
+
+function revived(_: string, part: unknown): unknown {
+  if (typeof part === 'object' && part !== null && 'build' in part && typeof part.build === 'function')
+    return part.build(Object.values(part).slice(0, -1))
+  if (typeof part !== 'string' || !part.startsWith('\0')) return part
+  if (part[1] === 'n') return markedNumber(Number(part.slice(2)))
+  if (part[1] === 'c') return (items: unknown[]) => markedCollection(Number(part.slice(2)), items)
+  return part[1] === '\0' ? part.slice(1) : BigInt(part.slice(1))
 }

@@ -1,14 +1,14 @@
 import { bytesFromText, textFromBytes } from './bytes.ts'
-import { parseExactJson, exactJson } from './exact-json.ts'
+import { parseExactJson, exactJson, type JsonDialect } from './exact-json.ts'
 
 export function jsonBytes(value: unknown): Uint8Array {
   return bytesFromText(exactJson(value))
 }
 
 /** The object that the bytes are as JSON; `undefined` when they are none. Its fields may be anything: look at those that matter. */
-export function objectFromBytes<T extends object>(bytes: Uint8Array): Partial<T> | undefined {
+export function objectFromBytes<T extends object>(bytes: Uint8Array, dialect?: JsonDialect): Partial<T> | undefined {
   try {
-    const value: unknown = parseExactJson(textFromBytes(bytes))
+    const value: unknown = parseExactJson(textFromBytes(bytes), dialect)
     return typeof value === 'object' && value !== null ? value : undefined
   } catch {
     return undefined

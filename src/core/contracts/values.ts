@@ -19,6 +19,18 @@ export function valueJson(field: string, value: unknown, dialect: JsonDialect = 
   })
 }
 
+/**
+ * For work in progress that Althing sets aside and resumes, such as partial results and checkpoints. The work must not notice the
+ * pause, so a `NaN`, `Map`, `Set` or typed array is kept. Read it with {@link parseWorkingJson}.
+ */
+export function workingJson(field: string, value: unknown): string {
+  return valueJson(field, value, 'lossless')
+}
+
+export function parseWorkingJson(text: string): unknown {
+  return text === '' ? undefined : parseExactJson(text, 'lossless')
+}
+
 /** The parser for JSON that other programs write too. */
 export function sharedJsonParser(world: Pick<World, 'compatibility'>): (text: string) => unknown {
   return keeps(world, 'large-integers') ? JSON.parse : (text) => parseExactJson(text, 'shared')
@@ -33,8 +45,8 @@ export function unchangedJson(field: string, value: unknown, dialect: JsonDialec
  * For what a handler returns. Handlers often return an object by accident, so only lost entries and numbers get a warning.
  * A small `bigint`, such as an ORM's row count, is kept: a refusal would fail work that is already done.
  */
-export function resultJson(field: string, value: unknown): string {
-  return checkedJson(field, value, 'internal', (misfit) => {
+export function resultJson(field: string, value: unknown, dialect: JsonDialect = 'internal'): string {
+  return checkedJson(field, value, dialect, (misfit) => {
     const { kind, part } = misfit
     const hasContent = part instanceof Map || part instanceof Set ? part.size > 0 : typeof part === 'number'
     if (kind === 'lost' && hasContent) warnOfLoss(field, misfit)

@@ -1,6 +1,6 @@
 import { bytesFromText } from '../base/bytes.ts'
 import { refusal } from '../contracts/errors.ts'
-import { resultJson } from '../contracts/values.ts'
+import { resultJson, workingJson } from '../contracts/values.ts'
 import { dataText } from './message.ts'
 
 /** Leaves room for the record around it in a value of any engine. */
@@ -14,6 +14,11 @@ export function boundedJson(field: string, value: unknown, bytesMax = bytesMaxDe
 /** The same for what a handler has returned. */
 export function boundedResult(field: string, value: unknown, bytesMax = bytesMaxDefault): Uint8Array {
   return bounded(field, resultJson(field, value), bytesMax)
+}
+
+/** The same for work in progress. */
+export function boundedWork(field: string, value: unknown, bytesMax = bytesMaxDefault): Uint8Array {
+  return bounded(field, workingJson(field, value), bytesMax)
 }
 
 function bounded(field: string, text: string, bytesMax: number): Uint8Array {

@@ -7,8 +7,7 @@
 // Texts are their count (4 bytes), the length of each (7 bits to a byte), and all of them in UTF-8. Cutting one string is several times as fast as parsing JSON.
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { asBuffer } from '../../../core/base/bytes.ts'
-import { parseExactJson } from '../../../core/base/exact-json.ts'
-import { dataText } from '../../../core/messages/message.ts'
+import { parseWorkingJson, workingJson } from '../../../core/contracts/values.ts'
 import { type Column, type Texts, textsOf } from './column.ts'
 import type { Key } from './job-definition.ts'
 
@@ -41,7 +40,7 @@ export function draftChunk(pairs: Pairs, style: ChunkStyle): { chars: number; by
   if (style.hasColumns !== true) {
     const flat: unknown[] = []
     for (const [at, key] of pairs.keys.entries()) flat.push(key, pairs.values[at])
-    const text = dataText(flat, 'a value')
+    const text = workingJson('a value', flat)
     return { chars: text.length, bytes: () => packed(Buffer.from(text)) }
   }
   const both = [columnOf(pairs.keys), columnOf(pairs.values)]
@@ -54,7 +53,7 @@ export function draftChunk(pairs: Pairs, style: ChunkStyle): { chars: number; by
 export function readChunk(given: Uint8Array): Chunk {
   const chunk = given[0] === deflated ? inflateRawSync(given.subarray(1)) : asBuffer(given)
   if (chunk[0] !== columns) {
-    const flat = parseExactJson(chunk.toString()) as unknown[]
+    const flat = parseWorkingJson(chunk.toString()) as unknown[]
     return { keys: flat.filter((_, i) => i % 2 === 0) as Key[], values: flat.filter((_, i) => i % 2 === 1) }
   }
   const second = 6 + chunk.readUInt32LE(2)
@@ -67,7 +66,7 @@ export function readChunk(given: Uint8Array): Chunk {
 function columnOf(items: readonly unknown[]): Written {
   const joined = textsOf(items)
   // UTF-8 cannot hold half of a surrogate pair.
-  return joined === undefined || hasHalfPair(joined.text) ? { text: dataText(items, 'a value') } : joined
+  return joined === undefined || hasHalfPair(joined.text) ? { text: workingJson('a value', items) } : joined
 }
 
 function hasHalfPair(text: string): boolean {
@@ -92,7 +91,7 @@ function bytesOfColumn({ text, ends }: Written): Uint8Array[] {
 }
 
 function readColumn(bytes: Buffer): Column {
-  if (bytes[0] === json) return parseExactJson(bytes.toString('utf8', 5)) as unknown[]
+  if (bytes[0] === json) return parseWorkingJson(bytes.toString('utf8', 5)) as unknown[]
   const ends = new Uint32Array(bytes.readUInt32LE(5))
   let offset = 9
   for (let at = 0, end = 0; at < ends.length; at++) {

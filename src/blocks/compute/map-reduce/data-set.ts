@@ -1,4 +1,4 @@
-import { exactJson } from '../../../core/base/exact-json.ts'
+import { resultJson } from '../../../core/contracts/values.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
@@ -78,7 +78,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
 
   async *#lines(): AsyncGenerator<string> {
     for await (const batch of this.batches())
-      yield batch.map((pair) => `${exactJson(pair, 'store')}\n`).join('')
+      yield batch.map((pair) => `${resultJson('pair', pair, 'store')}\n`).join('')
   }
 
   /** Frees the data on the workers. Data sets derived from it stay usable. Safe to call more than once. */

@@ -10,7 +10,8 @@ export interface MapContext<Params = unknown> {
 }
 
 /**
- * A map-reduce job, exported by the workers' module. Values are JSON. The functions are synchronous, except `reduceStream`. They must give the same result each time, because lost parts
+ * A map-reduce job, exported by the workers' module. Values are JSON, plus `NaN`, `Infinity`, `Map`, `Set` and typed arrays.
+ * The functions are synchronous, except `reduceStream`. They must give the same result each time, because lost parts
  * are computed again.
  */
 export interface MapReduceJob<Item = string, K extends Key = string, Value = unknown, Params = unknown> {

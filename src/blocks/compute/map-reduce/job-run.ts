@@ -3,12 +3,13 @@ import { byteCount, type ByteSize } from '../../../core/contracts/byte-size.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { prefixRange } from '../../../core/base/bytes.ts'
+import { prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
+import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import type { FileService } from '../../files/file-service.ts'
-import { boundedJson } from '../../../core/messages/bounded-json.ts'
+import { boundedWork } from '../../../core/messages/bounded-json.ts'
 import { jsonIn } from '../../queues/job-record.ts'
 import { keys } from '../compute-keys.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
@@ -25,7 +26,7 @@ import { lossesMax, Part, unreachable } from './lineage.ts'
 import { merge } from './merge.ts'
 import { Shelf } from './shelf.ts'
 import { bytesOf, reducePieces } from './skew.ts'
-import { type Split, type StepResult, type StepWork, withFormat } from './step.ts'
+import { type Split, type StepParams, type StepResult, type StepWork, withFormat } from './step.ts'
 
 /**
  * Options of a map-reduce job. Task options apply to each map and reduce task. By default, `memory` is 512
@@ -89,6 +90,7 @@ const lossPauseMs = 200
 export class JobRun {
   readonly #parts: JobRunParts
   readonly #options: MapReduceOptions
+  readonly #params: StepParams
   readonly #spec: TaskSpec
   readonly #machine: Machine
   readonly #shelf: Shelf
@@ -110,12 +112,9 @@ export class JobRun {
     wholeNumber('partitions', partitions, 1, partitionsMax)
     this.#parts = parts
     // A copy: a lost part must be computed with the same parameters, whatever the caller has done to them since.
-    this.#options = {
-      ...options,
-      input: undefined,
-      inputs: undefined,
-      params: jsonIn(boundedJson('params', params, paramsBytesMax)),
-    }
+    const text = textFromBytes(boundedWork('params', params, paramsBytesMax))
+    this.#params = { params: jsonIn(jsonBytes(params)), markedParams: text.includes('\t') ? text : undefined }
+    this.#options = { ...options, input: undefined, inputs: undefined, params: undefined }
     this.#spec = taskSpec(
       checkedName('name', name),
       { ...options, memory, speculate, keepFor: '1m' },
@@ -243,7 +242,6 @@ export class JobRun {
   }
 
   async #run(work: StepWork, near?: TaskSpec['near']): Promise<StepResult> {
-    const { params } = this.#options
     for (;;) {
       if (this.#users === 0) this.#assertOpen()
       const record = () => ({ name: this.#spec.name, atMs: this.#atMs, stages: this.stages })
@@ -251,7 +249,7 @@ export class JobRun {
         this.#presence?.isLost === false ? this.#presence : new JobPresence(this.#parts, record)
       this.#presence = presence
       try {
-        const result = await presence.run({ ...this.#spec, near }, { ...work, ...this.#style, params })
+        const result = await presence.run({ ...this.#spec, near }, { ...work, ...this.#style, ...this.#params })
         if ('lost' in result) await pause(this.#parts.world, lossPauseMs, undefined, true)
         return result
       } catch (error) {

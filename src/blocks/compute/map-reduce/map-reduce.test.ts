@@ -65,6 +65,49 @@ describe('map-reduce', () => {
       expect(combined).toBeLessThan(all / 100)
     }))
 
+  const reused = new Set<number>()
+  test.each<[string, Job, unknown]>([
+    ['NaN', { map: (n, emit) => emit(0, n === 3 ? Number.NaN : n), combine: (a, b) => a + b }, Number.NaN],
+    ['Infinity', { map: (n, emit) => emit(0, n < 3 ? Infinity : n), combine: Math.min }, 3],
+    ['params', { map: (n, emit, { params }) => emit(0, Math.min(n, params.cap)), combine: Math.max }, 4],
+    [
+      'an unused NaN',
+      {
+        map: (_, emit) => emit(0, { rate: Number.NaN }),
+        reduce: (_, all, emit) => emit(all.length),
+      },
+      4,
+    ],
+    [
+      'a Set that map reuses',
+      {
+        map(n, emit) {
+          emit(0, reused.add(n))
+          reused.clear()
+        },
+        combine: (a, b) => new Set(Array.from(a).concat(Array.from(b))),
+      },
+      new Set([1, 2, 3, 4]),
+    ],
+    [
+      'a typed array',
+      {
+        map: (n, emit) => emit(0, Float64Array.of(n, 1)),
+        combine(a, b) {
+          for (let i = 0; i < a.length; i++) a[i] += b[i]
+          return a
+        },
+      },
+      Float64Array.of(10, 4),
+    ],
+  ])('gives the result of a plain loop with %s, also through a second job', (_, job, result) =>
+    simulate(async (app, bed) => {
+      const { compute } = await poolOf(app, bed, { job, copy: { map: ([key, value], emit) => emit(key, value) } })
+      const input = await compute.mapReduce('job', { inputs: [[1, 2], [3], [4]], params: { cap: Infinity } })
+      expect(await (await compute.mapReduce('copy', { input })).toArray()).toEqual([[0, result]])
+    }),
+  )
+
   test('sorts more than fits in memory, and keeps equal keys in their order', () =>
     simulate(async (app, bed) => {
       const keyOf = (n: number) => (n * 7_919) % 1_000

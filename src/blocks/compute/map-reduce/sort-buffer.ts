@@ -1,6 +1,6 @@
 import { textHash } from '../../../core/base/text-hash.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import { dataText } from '../../../core/messages/message.ts'
+import { workingJson } from '../../../core/contracts/values.ts'
 import type { Chunk, Pairs } from './chunk-format.ts'
 import type { ChunkWriter, Segment } from './chunks.ts'
 import { type Column, copyItems, itemAt, lengthOf, textsOf } from './column.ts'
@@ -127,7 +127,7 @@ function bytesOf(column: Column): number {
   let chars = 0
   for (let at = 0; at < length; at += step) {
     const item = itemAt(column, at)
-    chars += typeof item === 'string' ? item.length : dataText([item], 'a value').length
+    chars += typeof item === 'string' ? item.length : workingJson('a value', [item]).length
   }
   return length * overheadBytes + 2 * chars * step
 }

@@ -1,5 +1,6 @@
 // One map or reduce task, as it runs on a worker.
 import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { parseWorkingJson } from '../../../core/contracts/values.ts'
 import type { InputFiles, TaskServices } from '../workers/machine.ts'
 import type { Chunk, ChunkStyle } from './chunk-format.ts'
 import { ChunkWriter, LostData, readSegment, type Segment } from './chunks.ts'
@@ -34,7 +35,14 @@ export type StepWork =
   | { readonly stage: 'map'; readonly split: Split; readonly input: number; readonly partitions: number }
   | { readonly stage: 'reduce'; readonly segments: readonly Segment[]; readonly isKept: boolean }
 
-export type StepInput = StepWork & ChunkStyle & { readonly params: unknown }
+export interface StepParams {
+  /** As plain JSON, which workers of every release read. */
+  readonly params: unknown
+  /** Their `workingJson`, if plain JSON may have lost a part. */
+  readonly markedParams?: string
+}
+
+export type StepInput = StepWork & ChunkStyle & StepParams
 
 export interface StepOutput {
   readonly worker: string
@@ -81,7 +89,8 @@ class Step {
   readonly #writer: ChunkWriter
 
   constructor(input: StepInput, parts: StepParts) {
-    this.#input = input
+    const { markedParams } = input
+    this.#input = markedParams === undefined ? input : { ...input, params: parseWorkingJson(markedParams) }
     this.#parts = parts
     this.#writer = new ChunkWriter((chunk, isKept) => parts.services.shelve(chunk, isKept), input)
   }

@@ -6,7 +6,7 @@ import type { CreateWorkload } from '../../../testing/recipe-simulation/workload
 import { PoolWorkload, untilIdle } from './compute.ts'
 
 const byRemainder: MapReduceJob<number, number, number> = {
-  map: (value, emit) => emit(value % 10, value),
+  map: (value, emit) => emit(value % 10 || 0, value),
   combine: (a, b) => a + b,
 }
 
@@ -15,7 +15,7 @@ const byParity: MapReduceJob<[number, number], number, number> = {
   reduce: (_, sums, emit) => emit(sums.reduce((a, b) => a + b)),
 }
 
-/** Every user is a worker, and runs two jobs, the second on the result of the first. Whatever dies meanwhile, each number counts once. */
+/** Every user is a worker, and runs two jobs, the second on the result of the first. Whatever dies meanwhile, each number counts once, and a `NaN` shows in its sum. */
 class MapReduceWorkload extends PoolWorkload {
   readonly counts = { jobs: 0, repeated: 0, failed: 0 }
 
@@ -37,16 +37,17 @@ class MapReduceWorkload extends PoolWorkload {
   async #sum(user: User, compute: ComputeService): Promise<true> {
     const { random } = user
     const inputs = [1, 2, 3].map(() => Array.from({ length: 30 }, () => random.integer(0, 999)))
+    if (random.chance(0.3)) inputs[1]?.push(Number.NaN)
     const options = { partitions: 2, attempts: 1_000, cache: random.chance(0.5) }
     const first = await compute.mapReduce('byRemainder', { ...options, inputs })
     await rest(user)
     const second = await compute.mapReduce<number, number>('byParity', { ...options, input: first })
     if (random.chance(0.5)) await first.close()
     await rest(user)
-    const got = JSON.stringify(await second.toArray())
+    const got = (await second.toArray()).join(' ')
     const sumOf = (parity: number): number =>
-      inputs.flat().reduce((sum, value) => sum + (value % 2 === parity ? value : 0), 0)
-    const due = JSON.stringify([0, 1].map((parity) => [parity, sumOf(parity)]))
+      inputs.flat().reduce((sum, value) => sum + ((value % 2 || 0) === parity ? value : 0), 0)
+    const due = [0, 1].map((parity) => [parity, sumOf(parity)]).join(' ')
     if (got !== due) user.observations.violated('scheduler-rules', `a job gave ${got} instead of ${due}`)
     for (const { repeated } of [...first.stages, ...second.stages]) this.counts.repeated += repeated
     this.counts.jobs += 2
