@@ -59,6 +59,7 @@ const worker = z.object({
   id: name,
   name,
   program: name,
+  althing: name.optional(),
   host: name.optional(),
   zone: name.optional(),
   labels: z.record(name, name),

@@ -1,4 +1,5 @@
 // What the block keeps in the store, as JSON. `compute-keys.ts` says where.
+import type { ProcessRecord } from '../../core/base/version.ts'
 import type { Resources } from './resources.ts'
 
 export type Labels = Readonly<Record<string, string>>
@@ -100,9 +101,8 @@ export interface Measured {
   readonly tasks: Readonly<Record<string, Pick<Resources, 'cpu' | 'memory'>>>
 }
 
-export interface WorkerRecord {
+export interface WorkerRecord extends ProcessRecord {
   readonly name: string
-  readonly program: string
   /** The host part of the worker's address. Workers of earlier releases omit it. */
   readonly host?: string
   /** Set if the worker can read the columnar format of intermediate map-reduce data. */

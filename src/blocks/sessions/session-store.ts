@@ -1,3 +1,4 @@
+import { type ProcessRecord, version } from '../../core/base/version.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { equalBytes, bytesFromText } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
@@ -26,10 +27,8 @@ export interface SessionRecord {
   readonly epoch: number
 }
 
-export interface OwnerEntry {
+export interface OwnerEntry extends ProcessRecord {
   readonly worker: string
-  /** Shown to operators. */
-  readonly program: string
   readonly user?: string
   readonly sinceMs: number
 }
@@ -196,7 +195,7 @@ export class SessionStore {
     const key = keys.owner(id)
     const share = await owners.take(ttlMs)
     // By the last field it is known again when an answer was lost.
-    const entry = { worker, program, user, sinceMs: world.clock.wallMs(), claim: randomId(world) }
+    const entry = { worker, program, althing: version, user, sinceMs: world.clock.wallMs(), claim: randomId(world) }
     const value = jsonBytes(entry satisfies OwnerEntry)
     share.own({ key, compare: { target: 'value', key, op: '=', value } })
     const isFree: Compare = { target: 'createRevision', key, op: '=', value: 0 }

@@ -1,3 +1,4 @@
+import { version } from '../../../core/base/version.ts'
 import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
@@ -262,6 +263,7 @@ function factsOf(
   return {
     name: checkedName('name', name),
     program,
+    althing: version,
     readsColumns: true,
     zone: zone === undefined ? undefined : checkedName('zone', zone),
     labels: checkedLabels(options.labels),
