@@ -195,7 +195,14 @@ export class SessionStore {
     const key = keys.owner(id)
     const share = await owners.take(ttlMs)
     // By the last field it is known again when an answer was lost.
-    const entry = { worker, program, althing: version, user, sinceMs: world.clock.wallMs(), claim: randomId(world) }
+    const entry = {
+      worker,
+      program,
+      althing: version,
+      user,
+      sinceMs: world.clock.wallMs(),
+      claim: randomId(world),
+    }
     const value = jsonBytes(entry satisfies OwnerEntry)
     share.own({ key, compare: { target: 'value', key, op: '=', value } })
     const isFree: Compare = { target: 'createRevision', key, op: '=', value: 0 }

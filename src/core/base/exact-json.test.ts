@@ -68,6 +68,8 @@ test('a collection with a cycle is reported as lost, and the rest is written', (
   const value = { peers: new Set(), total: 1 }
   value.peers.add(value)
   const seen: string[] = []
-  expect(exactJson(value, 'lossless', ({ kind, place }) => seen.push(kind + place))).toBe('{"peers":{},"total":1}')
+  expect(exactJson(value, 'lossless', ({ kind, place }) => seen.push(kind + place))).toBe(
+    '{"peers":{},"total":1}',
+  )
   expect(seen.at(-1)).toBe('lost.peers')
 })

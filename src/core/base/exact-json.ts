@@ -114,7 +114,9 @@ class JsonWriter {
 
   /** A reader that knows the marks of collections also keeps a small `bigint`. */
   get #isInCollection(): boolean {
-    return this.#dialect === 'lossless' && this.#containers.some((each) => markOfCollection(tagOf(each)) !== '')
+    return (
+      this.#dialect === 'lossless' && this.#containers.some((each) => markOfCollection(tagOf(each)) !== '')
+    )
   }
 
   #bigint(value: bigint): string {

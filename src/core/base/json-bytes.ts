@@ -6,7 +6,10 @@ export function jsonBytes(value: unknown): Uint8Array {
 }
 
 /** The object that the bytes are as JSON; `undefined` when they are none. Its fields may be anything: look at those that matter. */
-export function objectFromBytes<T extends object>(bytes: Uint8Array, dialect?: JsonDialect): Partial<T> | undefined {
+export function objectFromBytes<T extends object>(
+  bytes: Uint8Array,
+  dialect?: JsonDialect,
+): Partial<T> | undefined {
   try {
     const value: unknown = parseExactJson(textFromBytes(bytes), dialect)
     return typeof value === 'object' && value !== null ? value : undefined

@@ -249,7 +249,10 @@ export class JobRun {
         this.#presence?.isLost === false ? this.#presence : new JobPresence(this.#parts, record)
       this.#presence = presence
       try {
-        const result = await presence.run({ ...this.#spec, near }, { ...work, ...this.#style, ...this.#params })
+        const result = await presence.run(
+          { ...this.#spec, near },
+          { ...work, ...this.#style, ...this.#params },
+        )
         if ('lost' in result) await pause(this.#parts.world, lossPauseMs, undefined, true)
         return result
       } catch (error) {

@@ -102,7 +102,10 @@ describe('map-reduce', () => {
     ],
   ])('gives the result of a plain loop with %s, also through a second job', (_, job, result) =>
     simulate(async (app, bed) => {
-      const { compute } = await poolOf(app, bed, { job, copy: { map: ([key, value], emit) => emit(key, value) } })
+      const { compute } = await poolOf(app, bed, {
+        job,
+        copy: { map: ([key, value], emit) => emit(key, value) },
+      })
       const input = await compute.mapReduce('job', { inputs: [[1, 2], [3], [4]], params: { cap: Infinity } })
       expect(await (await compute.mapReduce('copy', { input })).toArray()).toEqual([[0, result]])
     }),

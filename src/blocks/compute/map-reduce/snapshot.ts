@@ -19,5 +19,7 @@ function copyOfCollection(value: object, depth: number): object {
   if (types.isTypedArray(value)) return value.slice()
   if (value.constructor === Set) return new Set(value as Set<unknown>)
   if (value.constructor !== Map) return value
-  return new Map(Array.from(value as Map<unknown, unknown>, ([key, each]) => [key, snapshot(each, depth + 1)]))
+  return new Map(
+    Array.from(value as Map<unknown, unknown>, ([key, each]) => [key, snapshot(each, depth + 1)]),
+  )
 }
