@@ -19,7 +19,7 @@ const after: World['timers']['after'] = (ms, ...rest) =>
 const world: World = {
   ...real,
   timers: new Proxy(real.timers, {
-    get: (timers, name: 'after') => (name === 'after' ? after : timers[name]?.bind(timers)),
+    get: (timers, name) => (name === 'after' ? after : Reflect.get(timers, name)?.bind(timers)),
   }),
 }
 

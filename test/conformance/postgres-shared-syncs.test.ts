@@ -176,7 +176,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     const work = async ({ store, raw, topics, queues }: current.Althing, id: number) => {
       for (let n = 0; !isOver; n++, rounds++)
         await Promise.all([
-          store.update<number>('count', (count = 0) => count + 1),
+          store.update('count', (count = 0) => Number(count) + 1),
           raw.grantLease({ ttlMs: 60_000 }).then(({ lease }) => raw.keepLeaseAlive(lease)),
           raw.range({ key: 'a', end: 'z' }),
           topics.topic('t').publish(n),
@@ -205,7 +205,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     await dump.query('commit')
     const late = await connect('dumped')
     await late.store.put('a', 2)
-    expect(await early.store.update<number>('a', (a = 0) => a + 1)).toBe(3)
+    expect(await early.store.update('a', (a) => Number(a) + 1)).toBe(3)
     expect(await late.store.get('a')).toMatchObject({ value: 3 })
     expect(await numberOf('select dumped.flushed_revision()')).toBe(
       (await late.raw.range({ key: 'a' })).revision,
@@ -213,22 +213,27 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
   })
 
   test('a long snapshot does not multiply the cost of a call', async () => {
+    const { store, topics } = await connect('snapshot')
     await server.set('fsync', 'off')
     onTestFinished(() => server.set('fsync', 'on'))
-    const { store } = await connect('snapshot')
     let count = 0
     const buffersOf = async (calls: number) => {
       await server.query('select pg_stat_statements_reset()')
-      for (let i = 0; i < calls; i++) await Promise.all([store.put(`k${count++}`, 1), store.get('k0')])
-      return await numberOf(
-        `select sum(shared_blks_hit + shared_blks_read) from pg_stat_statements where query ~ 'late_puts|flushed_gets'`,
+      for (let i = 0; i < calls; i++)
+        await Promise.all([store.put(`k${count++}`, 1), store.get('k0'), topics.topic('t').publish(i)])
+      const sum = 'select sum(shared_blks_hit + shared_blks_read) from pg_stat_statements'
+      return await Promise.all(
+        ['late_puts', 'flushed_gets', 'log_late_append'].map((name) =>
+          numberOf(`${sum} where query ~ '${name}'`),
+        ),
       )
     }
     await buffersOf(400)
     const before = await buffersOf(128)
     await session('begin isolation level repeatable read; select 1')
-    await buffersOf(2_000)
-    expect(await buffersOf(128)).toBeLessThan(1.6 * before)
+    await buffersOf(1_500)
+    for (const [i, buffers] of (await buffersOf(128)).entries())
+      expect(buffers / before[i]!).toBeLessThan(1.6)
     expect(await numberOf('select count(*) from snapshot.sessions')).toBe(2)
   })
 })

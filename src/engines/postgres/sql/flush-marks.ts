@@ -26,14 +26,15 @@ export const flushMarks = (schema: string): string => `
   create function newest_revision() returns bigint language plpgsql stable ${byIndex} as $$
   begin return (select revision from ${schema}.store_head order by era desc limit 1); end $$;
 
+  -- A snapshot from before this patch sees no marks, and needs none.
   create function flushed_revision() returns bigint language plpgsql stable ${byIndex} as $$
-  begin return (select position from ${schema}.flushed where scope = 0 order by position desc limit 1); end $$;
+  begin return coalesce((select position from ${schema}.flushed where scope = 0 order by position desc limit 1), ${schema}.newest_revision()); end $$;
 
   create function flushed_position(p_scope bigint) returns bigint language plpgsql stable ${entrySettings} as $$
   begin
-    return coalesce((
+    return (
       select position from flushed where scope = p_scope and (needs = 0 or needs <= (select flushed_revision())) order by position desc limit 1
-    ), 0);
+    );
   end $$;
 
   -- Call it in the last transaction of a statement: inside a procedure, statement_timeout can end a commit's wait for the standby.
@@ -93,7 +94,7 @@ export const flushingViews = (schema: string): string => `
     return null;
   end $$;
   create constraint trigger read_is_flushed after insert on flushed initially deferred
-    for each row when (new.position = 0) execute function mark_at_commit();
+    for each row when (new.position = 0 and new.scope = 0) execute function mark_at_commit();
   create constraint trigger write_is_flushed after update on store_head initially deferred
     for each row when (not ${isLate}) execute function mark_at_commit();
 

@@ -25,7 +25,8 @@ export const sharedSyncs = (schema: string, channel: string): string =>
 
 /**
  * Under a long snapshot, a row that is updated in place is found only behind all its dead versions. The head's key changes
- * every 64 revisions, which bounds that chain. Two functions now take a row of either the table or its view.
+ * every 64 revisions, which bounds that chain. A generated column would rewrite the table, and hide its row from running readers.
+ * Two functions now take a row of either the table or its view.
  */
 const renameTables = (schema: string): string => `
   lock table meta, leases;
@@ -39,7 +40,7 @@ const renameTables = (schema: string): string => `
   alter table leases rename to store_leases;
   alter table meta rename to store_head;
   alter table store_head drop constraint meta_pkey, drop constraint meta_id_check,
-    add era bigint generated always as (revision / 64) stored primary key, replica identity full;`
+    add era bigint not null default 0 primary key, replica identity full;`
 
 /** The end of a procedure that has set `v_from` by `begin_late_write`, and declares `v_to` and `v_done`. */
 export const endLateWrite = (schema: string): string => `
@@ -60,8 +61,12 @@ const lateWrites = (schema: string): string => `
   begin return (select revision from ${schema}.store_head order by era desc limit 1); end $$;
 
   create function end_late_write() returns bigint language plpgsql as $$
-  declare v_void text := set_config('synchronous_commit', 'off', true);
-  begin return (select revision from ${schema}.store_head order by era desc limit 1); end $$;
+  declare v_void text := set_config('synchronous_commit', 'off', true); v_revision bigint; v_era bigint;
+  begin
+    select revision, era into v_revision, v_era from ${schema}.store_head order by era desc limit 1;
+    if v_era < v_revision / 64 then update ${schema}.store_head set era = v_revision / 64 where era = v_era; end if;
+    return v_revision;
+  end $$;
   ${editFunction('apply_puts', quietWhenLate(schema))}
   ${editFunction(plainTxnFunction, quietWhenLate(schema))}
   if ${hasFunction(schema, 'apply_commands')} then ${editFunction('apply_commands', quietWhenLate(schema))}

@@ -12,19 +12,49 @@ export const lateAppends = (schema: string): string =>
     schema,
     'log_partitions',
     'log_late_append',
-    marks + reads(schema) + writes(schema),
+    newestRows + marks + reads(schema) + writes(schema),
     hasSharedSyncs(schema),
   )
 
+/** An edit that makes a lookup of one partition begin at its newest version. */
+const atNewest = (condition: string) =>
+  [
+    `where ${condition}`,
+    `where ${condition} and log_partitions.high >= (select n.high from log_partitions n where ${condition} order by n.high desc limit 1)`,
+  ] as const
+
+/**
+ * Each append rewrites the rows of its partition and producer, and a long snapshot keeps all their versions. With the offset
+ * in their keys, a lookup skips the old ones. The locks of the topic and the partition keep the rows unique.
+ */
+const newestRows = `
+  lock table log_partitions, log_producers;
+  alter table log_producers drop constraint log_producers_part_fkey, drop constraint log_producers_pkey,
+    add primary key (part, id, low), reset (fillfactor);
+  alter table log_partitions drop constraint log_partitions_pkey, drop constraint log_partitions_topic_number_key,
+    add primary key (id, high), reset (fillfactor);
+  create index log_partitions_by_topic on log_partitions (topic, number, high);
+  ${editFunction('log_hold', atNewest('topic = p_topic and number = p_number'), atNewest('id = p.id'))}
+  ${editFunction('log_state', atNewest('topic = p_topic and number = p_number'))}
+  ${editFunction('log_add', atNewest('id = p.id'))}
+  ${editFunction('log_mark', atNewest('id = p.id'))}
+  ${editFunction('log_scan', atNewest('id = p_id'))}
+  ${editFunction('log_events', atNewest('id = v_part'), ['and (v_try = 2', 'and high >= (select high from log_partitions where topic = v_topic and number = v_number order by high desc limit 1) and (v_try = 2'])}
+  ${editFunction('log_poll', ['log_partitions p where p.topic = w.topic and p.number = w.number and', '(select * from log_partitions n where n.topic = w.topic and n.number = w.number order by high desc limit 1) p where'])}
+  ${editFunction('log_producer', ['id = p_id;', 'id = p_id order by low desc limit 1;'])}
+  ${editFunction('log_append', ['id = p_producer;', 'id = p_producer and low = r.low;'])}`
+
 const marks = `
-  lock table log_partitions in exclusive mode;
   -- Marks of earlier tables of the same name must not count.
   delete from flushed where scope > 0;
-  insert into flushed (scope, position) select id, high from log_partitions where high > 0;
+  insert into flushed (scope, position) select id, high from log_partitions;
 
   create function log_mark_change() returns trigger language plpgsql ${asOwner} as $$
   begin
-    if tg_op = 'DELETE' then delete from flushed where scope = old.id;
+    if tg_op = 'DELETE' then
+      delete from flushed where scope = old.id;
+      delete from log_producers where part = old.id;
+    elsif tg_op = 'INSERT' then insert into flushed (scope, position) values (new.id, new.high);
     -- An event becomes readable together with its stream's head.
     elsif tg_name = 'events_are_marked' then
       insert into flushed (scope, position, needs) values (new.id, new.high, newest_revision()) on conflict do nothing;
@@ -32,7 +62,7 @@ const marks = `
     end if;
     return null;
   end $$;
-  create trigger change_is_marked after update or delete on log_partitions
+  create trigger change_is_marked after insert or update or delete on log_partitions
     for each row when (not ${isLate}) execute function log_mark_change();
   create constraint trigger events_are_marked after update on log_partitions initially deferred
     for each row when (current_setting(${lateWrite}, true) = 'store') execute function log_mark_change();`
@@ -79,7 +109,7 @@ const writes = (schema: string): string => `
     reply := ${schema}.log_append($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11);
     if reply is null or not ${isLate} then return; end if;
     v_void := set_config('synchronous_commit', 'off', true) || set_config('enable_seqscan', 'off', true);
-    select id, high into v_id, v_high from ${schema}.log_partitions where topic = $1 and number = $2;
+    select id, high into v_id, v_high from ${schema}.log_partitions where topic = $1 and number = $2 order by high desc limit 1;
     commit;
     v_void := concat(${schema}.mark_flushed(v_high, v_id), ${schema}.mark_store_flushed());
   end $$;`
