@@ -1,5 +1,6 @@
 import { RunningTask } from './running-task.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
+import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Operation, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -45,7 +46,7 @@ export class TaskBoard {
     }
     const then = [...inputs].flatMap(([id, input]): Operation[] => [
       putJson(keys.tasks + id, record),
-      { op: 'put', key: keys.inputs + id, value: boundedJson('input', input) },
+      { op: 'put', key: keys.inputs + id, value: boundedJson('input', checkLoss(world, 'input', input)) },
     ])
     await this.#admit(inputs.size)
     const compare = [...inputs.keys()].flatMap((id) => [isAbsent(keys.tasks + id), isAbsent(keys.ended + id)])

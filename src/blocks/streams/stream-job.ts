@@ -27,7 +27,7 @@ export class StreamJob implements AsyncDisposable {
    * event fails the job.
    */
   readonly done: Promise<void>
-  readonly #isBatch: boolean
+  readonly #outlastsDrain: boolean
   readonly #leaving = sharedAbortController()
 
   /** Starts a job. Applications call `althing.streams.run` instead. */
@@ -44,6 +44,7 @@ export class StreamJob implements AsyncDisposable {
       operators: [],
       sinks: [],
       maxAheadMs: keeps(parts.world, 'max-ahead') ? 3_600_000 : 0,
+      showsSlices: keeps(parts.world, 'window-slices'),
     }
     await build(new Flow(graph))
     return new StreamJob(parts, await openJob(parts, name, graph, settings, call))
@@ -51,7 +52,7 @@ export class StreamJob implements AsyncDisposable {
 
   private constructor(parts: JobParts, job: OpenedJob) {
     this.name = job.keys.name
-    this.#isBatch = job.settings.isBatch
+    this.#outlastsDrain = job.settings.isBatch || keeps(parts.world, 'stream-drain')
     const { signal } = job.settings
     const leave = (): void => void this.close()
     const ended = sharedAbortController()
@@ -93,7 +94,7 @@ export class StreamJob implements AsyncDisposable {
   /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
     // A running job or request may be waiting for the end of a batch run.
-    if (this.#isBatch) return Promise.resolve()
+    if (this.#outlastsDrain) return Promise.resolve()
     return budget.wait(this.close(), () => [
       { block: 'streams', name: this.name, ids: ['the events since its last checkpoint'] },
     ])

@@ -1,4 +1,5 @@
 import { lateModule } from '../../core/base/late-module.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -122,7 +123,10 @@ export class StreamService extends Service {
     name: string,
     operator: string,
     key: string | number,
-    { slices = false, ...options }: CallOptions & { readonly slices?: boolean } = {},
+    {
+      slices = keeps(this.world, 'window-slices'),
+      ...options
+    }: CallOptions & { readonly slices?: boolean } = {},
   ): Promise<State | undefined> {
     if (typeof slices !== 'boolean') throw invalidArgument('slices', slices, 'true or false')
     const query = { job: checkStreamName('name', name), operator, key: checkedKey('key', key), slices }

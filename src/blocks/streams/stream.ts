@@ -178,7 +178,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     aggregate: Aggregate<Data, Total, Result>,
   ): Results<WindowResult<Result>, Data> {
     checkAggregate(aggregate)
-    return this.#operator(name, windowNode(shape, aggregate))
+    return this.#operator(name, windowNode(shape, aggregate, this.graph.showsSlices))
   }
 
   /** Emits the key's running total after each event, including late ones. */

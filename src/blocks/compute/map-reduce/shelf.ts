@@ -1,5 +1,6 @@
 import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { isLoopback, parseAddress } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
@@ -65,7 +66,8 @@ export class Shelf {
   /** Where it listens, or will listen. */
   async address(): Promise<string> {
     const { address, world, store } = this.#options
-    return address ?? (await defaultPeerAddress(world, store.serverHosts, addressOption))
+    const hosts = keeps(world, 'peer-address') ? [] : store.serverHosts
+    return address ?? (await defaultPeerAddress(world, hosts, addressOption))
   }
 
   /** Appends to one new file, one chunk at a time. The file is removed when its job is gone. */
