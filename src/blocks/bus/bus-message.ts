@@ -21,6 +21,8 @@ export interface BusHeader extends MessageHeader {
   readonly to?: string | undefined
   /** Of a request: who waits for the answer. */
   readonly from?: string | undefined
+  /** Of a request to a replier that has an address: the address for the answer. */
+  readonly replyTo?: string | undefined
   /** Of a request: how long its answer is waited for, from when it is sent. */
   readonly timeoutMs?: number | undefined
   /** Of a request: retries that calls on its behalf may still make. */
@@ -48,7 +50,7 @@ export function dataOf(message: BusMessage): unknown {
 
 export function shownMessage<Data>(message: BusMessage): Message<Data> {
   const { to: _to, from: _from, error: _error, hasLeft: _hasLeft, ...request } = message.header
-  const { timeoutMs: _timeoutMs, retriesLeft: _retriesLeft, ...header } = request
+  const { timeoutMs: _timeoutMs, retriesLeft: _retriesLeft, replyTo: _replyTo, ...header } = request
   return { ...header, data: dataOf(message) as Data }
 }
 

@@ -25,7 +25,7 @@ import {
   sendOptionNames,
 } from '../../core/messages/message.ts'
 import { QueueService } from '../queues/queue-service.ts'
-import { type BusHeader, type BusMessage, decodeMessage, type Message, shownMessage } from './bus-message.ts'
+import { type BusMessage, decodeMessage, type Message, shownMessage } from './bus-message.ts'
 import { Exchange, type ExchangeOptions } from './exchange.ts'
 import { Inbox } from './inbox.ts'
 import { createLiveParts, type LiveParts } from './live/live-parts.ts'
@@ -96,13 +96,15 @@ export class BusService extends Service {
     this.#self = randomId(world)
     if (store.broadcast === undefined) this.#stored = new StoredBroadcast(store, world, keeper)
     this.#broadcast = store.broadcast ?? (this.#stored as StoredBroadcast)
-    this.#repliers = new Repliers({ store, world, keeper, program: options.program ?? '', closing })
+    const { address } = this.#broadcast
+    this.#repliers = new Repliers({ store, world, keeper, program: options.program ?? '', address, closing })
     this.#requests = new Requests({
       world,
       self: this.#self,
       newId: () => this.#newId(),
       repliers: this.#repliers,
-      send: (header, data, signal) => this.#send(header, data, { signal }),
+      address,
+      send: (header, data, to, signal) => this.#broadcast.send(encodeRecord(header, data), { to, signal }),
     })
     if (this.#stored !== undefined) this.held.set(this.#stored, () => this.#stored?.close())
   }
@@ -120,10 +122,8 @@ export class BusService extends Service {
     warnOfUnknownOptions(options, sendOptionNames)
     const header = this.#header(subject, options)
     const { signal, timeoutMs } = options
-    await this.#send({ ...header, id: this.#newId() }, dataText(checkLoss(this.world, 'data', data)), {
-      signal,
-      timeoutMs,
-    })
+    const text = dataText(checkLoss(this.world, 'data', data))
+    await this.#broadcast.send(encodeRecord({ ...header, id: this.#newId() }, text), { signal, timeoutMs })
   }
 
   /**
@@ -269,10 +269,6 @@ export class BusService extends Service {
     if (options.signal?.aborted === true) throw abortedError(options.signal)
     wordsOf('subject', subject, false)
     return { ...messageHeader(options, this.world.clock.wallMs()), subject }
-  }
-
-  async #send(header: BusHeader, data: string, options: CallOptions): Promise<void> {
-    await this.#broadcast.send(encodeRecord(header, data), options)
   }
 
   #inbox(

@@ -11,11 +11,15 @@ export interface OutboxOptions {
   /** Of one batch. */
   readonly bytesMax: number
   /** Rejects with an `AlthingError`. */
-  readonly write: (batch: Uint8Array) => Promise<void>
+  readonly write: (batch: readonly Outgoing[]) => Promise<void>
 }
 
-interface Waiting {
+export interface Outgoing {
   readonly message: Uint8Array
+  readonly to?: string | undefined
+}
+
+interface Waiting extends Outgoing {
   readonly written: Deferred<void>
   state: 'waiting' | 'sent' | 'given-up'
 }
@@ -42,7 +46,10 @@ export class Outbox {
     })
   }
 
-  async send(message: Uint8Array, { signal, timeoutMs = timeoutMsDefault }: CallOptions): Promise<void> {
+  async send(
+    { message, to }: Outgoing,
+    { signal, timeoutMs = timeoutMsDefault }: CallOptions,
+  ): Promise<void> {
     const limit = this.#options.bytesMax - headBytes
     if (message.length > limit)
       throw refusal(
@@ -61,7 +68,7 @@ export class Outbox {
           limit: waitingBytesMax,
         },
       )
-    const waiting: Waiting = { message, written: createDeferred(), state: 'waiting' }
+    const waiting: Waiting = { message, to, written: createDeferred(), state: 'waiting' }
     const failure = (code: 'aborted' | 'timeout', text: string): AlthingError => {
       const outcome = waiting.state === 'sent' ? 'unknown' : 'none'
       waiting.state = 'given-up'
@@ -85,7 +92,7 @@ export class Outbox {
     if (batch.length === 0) return
     for (const each of batch) each.state = 'sent'
     try {
-      await this.#options.write(batchOf(batch.map(({ message }) => message)))
+      await this.#options.write(batch)
       for (const { written } of batch) written.resolve()
     } catch (error) {
       for (const { written } of batch) written.reject(error)
@@ -94,8 +101,8 @@ export class Outbox {
 }
 
 /** Each message after its length. */
-function batchOf(messages: readonly Uint8Array[]): Uint8Array {
-  const parts = messages.flatMap((message) => {
+export function batchOf(messages: readonly Outgoing[]): Uint8Array {
+  const parts = messages.flatMap(({ message }) => {
     const head = Buffer.alloc(headBytes)
     head.writeUInt32BE(message.length)
     return [head, message]

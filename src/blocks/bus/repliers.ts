@@ -19,11 +19,18 @@ export interface ReplierRecord {
   readonly program: string
 }
 
+interface Replier {
+  readonly id: string
+  /** See `Broadcast.address`. Releases up to 0.3 have none, and get their requests by broadcast. */
+  readonly address?: string | undefined
+}
+
 export interface RepliersParts {
   readonly store: Store
   readonly world: World
   readonly keeper: LeaseKeeper
   readonly program: string
+  readonly address: string | undefined
   /** Fires when the service is closed. */
   readonly closing: AbortSignal
 }
@@ -34,7 +41,7 @@ const retryMs = 500
 /** Who replies to what, as the store says it: so an asker knows at once when nobody does, and asks one of them alone. */
 export class Repliers {
   readonly #parts: RepliersParts
-  #known: SubjectTree<string> | undefined
+  #known: SubjectTree<Replier> | undefined
   #following: Promise<void> | undefined
 
   constructor(parts: RepliersParts) {
@@ -60,12 +67,12 @@ export class Repliers {
     return end
   }
 
-  /** The ids of those who reply to a subject now, without those that are known to have left. */
-  async find(subject: string, gone: ReadonlySet<string>, options: CallOptions): Promise<readonly string[]> {
+  /** Those who reply to a subject now, without those that are known to have left. */
+  async find(subject: string, gone: ReadonlySet<string>, options: CallOptions): Promise<readonly Replier[]> {
     this.#following ??= this.#follow()
     await untilAborted(this.#following, options.signal)
-    const without = (tree: SubjectTree<string>): string[] =>
-      [...tree.matching(subject)].filter((id) => !gone.has(id))
+    const without = (tree: SubjectTree<Replier>): Replier[] =>
+      [...tree.matching(subject)].filter(({ id }) => !gone.has(id))
     const known = this.#known === undefined ? [] : without(this.#known)
     if (known.length > 0) return known
     // The newest may not have been heard of yet.
@@ -74,8 +81,8 @@ export class Repliers {
   }
 
   async #tell(id: string, pattern: string, told: Deferred<void>, signal: AbortSignal): Promise<void> {
-    const { store, world, keeper, program } = this.#parts
-    const value = jsonBytes({ pattern, program } satisfies ReplierRecord)
+    const { store, world, keeper, program, address } = this.#parts
+    const value = jsonBytes({ pattern, program, address } satisfies ReplierRecord & Omit<Replier, 'id'>)
     const lasting = { world, keeper, ttl, retryMs, what: 'the list of bus repliers' }
     await onOwnLease(lasting, signal, async (lease, ended) => {
       try {
@@ -116,11 +123,12 @@ export function replierIn({ value }: KeyValue): ReplierRecord | undefined {
   return typeof pattern === 'string' && typeof program === 'string' ? { pattern, program } : undefined
 }
 
-function treeOf(kvs: readonly KeyValue[]): SubjectTree<string> {
-  const tree = new SubjectTree<string>()
+function treeOf(kvs: readonly KeyValue[]): SubjectTree<Replier> {
+  const tree = new SubjectTree<Replier>()
   for (const kv of kvs) {
     const replier = replierIn(kv)
-    if (replier !== undefined) tree.add(replier.pattern, kv.key.slice(repliersPrefix.length))
+    const address = objectFromBytes<Replier>(kv.value)?.address
+    if (replier !== undefined) tree.add(replier.pattern, { id: kv.key.slice(repliersPrefix.length), address })
   }
   return tree
 }

@@ -23,7 +23,14 @@ export interface RequestsParts {
   readonly self: string
   newId(): string
   readonly repliers: Repliers
-  readonly send: (header: BusHeader, data: string, signal?: AbortSignal) => Promise<void>
+  /** See `Broadcast.address`. */
+  readonly address: string | undefined
+  readonly send: (
+    header: BusHeader,
+    data: string,
+    address: string | undefined,
+    signal?: AbortSignal,
+  ) => Promise<void>
 }
 
 export interface Question {
@@ -69,15 +76,18 @@ export class Requests {
     const work = async (): Promise<BusMessage> => {
       for (;;) {
         const found = await repliers.find(subject, gone, { signal: limit.signal })
-        if (found.length === 0)
+        const replier = found[this.#turn % found.length]
+        if (replier === undefined)
           throw refusal('unavailable', `no reply handler is subscribed to the subject ${subject}`, {
             subject,
           })
-        const to = found[this.#turn++ % found.length] as string
+        this.#turn++
+        const { id: to, address } = replier
+        const replyTo = address && this.#parts.address
         outcome = 'unknown'
         const leftMs = Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs())
-        const asked = { ...header, id, to, from: self, timeoutMs: Math.max(0, leftMs), retriesLeft }
-        await send(asked, data, limit.signal)
+        const asked = { ...header, id, to, from: self, replyTo, timeoutMs: Math.max(0, leftMs), retriesLeft }
+        await send(asked, data, address, limit.signal)
         const answer = await answered.promise
         if (answer.header.hasLeft !== true) return answer
         outcome = 'none'
@@ -151,10 +161,10 @@ export class Requests {
 
   async #answer({ header }: BusMessage, data: string, failure?: AnswerFailure): Promise<void> {
     const { world, send } = this.#parts
-    const { id, subject, from: to, traceparent } = header
+    const { id, subject, from: to, replyTo, traceparent } = header
     const atMs = world.clock.wallMs()
     try {
-      await send({ id, subject, to, atMs, traceparent, ...failure }, data)
+      await send({ id, subject, to, atMs, traceparent, ...failure }, data, replyTo)
     } catch (cause) {
       // Too large, say: the asker is told of it.
       if (failure === undefined && asAlthingError(cause).outcome === 'none') throw cause

@@ -1,55 +1,55 @@
-import { Backoff } from '../../core/base/backoff.ts'
-import { prefixRange } from '../../core/base/bytes.ts'
-import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
-import { loopFailed } from '../../core/contracts/background-failure.ts'
-import { asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import {
-  type Broadcast,
-  type CallOptions,
-  limitsOf,
-  type Store,
-  type WatchBatch,
-} from '../../core/contracts/store.ts'
-import { pause, untilAborted } from '../../core/contracts/waiting.ts'
+import { grouped } from '../../core/base/grouped.ts'
+import { deleteKey } from '../../core/block/key-operations.ts'
+import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { type Broadcast, type CallOptions, limitsOf, type Store } from '../../core/contracts/store.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { randomId } from '../../core/block/names.ts'
-import { messagesPrefix } from './bus-keys.ts'
-import { messagesIn, Outbox } from './outbox.ts'
+import { directPrefix, messagesPrefix } from './bus-keys.ts'
+import { batchOf, Outbox, type Outgoing } from './outbox.ts'
+import { directValue, StoredListener } from './stored-listener.ts'
 
 const ttl = '10s'
-const pauses = { minMs: 50, maxMs: 2_000 }
 
-/** Broadcasts over any store: each sender overwrites one key on its lease, and who listens watches them all. So messages cost one write at most, and nothing is left behind. */
+/**
+ * Broadcasts over any store: each sender overwrites one key on its lease, and listeners watch them all. Addressed messages go
+ * under their addressee's prefix instead. So messages cost one write at most, and nothing is left behind.
+ */
 export class StoredBroadcast implements Broadcast {
+  readonly address: string | undefined
   readonly #store: Store
   readonly #world: World
   readonly #keeper: LeaseKeeper
-  readonly #key: string
+  readonly #id: string
+  /** Keys under other programs' addresses that may exist. The next write deletes them. */
+  readonly #left = new Set<string>()
   readonly #outbox: Outbox
   #leasing: Promise<KeptLease> | undefined
+  #broadcastRevision = 0
   #isClosed = false
 
   constructor(store: Store, world: World, keeper: LeaseKeeper) {
     this.#store = store
     this.#world = world
     this.#keeper = keeper
-    this.#key = messagesPrefix + randomId(world)
+    this.#id = randomId(world)
+    // Listeners order the two kinds of message by revision, and those of different shards do not compare.
+    this.address = store.capabilities.sharded === true ? undefined : this.#id
     const bytesMax = limitsOf(store.capabilities).valueBytesMax
     this.#outbox = new Outbox({ world, bytesMax, write: (batch) => this.#write(batch) })
   }
 
-  async send(message: Uint8Array, options: CallOptions = {}): Promise<void> {
-    await this.#outbox.send(message, options)
+  async send(message: Uint8Array, options: CallOptions & Pick<Outgoing, 'to'> = {}): Promise<void> {
+    await this.#outbox.send({ message, to: options.to }, options)
   }
 
   async listen(hear: (message: Uint8Array) => void, { signal }: CallOptions = {}): Promise<() => void> {
     const ending = new AbortController()
-    const listening = createDeferred<void>()
-    void this.#follow(hear, listening, ending.signal)
+    const listener = new StoredListener(this.#store, this.#world, hear, ending.signal)
     try {
-      await untilAborted(listening.promise, signal)
+      await untilAborted(listener.start(this.#id), signal)
     } catch (error) {
       ending.abort()
       throw error
@@ -63,15 +63,44 @@ export class StoredBroadcast implements Broadcast {
     await lease?.release().catch(() => {})
   }
 
-  async #write(batch: Uint8Array): Promise<void> {
-    const put = { op: 'put', key: this.#key, value: batch } as const
+  async #write(batch: readonly Outgoing[]): Promise<void> {
     try {
-      await this.#store.txn({ then: [{ ...put, lease: (await this.#lease()).id }] })
+      await this.#writeOnce(batch)
     } catch (error) {
       if (!isAlthingError(error, 'lease-not-found')) throw error
       this.#leasing = undefined
-      await this.#store.txn({ then: [{ ...put, lease: (await this.#lease()).id }] })
+      await this.#writeOnce(batch)
     }
+  }
+
+  async #writeOnce(batch: readonly Outgoing[]): Promise<void> {
+    const lease = (await this.#lease()).id
+    const maxKeys = limitsOf(this.#store.capabilities).txnOperationsMax >> 1
+    const direct = this.#directValues(batch, maxKeys)
+    const values = direct ?? new Map([[messagesPrefix + this.#id, batchOf(batch)]])
+    const stale = [...this.#left].filter((key) => !values.has(key)).slice(0, maxKeys)
+    for (const key of direct?.keys() ?? []) this.#left.add(key)
+    const puts = Array.from(values, ([key, value]) => ({ op: 'put', key, value, lease }) as const)
+    const { revision } = await this.#store.txn({ then: [...puts, ...stale.map(deleteKey)] })
+    for (const key of stale) this.#left.delete(key)
+    if (direct === undefined) this.#broadcastRevision = revision
+    // The store was restored to an earlier state.
+    else if (revision <= this.#broadcastRevision) this.#broadcastRevision = 0
+  }
+
+  /** `undefined`: the whole batch is broadcast, which keeps its order. */
+  #directValues(batch: readonly Outgoing[], maxKeys: number): Map<string, Uint8Array> | undefined {
+    const groups = grouped(batch, ({ to }) => to)
+    if (groups.has(undefined) || groups.size > maxKeys) return undefined
+    const values = new Map<string, Uint8Array>()
+    let bytes = 0
+    for (const [to, group] of groups) {
+      const key = `${directPrefix}${to}/${this.#id}`
+      const value = directValue(this.#broadcastRevision, batchOf(group))
+      values.set(key, value)
+      bytes += key.length + value.length
+    }
+    return bytes > limitsOf(this.#store.capabilities).valueBytesMax ? undefined : values
   }
 
   async #lease(): Promise<KeptLease> {
@@ -87,48 +116,5 @@ export class StoredBroadcast implements Broadcast {
     }
     if (this.#leasing === leasing) this.#leasing = undefined
     return await this.#lease()
-  }
-
-  async #follow(
-    hear: (message: Uint8Array) => void,
-    listening: Deferred<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const backoff = new Backoff(this.#world.random, pauses)
-    let fromRevision: number | undefined
-    while (!signal.aborted) {
-      try {
-        const watch = this.#store.watch({ ...prefixRange(messagesPrefix), fromRevision, signal })
-        for await (const batch of watch) {
-          if (signal.aborted) return
-          fromRevision = batch.revision + 1
-          listening.resolve()
-          backoff.reset()
-          this.#deliver(batch, hear)
-        }
-      } catch (cause) {
-        const error = asAlthingError(cause)
-        listening.reject(error)
-        if (error.code === 'closed') return
-        await loopFailed(this.#world, signal, 'could not read messages from the bus; retrying', error)
-      }
-      await pause(this.#world, backoff.nextMs(), signal)
-    }
-  }
-
-  #deliver(batch: WatchBatch, hear: (message: Uint8Array) => void): void {
-    if (batch.kind === 'events') {
-      for (const event of batch.events)
-        if (event.type === 'put') for (const message of messagesIn(event.kv.value)) hear(message)
-    } else if (batch.kind === 'resync') {
-      // What is there may have been heard before.
-      this.#world.logger.log(
-        'warn',
-        'missed messages on the bus because they arrived too fast; they are not redelivered',
-        {
-          reason: batch.reason,
-        },
-      )
-    }
   }
 }

@@ -93,11 +93,13 @@ export interface Siblings<Value> {
 
 /** Sends messages to all clients of the store that are currently listening, with at-most-once delivery. */
 export interface Broadcast {
+  /** This client's address, if the engine can deliver a message to one client. */
+  readonly address?: string | undefined
   /**
    * Sends a message to all listeners, including the sender. Rejects with `too-large` if it exceeds the
-   * store's value size limit.
+   * store's value size limit. With another client's `address` as `to`, the engine may skip all other clients.
    */
-  send(message: Uint8Array, options?: CallOptions): Promise<void>
+  send(message: Uint8Array, options?: CallOptions & { readonly to?: string | undefined }): Promise<void>
   /**
    * Subscribes, and resolves with a function that unsubscribes. `hear` must not throw. Messages sent during a
    * reconnect are missed, which is logged. On a NATS cluster, the first messages sent through another server

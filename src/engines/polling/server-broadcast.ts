@@ -1,5 +1,6 @@
 import { createDeferred } from '../../core/base/deferred.ts'
-import { AlthingError } from '../../core/contracts/errors.ts'
+import { randomId } from '../../core/block/names.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { Broadcast, CallOptions, StoreCapabilities } from '../../core/contracts/store.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import { closedError } from '../../cluster/store/command-store.ts'
@@ -7,13 +8,13 @@ import { withDeadline } from '../../cluster/store/deadline.ts'
 import { assertMessageFits } from '../../cluster/store/message-size.ts'
 import { BatchQueue } from './batch-queue.ts'
 import type { Calls } from './calls.ts'
-import type { Batches, ServerConnection } from './server.ts'
+import type { Batches, Outgoing, ServerConnection } from './server.ts'
 import { ServerListener } from './server-listener.ts'
 
 export interface ServerBroadcastParts<Call, Answer> {
   readonly calls: Calls<Call, Answer>
   readonly connection: ServerConnection<Call, Answer>
-  readonly broadcasts: Batches<Uint8Array, unknown, Call, Answer>
+  readonly broadcasts: Batches<Outgoing, unknown, Call, Answer>
   readonly capabilities: StoreCapabilities
 }
 
@@ -23,12 +24,13 @@ const echoEveryMs = 10_000
 const echoMsMax = 2_500
 
 /**
- * Messages that the server passes on to all clients that listen. A client that listens hears an echo of its own first, and again every 10 s: nothing else tells a dead connection from a quiet one, or a pooler that gives
+ * Messages that the server passes on to all clients that listen, or to one. A client that listens hears an echo of its own first, and again every 10 s: nothing else tells a dead connection from a quiet one, or a pooler that gives
  * each statement another session.
  */
 export class ServerBroadcast<Call, Answer> implements Broadcast {
+  readonly address: string
   readonly #parts: ServerBroadcastParts<Call, Answer>
-  readonly #waiting: BatchQueue<Uint8Array, unknown, Call, Answer>
+  readonly #waiting: BatchQueue<Outgoing, unknown, Call, Answer>
   readonly #listener: ServerListener
   readonly #listeners = new Set<(message: Uint8Array) => void>()
   readonly #echo: Uint8Array
@@ -41,18 +43,28 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
   constructor(parts: ServerBroadcastParts<Call, Answer>) {
     const { calls, connection, broadcasts } = parts
     this.#parts = parts
-    this.#echo = framed(kinds.echo, calls.world.random.bytes(16))
+    this.address = randomId(calls.world, 16)
+    this.#echo = framed(kinds.echo, Buffer.from(this.address, 'hex'))
     this.#waiting = new BatchQueue(calls, sentOnce(broadcasts), { isMutation: true, sentMax: 1 })
-    this.#listener = new ServerListener(calls.world, (events) => connection.listen('broadcasts', events), {
-      listening: () => this.#askForEcho(),
-      heard: (message) => this.#hear(message),
-      broken: () => this.#lost(),
-    })
+    this.#listener = new ServerListener(
+      calls.world,
+      (events) => connection.listen('broadcasts', events, this.address),
+      {
+        listening: () => this.#askForEcho(),
+        heard: (message) => this.#hear(message),
+        broken: () => this.#lost(),
+      },
+    )
   }
 
-  async send(message: Uint8Array, options: CallOptions = {}): Promise<void> {
+  async send(
+    message: Uint8Array,
+    { to, ...options }: CallOptions & Partial<Pick<Outgoing, 'to'>> = {},
+  ): Promise<void> {
+    if (to !== undefined && !/^[0-9a-f]{32}$/.test(to))
+      throw invalidArgument('to', to, "a client's broadcast address")
     assertMessageFits(message, this.#parts.capabilities)
-    await this.#waiting.submit(framed(kinds.message, message), options)
+    await this.#waiting.submit({ bytes: framed(kinds.message, message), to }, options)
   }
 
   async listen(hear: (message: Uint8Array) => void, options: CallOptions = {}): Promise<() => void> {
@@ -112,7 +124,9 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
   }
 
   #askForEcho(): void {
-    this.#waiting.submit(this.#echo, { timeoutMs: echoMsMax }).catch(() => undefined)
+    this.#waiting
+      .submit({ bytes: this.#echo, to: this.address }, { timeoutMs: echoMsMax })
+      .catch(() => undefined)
     this.#echoTimer?.cancel()
     this.#echoTimer = this.#parts.calls.world.timers.after(echoMsMax, () => {
       this.#lastError = new AlthingError(
@@ -147,8 +161,8 @@ function framed(kind: number, content: Uint8Array): Uint8Array {
 
 /** The server does not know a repeat: a batch that may have been passed on is not sent again. */
 function sentOnce<Call, Answer>(
-  batches: Batches<Uint8Array, unknown, Call, Answer>,
-): Batches<Uint8Array, unknown, Call, Answer> {
+  batches: Batches<Outgoing, unknown, Call, Answer>,
+): Batches<Outgoing, unknown, Call, Answer> {
   return {
     ...batches,
     callOf: (messages, number, isRepeat) => {

@@ -31,9 +31,9 @@ export interface ServerConnection<Call, Answer> {
   errorOf(error: unknown): AlthingError
   /**
    * Subscribes to store changes or broadcasts on a dedicated connection. Returns a function that
-   * unsubscribes.
+   * unsubscribes. With an `address`, it also hears the broadcasts sent to that address.
    */
-  listen(topic: Topic, events: ListenerEvents): () => void
+  listen(topic: Topic, events: ListenerEvents, address?: string): () => void
   close(): Promise<void>
 }
 
@@ -55,7 +55,7 @@ export interface ServerCommands<Call, Answer, Command, Reply> {
   /** Reads of one key each, as the store is now. */
   readonly gets: Batches<ByteString, RangeReply, Call, Answer>
   /** Messages for all who listen. A batch is sent once. */
-  readonly broadcasts: Batches<Uint8Array, unknown, Call, Answer>
+  readonly broadcasts: Batches<Outgoing, unknown, Call, Answer>
   /** Copies what it needs: the caller may change its buffers afterwards. */
   commandOf(mutation: ServerMutation): Command
   /** Throws what the server refuses. */
@@ -75,6 +75,12 @@ export interface ServerCommands<Call, Answer, Command, Reply> {
   endLeases(attempt: Attempt): Promise<number | undefined>
   /** Compacts and clears one step of the history. Resolves with whether there is more to clear. */
   shortenHistory(bounds: HistoryBounds, attempt: Attempt): Promise<boolean>
+}
+
+/** A message for one address, or for all who listen. */
+export interface Outgoing {
+  readonly bytes: Uint8Array
+  readonly to: string | undefined
 }
 
 export type ServerMutation = Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>

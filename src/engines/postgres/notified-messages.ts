@@ -1,4 +1,4 @@
-import type { Batches } from '../polling/server.ts'
+import type { Batches, Outgoing } from '../polling/server.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
@@ -14,15 +14,28 @@ const partBytesMax = 5_900
  */
 export function notifyingBatches({
   broadcasts,
-}: Place): Batches<Uint8Array, unknown, Statement, readonly Row[]> {
+}: Place): Batches<Outgoing, unknown, Statement, readonly Row[]> {
   return {
-    bytesOf: (message) => message.length,
-    callOf: (messages) => ({
-      text: 'select pg_notify($1, part) from unnest($2::text[]) part',
-      values: [broadcasts, messages.flatMap(partsOf)],
-    }),
+    bytesOf: ({ bytes }) => bytes.length,
+    callOf: (messages) => {
+      const rows = messages.flatMap(({ bytes, to }, number) =>
+        partsOf(bytes, number).map((part) => ({
+          channel: to === undefined ? broadcasts : channelOf(to),
+          part,
+        })),
+      )
+      return {
+        text: 'select pg_notify(channel, part) from unnest($1::text[], $2::text[]) as sent (channel, part)',
+        values: [rows.map(({ channel }) => channel), rows.map(({ part }) => part)],
+      }
+    },
     repliesOf: (_, messages) => messages,
   }
+}
+
+/** Addresses are random, so the name needs no schema, which would not fit. */
+export function channelOf(address: string): string {
+  return `althing_to_${address}`
 }
 
 function partsOf(message: Uint8Array, number: number): readonly string[] {

@@ -54,7 +54,7 @@ interface Refusal {
 export class PostgresCommands implements ServerCommands<Statement, readonly Row[], Command, object> {
   readonly writes: Batches<Command, object, Statement, readonly Row[]>
   readonly gets: Batches<ByteString, RangeReply, Statement, readonly Row[]>
-  readonly broadcasts: Batches<Uint8Array, unknown, Statement, readonly Row[]>
+  readonly broadcasts: ReturnType<typeof notifyingBatches>
   readonly #calls: Calls<Statement, readonly Row[]>
   readonly #place: Place
   readonly #timeline: Timeline

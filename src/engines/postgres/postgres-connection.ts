@@ -5,7 +5,7 @@ import type { ListenerEvents, ServerConnection, Topic } from '../polling/server.
 import { KeptConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { ListeningConnection } from './listening-connection.ts'
-import { MessageReader } from './notified-messages.ts'
+import { channelOf, MessageReader } from './notified-messages.ts'
 import type { Place } from './place.ts'
 import { isOfNames, isOfServer, postgresError, standbyError } from './postgres-errors.ts'
 import { Timeline } from './timeline.ts'
@@ -102,16 +102,22 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     return postgresError(error)
   }
 
-  listen(topic: Topic, events: ListenerEvents): () => void {
+  listen(topic: Topic, events: ListenerEvents, address?: string): () => void {
     const { world, pool, place } = this.#options
     if (topic === 'changes') return this.listenTo(place.channel, events)
     const reader = new MessageReader((message) => events.heard(message))
     // A flood of broadcasts must not delay the other channels.
-    return new ListeningConnection(world, pool).subscribe({
-      ...events,
-      channel: place.broadcasts,
-      notified: (payload) => reader.read(payload),
-    })
+    const connection = new ListeningConnection(world, pool)
+    const notified = (payload: string): void => reader.read(payload)
+    const stopOwn =
+      address === undefined
+        ? undefined
+        : connection.subscribe({ channel: channelOf(address), notified, listening() {}, broken() {} })
+    const stop = connection.subscribe({ ...events, channel: place.broadcasts, notified })
+    return () => {
+      stop()
+      stopOwn?.()
+    }
   }
 
   listenTo(channel: string, events: ListenerEvents): () => void {

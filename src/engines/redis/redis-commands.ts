@@ -14,7 +14,14 @@ import type { TxnMutation } from '../../core/model/txn.ts'
 import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt, Calls } from '../polling/calls.ts'
 import { refusalError } from '../polling/refusals.ts'
-import type { Batches, HistoryPage, HistoryQuery, ServerCommands, ServerMutation } from '../polling/server.ts'
+import type {
+  Batches,
+  HistoryPage,
+  HistoryQuery,
+  Outgoing,
+  ServerCommands,
+  ServerMutation,
+} from '../polling/server.ts'
 import { ChangesReader } from './changes.ts'
 import { bufferOf, bytesOf, commandArgs, type RawTxnReply, txnArgs, txnReplyOf } from './command-args.ts'
 import { headedOf } from './key-values.ts'
@@ -63,7 +70,7 @@ export interface RedisCommandsOptions {
 export class RedisCommands implements ServerCommands<ScriptCall, unknown, EncodedCommand, unknown> {
   readonly writes: Batches<EncodedCommand, unknown, ScriptCall, unknown>
   readonly gets: Batches<ByteString, RangeReply, ScriptCall, unknown>
-  readonly broadcasts: Batches<Uint8Array, unknown, ScriptCall, unknown>
+  readonly broadcasts: Batches<Outgoing, unknown, ScriptCall, unknown>
   readonly #place: Place
   readonly #reserveShare: ReserveShare
   readonly #keepBytes: string
@@ -210,10 +217,13 @@ function getBatches(place: Place): RedisCommands['gets'] {
 
 function broadcastBatches({ broadcasts }: Place): RedisCommands['broadcasts'] {
   return {
-    bytesOf: (message) => message.length,
+    bytesOf: ({ bytes }) => bytes.length,
     callOf: (messages) => ({
       script: scripts.broadcast,
-      args: [broadcasts, ...messages.map((each) => Buffer.from(each.buffer, each.byteOffset, each.length))],
+      args: messages.flatMap(({ bytes, to }) => [
+        to === undefined ? broadcasts : `${broadcasts}:${to}`,
+        Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
+      ]),
     }),
     repliesOf: (answer) => answer as readonly unknown[],
   }

@@ -113,12 +113,13 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     return redisError(error)
   }
 
-  listen(topic: Topic, events: ListenerEvents): () => void {
+  listen(topic: Topic, events: ListenerEvents, address?: string): () => void {
     const { channel, broadcasts } = this.#options.place
+    if (address !== undefined) return this.subscribe(broadcasts, events, `${broadcasts}:${address}`)
     return this.subscribe(topic === 'changes' ? channel : broadcasts, events)
   }
 
-  subscribe(channel: string, { listening, heard, broken }: ListenerEvents): () => void {
+  subscribe(channel: string, { listening, heard, broken }: ListenerEvents, ...more: string[]): () => void {
     const { world, factory, silentMsMax } = this.#options
     const client = factory()
     const link = new Link(world, client, silentMsMax)
@@ -126,7 +127,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     client.on('messageBuffer', (_, message) => heard(message as Buffer))
     const start = async (): Promise<void> => {
       await link.connect()
-      await link.command('subscribe', [channel])
+      await link.command('subscribe', [channel, ...more])
     }
     start().then(() => listening(), broken)
     return () => link.abandon(new Error('the Redis subscription was closed'))

@@ -97,11 +97,12 @@ end
 return { epoch, run, lostSince(known), revision, compacted, purged, upTo, cut, events }
 `
 
-/** Passes messages on to who listens. ARGV: store, channel, messages. -> one answer for each */
+/** Passes messages on to who listens. ARGV: store, then a channel and a message each. -> one answer for each */
 export const broadcastMain = String.raw`
 enter()
-local channel, answer = take(), {}
+local answer = {}
 while at < #ARGV do
+  local channel = take()
   answer[#answer + 1] = call('PUBLISH', channel, take())
 end
 return answer

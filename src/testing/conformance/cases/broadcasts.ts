@@ -64,6 +64,21 @@ export const broadcastCases: Cases = {
     }
     check.deepEqual(await scene.keys(), [], 'nothing is stored')
   }),
+  'an addressed message reaches only its addressee, in order with broadcasts': needing(async (scene) => {
+    const { store, prefix } = scene
+    const other = await scene.open()
+    const [sender, addressee] = [await listening(scene, store), await listening(scene, other)]
+    await reached(scene, store, other)
+    const { address: to } = broadcastOf(other)
+    const sent = ['first', 'x'.repeat(20_000), 'last']
+    await Promise.all(
+      sent.map((text, i) => broadcastOf(store).send(bytesOf(prefix + text), i === 1 ? { to } : {})),
+    )
+    for (const { texts } of [sender, addressee])
+      await scene.eventually('the last message arrives', async () => texts().includes('last'))
+    check.deepEqual(addressee.texts(), sent)
+    check.deepEqual(sender.texts(), to === undefined ? sent : ['first', 'last'])
+  }, 'clients'),
   'a message of any bytes arrives whole, up to the size of a value; a larger one is refused': needing(
     async (scene) => {
       const { store, limits, prefix } = scene

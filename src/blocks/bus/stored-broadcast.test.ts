@@ -1,0 +1,61 @@
+import { expect, test } from 'vitest'
+import { putJson, recordIn } from '../../core/block/key-operations.ts'
+import { type App, keysUnder, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import { BusService } from './bus.ts'
+import { directPrefix, messagesPrefix, repliersPrefix } from './bus-keys.ts'
+
+function withSlowBroadcasts(app: App, delayMs: number): App {
+  const watch: Store['watch'] = (request) => {
+    const real = app.store.watch(request)
+    return {
+      close: () => real.close(),
+      async *[Symbol.asyncIterator]() {
+        for await (const batch of real) {
+          if (batch.kind === 'events' && request.key === messagesPrefix) await sleep(app.world, delayMs)
+          yield batch
+        }
+      },
+    }
+  }
+  return { ...app, store: overriding(app.store, { watch }) }
+}
+
+test.each([
+  ['a request does not overtake what its sender published before', 300, ['published']],
+  ['a stuck watch of broadcasts only delays a request', 60_000, []],
+])('%s', (_, delayMs, expected) =>
+  simulate(async (app) => {
+    await using asker = new BusService(app)
+    await using replier = new BusService(withSlowBroadcasts(app, delayMs))
+    const seen: unknown[] = []
+    await replier.subscribe('news', ({ data }) => seen.push(data))
+    await replier.reply('seen', () => seen)
+    await asker.publish('news', 'published')
+    expect(await asker.request('seen', null)).toEqual(expected)
+  }),
+)
+
+test('a replier keeps no key for each requester that it has answered', () =>
+  simulate(async (app) => {
+    await using replier = new BusService(app)
+    await replier.reply('echo', ({ data }) => data)
+    for (let i = 0; i < 5; i++) {
+      await using asker = new BusService(app)
+      expect(await asker.request('echo', i)).toBe(i)
+    }
+    expect(await keysUnder(app.store, directPrefix)).toHaveLength(1)
+    expect(await keysUnder(app.store, messagesPrefix)).toEqual([])
+  }))
+
+test('a replier without an address, as in release 0.3, is asked and answers by broadcast', () =>
+  simulate(async (app) => {
+    await using replier = new BusService(app)
+    await using asker = new BusService(app)
+    await replier.reply('echo', ({ data }) => data)
+    const [key = ''] = await keysUnder(app.store, repliersPrefix)
+    const kv = (await app.store.range({ key })).kvs[0] as KeyValue
+    await app.store.txn({ then: [putJson(key, { ...recordIn<object>(kv), address: undefined }, kv.lease)] })
+    expect(await asker.request('echo', 1)).toBe(1)
+    expect(await keysUnder(app.store, directPrefix)).toEqual([])
+  }))
