@@ -44,7 +44,12 @@ export function cronTimes(schedule: string, timeZone: string): CronTimes {
   // Any moment will do: what comes once comes again within the 28 years of the calendar, and the missing leap year.
   if (showsAfter(calendar, 0) === undefined)
     throw invalidArgument('schedule', schedule, 'a cron expression that matches a future date')
-  const next = (afterMs: number): number => nextIn(zone, calendar, isFixed, afterMs)
+  // Each instance asks again at every change of the schedule, and a distant occurrence takes milliseconds to find.
+  let last = { afterMs: NaN, nextMs: 0 }
+  const next = (afterMs: number): number => {
+    if (afterMs !== last.afterMs) last = { afterMs, nextMs: nextIn(zone, calendar, isFixed, afterMs) }
+    return last.nextMs
+  }
   return {
     next,
     between: (afterMs, untilMs, max) =>
