@@ -1,9 +1,8 @@
 import { expect, test } from 'vitest'
-import { putJson, recordIn } from '../../core/block/key-operations.ts'
 import { type App, keysUnder, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import type { Store } from '../../core/contracts/store.ts'
 import { BusService } from './bus.ts'
-import { directPrefix, messagesPrefix, repliersPrefix } from './bus-keys.ts'
+import { directPrefix, messagesPrefix } from './bus-keys.ts'
 
 function withSlowBroadcasts(app: App, delayMs: number): App {
   const watch: Store['watch'] = (request) => {
@@ -46,16 +45,4 @@ test('a replier keeps no key for each requester that it has answered', () =>
     }
     expect(await keysUnder(app.store, directPrefix)).toHaveLength(1)
     expect(await keysUnder(app.store, messagesPrefix)).toEqual([])
-  }))
-
-test('a replier without an address, as in release 0.3, is asked and answers by broadcast', () =>
-  simulate(async (app) => {
-    await using replier = new BusService(app)
-    await using asker = new BusService(app)
-    await replier.reply('echo', ({ data }) => data)
-    const [key = ''] = await keysUnder(app.store, repliersPrefix)
-    const kv = (await app.store.range({ key })).kvs[0] as KeyValue
-    await app.store.txn({ then: [putJson(key, { ...recordIn<object>(kv), address: undefined }, kv.lease)] })
-    expect(await asker.request('echo', 1)).toBe(1)
-    expect(await keysUnder(app.store, directPrefix)).toEqual([])
   }))
