@@ -232,8 +232,9 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     const before = await buffersOf(128)
     await session('begin isolation level repeatable read; select 1')
     await buffersOf(1_500)
+    // Meanwhile, the indexes grow by a level.
     for (const [i, buffers] of (await buffersOf(128)).entries())
-      expect(buffers / before[i]!).toBeLessThan(1.6)
+      expect(buffers).toBeLessThan(1.5 * before[i]! + 4 * 128)
     expect(await numberOf('select count(*) from snapshot.sessions')).toBe(2)
   })
 })

@@ -22,11 +22,15 @@ export function getBatches(
   const columns = `concat_ws(' ', m.revision,
   k.create_revision, k.mod_revision, k.version, k.lease) as numbers, k.value`
   // A plan for one key is made once; one for an array of them is made anew, for its length.
-  const one = `select ${columns} from ${schema}.meta m left join ${schema}.keys k on k.key = $1`
-  const many = `select ${columns}
+  const one = sharesSyncs
+    ? `select * from ${schema}.flushed_gets(array[$1::bytea])`
+    : `select ${columns} from ${schema}.meta m left join ${schema}.keys k on k.key = $1`
+  const many = sharesSyncs
+    ? `select * from ${schema}.flushed_gets($1)`
+    : `select ${columns}
 from ${schema}.meta m cross join unnest($1::bytea[]) with ordinality wanted(wanted_key, place)
 left join ${schema}.keys k on k.key = wanted.wanted_key order by wanted.place`
-  const flushed = { name: `althing_gets+${schema}`, text: `select * from ${schema}.flushed_gets($1)` }
+  const suffix = `${sharesSyncs ? '+' : '_'}${schema}`
   return {
     bytesOf: (key) => key.length,
     callOf: (keys) => {
@@ -35,10 +39,9 @@ left join ${schema}.keys k on k.key = wanted.wanted_key order by wanted.place`
         return { text, values: [encodeTxn(readingOf(keys.map((key) => ({ key })))), Number.MAX_SAFE_INTEGER] }
       }
       const values = keys.map(bufferOf)
-      if (sharesSyncs) return { name: flushed.name, text: flushed.text, values: [values] }
       return values.length === 1
-        ? { name: `althing_get_${schema}`, text: one, values }
-        : { name: `althing_gets_${schema}`, text: many, values: [values] }
+        ? { name: `althing_get${suffix}`, text: one, values }
+        : { name: `althing_gets${suffix}`, text: many, values: [values] }
     },
     repliesOf: (rows, keys) =>
       rows[0]?.reply === undefined

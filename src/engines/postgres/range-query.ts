@@ -21,30 +21,20 @@ export function rangeStatement(
   const { from, end } = boundsOf(request)
   const bounds = [bufferOf(from), bufferOf(end)]
   const at = request.revision
+  const limit = request.limit === 0 ? null : (request.limit ?? null)
+  if (isFlushed && at === undefined) {
+    const name = request.order === 'descending' ? 'flushed_last' : 'flushed_first'
+    const values = [...bounds, request.countOnly === true ? 0 : limit, bytesMax, request.keysOnly === true]
+    return { name: `${name}${schema}`, text: `select * from ${schema}.${name}($1, $2, $3, $4, $5)`, values }
+  }
+  const meta = metaRow(schema, isFlushed)
   const source = at === undefined ? currentKeys(schema) : olderKeys(schema)
   const values = at === undefined ? bounds : [...bounds, at]
-  // Keys that have changed since the flush mark count and appear as they were before.
-  const changed = isFlushed && at === undefined ? `${schema}.changed_keys(m.revision, $1, $2)` : undefined
-  const surplus = changed && `(select count(*) filter (where exists_now) - count(key) from ${changed})`
-  const moment = `${metaRow(schema, isFlushed)}
-cross join lateral (select count(*) - ${surplus ?? 0} as count from (${source}) s) c`
-  if (request.countOnly === true) return { text: `select ${head}, c.count from ${moment}`, values }
-  const order = request.order === 'descending' ? 'key desc' : 'key'
-  const page = `order by ${order} limit $${values.length + 1}`
-  const keys =
-    changed === undefined
-      ? source
-      : `(${source} and mod_revision <= m.revision ${page}) union all select ${columns} from ${changed} where version > 0`
-  const value = request.keysOnly === true ? `''::bytea` : 'value'
-  const text = `select ${head}, c.count, k.* from ${moment}
-left join lateral (
-  select * from (
-    select *, sum(octet_length(key) + octet_length(value) + 32) over (order by ${order} rows unbounded preceding) as bytes
-    from (select key, ${value} as value, create_revision, mod_revision, version, lease from (${keys}) s ${page}) limited
-  ) measured where bytes <= $${values.length + 2}
-) k on true
-order by k.${order}`
-  return { text, values: [...values, request.limit === 0 ? null : (request.limit ?? null), bytesMax] }
+  const text =
+    request.countOnly === true
+      ? `select ${head}, c.count from ${meta} cross join lateral (select count(*) from (${source}) s) c`
+      : shownKeys(meta, source, request, values.length)
+  return request.countOnly === true ? { text, values } : { text, values: [...values, limit, bytesMax] }
 }
 
 function currentKeys(schema: string): string {
@@ -56,6 +46,23 @@ function olderKeys(schema: string): string {
     select distinct on (key) * from ${schema}.history where key >= $1 and key < $2 and revision <= $3
     order by key, revision desc
   ) newest_then where version > 0`
+}
+
+function shownKeys(meta: string, source: string, request: RangeRequest, bound: number): string {
+  const order = request.order === 'descending' ? 'key desc' : 'key'
+  const value = request.keysOnly === true ? `''::bytea` : 'value'
+  return `select ${head}, c.count, k.* from ${meta}
+cross join lateral (select count(*) from (${source}) s) c
+left join lateral (
+  select * from (
+    select key, value, create_revision, mod_revision, version, lease,
+      sum(octet_length(key) + octet_length(value) + 32) over (order by ${order} rows unbounded preceding) as bytes
+    from (
+      select key, ${value} as value, create_revision, mod_revision, version, lease from (${source}) s order by ${order} limit $${bound + 1}
+    ) limited
+  ) measured where bytes <= $${bound + 2}
+) k on true
+order by k.${order}`
 }
 
 /** Throws `compacted` or `future-revision`. */

@@ -7,6 +7,7 @@ export const isLate = `coalesce(current_setting(${lateWrite}, true), '') <> ''`
 
 /** These functions run in every call, and each setting costs time. */
 export const byIndex = 'set enable_seqscan = off'
+export const cachedPlans = `${byIndex} set enable_bitmapscan = off set plan_cache_mode = force_generic_plan set jit = off`
 export const asOwner = 'security definer set search_path from current'
 
 /**

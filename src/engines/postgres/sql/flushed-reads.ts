@@ -1,5 +1,5 @@
 import { entrySettings } from './block-terms.ts'
-import { byIndex } from './flush-marks.ts'
+import { byIndex, cachedPlans } from './flush-marks.ts'
 import { isInSpans } from './read-history.ts'
 import { comparesHold, rangeReply, readTxn } from './reading.ts'
 
@@ -30,7 +30,7 @@ export const flushedReads = (schema: string): string => `
 
   -- The columns are those of get-batches.ts.
   create function flushed_gets(p_keys bytea[]) returns table (numbers text, value bytea)
-  language plpgsql stable ${byIndex} set plan_cache_mode = force_generic_plan as $$
+  language plpgsql stable ${cachedPlans} as $$
   declare v_at bigint := (select position from ${schema}.flushed where scope = 0 order by position desc limit 1);
   begin
     return query select concat_ws(' ', v_at, k.create_revision, k.mod_revision, k.version, k.lease), k.value
@@ -63,7 +63,37 @@ export const flushedReads = (schema: string): string => `
     end loop;
     return least(flushed_revision(), p_newest);
   end $$;
-${flushedTxn(schema)}`
+${flushedPage(schema, 'first', 'key')}${flushedPage(schema, 'last', 'key desc')}${flushedTxn(schema)}`
+
+/** The keys at one end of a range, in the columns of `range-query.ts`. An empty page is one row without a key. */
+const flushedPage = (schema: string, end: string, order: string): string => `
+  create function flushed_${end}(p_from bytea, p_end bytea, p_limit bigint, p_bytes bigint, p_keys_only boolean) returns table (
+    newest bigint, count bigint, key bytea, value bytea, create_revision bigint, mod_revision bigint, version bigint, lease bigint
+  ) language plpgsql stable ${cachedPlans} as $$
+  #variable_conflict use_column
+  declare v_is_empty boolean := true; v_is_behind boolean;
+  begin
+    newest := ${schema}.flushed_revision();
+    v_is_behind := newest < ${schema}.newest_revision();
+    count := (select count(*) from ${schema}.keys where key >= p_from and key < p_end);
+    if v_is_behind then
+      count := count + (select count(key) - count(*) filter (where exists_now) from ${schema}.changed_keys(newest, p_from, p_end));
+    end if;
+    if count = 0 or p_limit = 0 then return next; return; end if;
+    for key, value, create_revision, mod_revision, version, lease in
+      (select * from ${schema}.keys where key >= p_from and key < p_end and mod_revision <= newest order by ${order})
+      union all (select key, value, create_revision, mod_revision, version, lease
+        from ${schema}.changed_keys(newest, p_from, p_end) where v_is_behind and version > 0 order by ${order})
+      order by ${order} limit p_limit
+    loop
+      if p_keys_only then value := ''; end if;
+      p_bytes := p_bytes - octet_length(key) - octet_length(value) - 32;
+      exit when p_bytes < 0;
+      v_is_empty := false;
+      return next;
+    end loop;
+    if v_is_empty then key := null; value := null; return next; end if;
+  end $$;`
 
 /** `read_txn` and its parts, under the prefix `flushed_`. */
 function flushedTxn(schema: string): string {

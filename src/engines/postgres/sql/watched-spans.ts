@@ -1,5 +1,5 @@
-import { entrySettings, locksStore } from './block-terms.ts'
-import { asOwner, isLate } from './flush-marks.ts'
+import { locksStore } from './block-terms.ts'
+import { asOwner, cachedPlans, isLate } from './flush-marks.ts'
 
 /** How long a client's spans stay unless it states them again. */
 export const spanTtlMs = 120_000
@@ -33,11 +33,11 @@ export const watchedSpans = (schema: string): string => `
   end $$;
 
   -- Returns whether it has notified anyone. The caller must then commit before it waits for the flush.
-  create function announce(p_from bigint, p_to bigint) returns boolean language plpgsql ${entrySettings} as $$
+  create function announce(p_from bigint, p_to bigint) returns boolean language plpgsql ${cachedPlans} as $$
   begin
     perform pg_notify(w.channel, '${addressed}') from (
-      select key from history where revision > p_from and revision <= p_to order by revision offset 0
-    ) h, lateral (select channel from watched_spans where span @> substr(h.key, 1, ${maxBoundBytes}) and until > now() offset 0) w;
+      select key from ${schema}.history where revision > p_from and revision <= p_to order by revision offset 0
+    ) h, lateral (select channel from ${schema}.watched_spans where span @> substr(h.key, 1, ${maxBoundBytes}) and until > now() offset 0) w;
     if not found then return false; end if;
     return set_config('synchronous_commit', 'off', true) is not null;
   end $$;
