@@ -48,14 +48,15 @@ describe('lease renewal', () => {
     expect(bench.wakeMs()).toBe(6_000)
   })
 
-  test('leases that are halfway to their renewal join one that is due, up to a limit', () => {
+  test('leases that are halfway to their renewal join one that is due, up to the limit of one request', () => {
     const bench = withLease()
     bench.step({ type: 'leaseAdded', lease: 2, ttlMs, sentMs: 1_500 })
     bench.step({ type: 'leaseAdded', lease: 3, ttlMs, sentMs: 1_501 })
     expect(bench.at(3_000).map(({ lease }) => lease)).toEqual([1, 2])
-    for (let lease = 4; lease < 100; lease++) bench.step({ type: 'leaseAdded', lease, ttlMs, sentMs: 3_000 })
+    for (let lease = 4; lease < 1_100; lease++)
+      bench.step({ type: 'leaseAdded', lease, ttlMs, sentMs: 3_000 })
     expect(bench.at(4_500)).toEqual([])
-    expect(bench.at(4_501)).toHaveLength(32)
+    expect(bench.at(4_501)).toHaveLength(1_000)
   })
 
   test('has one call under way per lease, and wakes at the deadline meanwhile', () => {

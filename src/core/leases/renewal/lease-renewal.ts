@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import type { LeaseId } from '../../contracts/store.ts'
+import { type LeaseId, storeLimits } from '../../contracts/store.ts'
 import { localDeadlineMs } from './local-deadline.ts'
 
 /**
@@ -49,8 +49,6 @@ interface Entry {
 
 /** How soon the machine looks again whether a silent application has come back. */
 const silencePollMs = 250
-/** Keeps thousands of leases from gathering into one burst. */
-const sharedRenewalsMax = 32
 
 export class LeaseRenewal {
   readonly #entries = new Map<LeaseId, Entry>()
@@ -71,8 +69,9 @@ export class LeaseRenewal {
     return this.#entries.size
   }
 
-  step(event: RenewalEvent, moment: RenewalMoment): RenewalEffect[] {
-    const effects = this.#take(event, moment)
+  /** Events that are given together share one pass over the leases. */
+  step(events: RenewalEvent | RenewalEvent[], moment: RenewalMoment): RenewalEffect[] {
+    const effects = [events].flat().flatMap((event) => this.#take(event, moment))
     return [...effects, ...this.#advance(moment)]
   }
 
@@ -164,7 +163,7 @@ export class LeaseRenewal {
 
   #renewEarly(effects: RenewalEffect[], nowMs: number): void {
     for (const [lease, entry] of this.#entries) {
-      if (effects.length >= sharedRenewalsMax) return
+      if (effects.length >= storeLimits.renewalsMax) return
       if (!entry.underWay && entry.failures === 0 && nowMs >= entry.sentMs + entry.ttlMs / 6)
         effects.push(this.#renew(lease, entry, nowMs))
     }

@@ -13,6 +13,7 @@ const leases = 1_500
 async function keepMany(
   store: LeaseStore,
   forMs: number,
+  spreadMs = 0,
 ): Promise<{ notices: RenewalNotice[]; sent: number[] }> {
   const notices: RenewalNotice[] = []
   let sent: number[] = []
@@ -29,7 +30,13 @@ async function keepMany(
     })
     const sentMs = world.clock.monotonicMs()
     for (let lease = 1; lease <= leases; lease++)
-      runner.request({ type: 'add', lease, slot: firstLeaseSlot + lease, ttlMs, sentMs })
+      runner.request({
+        type: 'add',
+        lease,
+        slot: firstLeaseSlot + lease,
+        ttlMs,
+        sentMs: sentMs - (spreadMs * lease) / leases,
+      })
     await new Promise<void>((resolve) => world.timers.after(forMs, resolve))
     sent = Array.from({ length: leases }, (_, i) => slots.sentMs(firstLeaseSlot + i + 1) - sentMs)
     runner.close()
@@ -53,6 +60,20 @@ describe('renewal runner', () => {
     expect(calls).toEqual([1_000, 500])
     expect(notices).toEqual([{ type: 'gaveUp', lease: 7, reason: 'gone' }])
     expect(sent.filter((ms) => ms >= 3_000).length).toBe(leases - 1)
+  })
+
+  test('leases that were granted at different times come to share the fewest calls', async () => {
+    const calls: number[] = []
+    const store: LeaseStore = {
+      keepLeaseAlive: async () => calls.push(1),
+      keepLeasesAlive: async (batch) => {
+        calls.push(batch.length)
+        return batch.map((lease) => ({ lease, ttlMs }))
+      },
+    }
+    const { notices } = await keepMany(store, 2 * ttlMs, ttlMs / 3)
+    expect(notices).toEqual([])
+    expect(calls.slice(-2).reduce((sum, count) => sum + count)).toBeGreaterThanOrEqual(leases)
   })
 
   test('what is missing in the answer counts as not renewed', async () => {

@@ -79,11 +79,9 @@ export class RenewalRunner {
     }
   }
 
-  #step(...events: readonly RenewalEvent[]): void {
+  #step(...events: RenewalEvent[]): void {
     if (this.#closing.signal.aborted) return
-    for (const event of events) {
-      for (const effect of this.#machine.step(event, this.#moment())) this.#perform(effect)
-    }
+    for (const effect of this.#machine.step(events, this.#moment())) this.#perform(effect)
     this.#wake?.cancel()
     const moment = this.#moment()
     const wakeMs = this.#machine.nextWakeMs(moment)
