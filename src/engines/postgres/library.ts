@@ -18,8 +18,11 @@ export interface PostgresClient {
   /** A name, an IP address, or the folder of a Unix socket. */
   readonly host?: string
   query(config: QueryConfig): Promise<{ readonly rows: readonly Row[] }>
-  on(event: 'error' | 'end' | 'notification', listener: (argument: unknown) => void): unknown
-  removeListener(event: 'error' | 'end' | 'notification', listener: (argument: unknown) => void): unknown
+  on(event: 'error' | 'end' | 'notice' | 'notification', listener: (argument: unknown) => void): unknown
+  removeListener(
+    event: 'error' | 'end' | 'notice' | 'notification',
+    listener: (argument: unknown) => void,
+  ): unknown
   /** Returns the connection to the pool, or closes it if `destroy` is set. */
   release(destroy?: Error | boolean): void
 }
@@ -39,6 +42,9 @@ export type PostgresConfig = Readonly<Record<string, unknown>>
 
 /** A connection as the library makes it, before a pool has it. */
 export interface PostgresConnection {
+  readonly processID?: number
+  readonly connection?: { readonly stream?: { destroy(): unknown } }
+  on(event: 'error' | 'end', listener: (error?: Error) => void): unknown
   connect(callback: (error?: Error | null) => void): void
   query(config: QueryConfig): Promise<{ readonly rows: readonly Row[] }>
   end(): Promise<void>
@@ -60,6 +66,10 @@ export async function loadPostgresLibrary(): Promise<Library> {
     'the PostgreSQL engine',
     async () => (await import('pg')) as unknown as Library,
   )
+}
+
+export function processIdOf(client: PostgresClient): number | undefined {
+  return (client as { readonly processID?: number }).processID
 }
 
 const boolean = 16

@@ -84,7 +84,8 @@ function sourceOf(
   const settings = {
     // A statement that nobody waits for any more ends in the server too.
     statement_timeout: Math.round(timeoutMs * 2),
-    options: '-c default_transaction_isolation=read\\ committed',
+    // Only a warning tells that a commit has not reached the standby.
+    options: '-c default_transaction_isolation=read\\ committed -c client_min_messages=warning',
   }
   return {
     config: {

@@ -1,7 +1,8 @@
-import type { AlthingError } from '../../core/contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Attempt } from '../polling/calls.ts'
 import type { ListenerEvents, ServerConnection, Topic } from '../polling/server.ts'
+import { AbandonedStatements } from './abandoned-statements.ts'
 import { KeptConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { ListeningConnection } from './listening-connection.ts'
@@ -33,15 +34,21 @@ export interface PostgresConnectionOptions {
   readonly release?: () => Promise<void>
 }
 
-/**
- * A store's PostgreSQL connections. A connection whose statement is abandoned is closed, since it may be
- * dead.
- */
+interface Progress {
+  hasTimedOut: boolean
+  isAbandoned: boolean
+}
+
+/** Stands for the statement of `Timeline.adopt`. It matches no text in the server, and so is never cancelled. */
+const adoption: Statement = { text: 'the adoption of a timeline' }
+
+/** A store's PostgreSQL connections. */
 export class PostgresConnection implements ServerConnection<Statement, readonly Row[]> {
   readonly name: string
   readonly timeline: Timeline
   readonly #options: PostgresConnectionOptions
   readonly #kept: KeptConnections
+  readonly #abandoned: AbandonedStatements
   #usesNames: boolean
   #listening: ListeningConnection | undefined
 
@@ -50,6 +57,9 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     this.timeline = new Timeline(options.world, options.place)
     this.#options = options
     this.#kept = new KeptConnections(options.world, options.pool)
+    this.#abandoned = new AbandonedStatements(options.world, options.pool, (client) =>
+      this.#kept.give(client, new Error('its statement was abandoned')),
+    )
     this.#usesNames = options.usesNames
   }
 
@@ -58,7 +68,10 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
    */
   async run(compose: () => Statement, attempt: Attempt): Promise<readonly Row[]> {
     const { limitMs } = attempt
+    const progress: Progress = { hasTimedOut: false, isAbandoned: false }
+    attempt.onAbandoned = () => void (progress.isAbandoned = true)
     const timer = this.#options.world.timers.after(limitMs, () => {
+      progress.hasTimedOut = true
       attempt.abandon(
         attempt.wasSent
           ? `no answer within ${Math.round(limitMs)} ms`
@@ -66,36 +79,80 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
       )
     })
     try {
-      return await this.#runOn(await this.#kept.take(), compose, attempt)
+      return await this.#runOn(await this.#kept.take(), compose, attempt, progress)
     } finally {
       timer.cancel()
     }
   }
 
   /** Rejects with `unavailable` where the answer may be old, being a standby's. */
-  async #runOn(client: PostgresClient, compose: () => Statement, attempt: Attempt): Promise<readonly Row[]> {
+  async #runOn(
+    client: PostgresClient,
+    compose: () => Statement,
+    attempt: Attempt,
+    progress: Progress,
+  ): Promise<readonly Row[]> {
+    const sentMs = this.#options.world.clock.monotonicMs()
     let problem: Error | undefined
-    let statement: Statement | undefined
-    attempt.onAbandoned = (reason) => this.#kept.give(client, reason)
+    let statement = adoption
+    let isStillRunning = false
+    attempt.onAbandoned = () => {
+      progress.isAbandoned = true
+      this.#abandoned.add(client, statement, sentMs, progress.hasTimedOut)
+    }
     try {
-      if (this.timeline.isDue)
+      if (this.timeline.isDue && !progress.isAbandoned)
         await this.timeline.adopt(client).catch((error: Error) => Promise.reject((problem = error)))
-      statement = attempt.send(compose)
-      return await this.timeline.query(
-        client,
-        this.#usesNames ? statement : { ...statement, name: undefined },
-      )
+      statement = attempt.send(() => this.#unlessStalled(compose()))
+      return await this.#query(client, statement)
     } catch (error) {
       if (isOfNames(error)) this.#usesNames = false
-      if (attempt.wasSent)
+      isStillRunning = isOfQueryTimeout(error)
+      if (statement !== adoption && !progress.isAbandoned)
         problem = isOfServer(error) ? await afterRefusal(client, attempt, error) : (error as Error)
-      const { commitsMidway = false } = statement ?? {}
+      const { commitsMidway = false } = statement
       if (commitsMidway === true || (commitsMidway && commitsMidway(error))) attempt.wasSent = true
       throw problem ?? error
     } finally {
       attempt.onAbandoned = undefined
-      this.#kept.give(client, problem)
+      if (isStillRunning) this.#abandoned.add(client, statement, sentMs, true)
+      else {
+        this.#abandoned.end(client)
+        this.#kept.give(client, problem)
+      }
     }
+  }
+
+  #unlessStalled(statement: Statement): Statement {
+    if (!this.#abandoned.wouldStall(statement)) return statement
+    throw new AlthingError(
+      'unavailable',
+      'PostgreSQL has not finished an earlier write; if this lasts, check its synchronous standby',
+    )
+  }
+
+  /** A commit whose wait for the standby is cancelled succeeds with a warning, though a failover can undo it. */
+  async #query(client: PostgresClient, statement: Statement): Promise<readonly Row[]> {
+    let isReplicated = true
+    const onNotice = (notice: unknown): void => {
+      // The message is in the server's language, and the SQLSTATE is that of any warning.
+      if ((notice as { readonly routine?: string }).routine === 'SyncRepWaitForLSN') isReplicated = false
+    }
+    client.on('notice', onNotice)
+    try {
+      const rows = await this.timeline.query(
+        client,
+        this.#usesNames ? statement : { ...statement, name: undefined },
+      )
+      if (isReplicated) return rows
+    } finally {
+      client.removeListener('notice', onNotice)
+    }
+    throw new AlthingError(
+      'timeout',
+      "PostgreSQL's wait for its synchronous standby was cancelled; the write is committed, but a failover can undo it",
+      { outcome: 'unknown' },
+    )
   }
 
   errorOf(error: unknown): AlthingError {
@@ -131,9 +188,15 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
   }
 
   async close(): Promise<void> {
+    this.#abandoned.close()
     this.#kept.close()
     await this.#options.release?.()
   }
+}
+
+/** With `query_timeout`, `pg` gives up on a statement without telling the server. The error has no code. */
+function isOfQueryTimeout(error: unknown): boolean {
+  return (error as Error).message === 'Query read timeout'
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { World } from '../../core/contracts/world.ts'
-import { type PostgresClient, type QueryConfig, type Row, types } from './library.ts'
+import { backendMarker } from './inspect-backends.ts'
+import { type PostgresClient, processIdOf, type QueryConfig, type Row, types } from './library.ts'
 import type { Place } from './place.ts'
 import { isOfOtherServer, otherServer } from './postgres-errors.ts'
 import { adoptTimeline, currentTimeline } from './sql/timeline.ts'
@@ -10,7 +11,7 @@ const startedMs = `(date_part('epoch', pg_postmaster_start_time()) * 1000)::bigi
 
 /** A pooler makes up the process id that it gives its clients. */
 export function isDirect(client: PostgresClient, serverPid: unknown): boolean {
-  return 'processID' in client && client.processID === serverPid
+  return processIdOf(client) === serverPid
 }
 
 /**
@@ -76,27 +77,28 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${st
     const checked = this.#checked
     if (checked?.has(client) === true) return (await client.query({ ...config, types })).rows
     try {
-      const { rows } = await client.query(this.#guarded(config))
+      const { rows } = await client.query(this.#guarded(client, config))
       checked?.add(client)
       return rows
     } catch (error) {
       if (!isOfOtherServer(error)) throw error
       await this.adopt(client)
-      return (await client.query(this.#guarded(config))).rows
+      return (await client.query(this.#guarded(client, config))).rows
     }
   }
 
-  #guarded({ text, values = [], name }: QueryConfig): QueryConfig {
+  #guarded(client: PostgresClient, { text, values = [], name }: QueryConfig): QueryConfig {
     const isKnown = this.#timeline !== ''
-    const server = `case when pg_is_in_recovery() then 'standby' else ${isKnown ? currentTimeline : "''"} || ${startedMs}::text end`
+    const marker = backendMarker(`$${values.length + 2}`)
+    const server = `case when pg_is_in_recovery() then 'standby' when ${marker} then ${isKnown ? currentTimeline : "''"} || ${startedMs}::text end`
     // Null, or a cast that fails: plain SQL has no other way to raise an error.
     const guard = `('${otherServer}' || nullif(${server}, $${values.length + 1}))::int`
     return {
       text: text.startsWith('call ')
         ? `${text.slice(0, -'null)'.length)}${guard}::text)`
         : `select * from (${text}) guarded where (select ${guard} is null)`,
-      values: [...values, this.#server],
-      name: name && `${name}${Number(isKnown)}`,
+      values: [...values, this.#server, processIdOf(client) ?? 0],
+      name: name && `${name}${isKnown ? 3 : 2}`,
       types,
     }
   }

@@ -1,0 +1,112 @@
+import { pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { type BackendState, inspectBackends } from './inspect-backends.ts'
+import { type PostgresClient, type PostgresPool, processIdOf } from './library.ts'
+
+/** Most statements whose caller has left end by themselves within this time. */
+const graceMs = 50
+const recheckMs = 1_000
+/**
+ * A pooler that answers nothing is full of stalled commits, or of connections to a dead server. Hanging up frees the
+ * latter, but leaves the former behind. So each time, the next wait is four times as long.
+ */
+const firstUnknownMs = 30_000
+
+interface Sent {
+  readonly text: string
+  readonly commitsMidway?: unknown
+}
+
+interface Abandoned {
+  readonly statement: Sent
+  readonly sentMs: number
+  /** When it was abandoned, or last seen in the server. */
+  seenMs: number
+  /** `overdue`: a write that has timed out, and was not looked up yet. */
+  state: BackendState | 'overdue'
+}
+
+/**
+ * Keeps the connection of an abandoned statement out of the pool until the statement has gone. PostgreSQL does not notice
+ * that a client has hung up, so each retry would add a backend. See `docs/decisions/0106-abandoned-statements.md`.
+ */
+export class AbandonedStatements {
+  readonly #world: World
+  readonly #pool: PostgresPool
+  readonly #discard: (client: PostgresClient) => void
+  readonly #held = new Map<PostgresClient, Abandoned>()
+  readonly #closing = new AbortController()
+  #isWatching = false
+  #unknownMsMax = firstUnknownMs
+  #unknownAtMs = -Infinity
+
+  constructor(world: World, pool: PostgresPool, discard: (client: PostgresClient) => void) {
+    this.#world = world
+    this.#pool = pool
+    this.#discard = discard
+  }
+
+  add(client: PostgresClient, statement: Sent, sentMs: number, hasTimedOut: boolean): void {
+    if (this.#closing.signal.aborted) return this.#discard(client)
+    const state = hasTimedOut && Boolean(statement.commitsMidway) ? 'overdue' : 'running'
+    this.#held.set(client, { statement, sentMs, seenMs: this.#world.clock.monotonicMs(), state })
+    if (!this.#isWatching) void this.#watch()
+  }
+
+  /** Closes the connection if its statement was abandoned. A cancellation may still be on its way to it. */
+  end(client: PostgresClient): void {
+    if (this.#held.delete(client)) this.#discard(client)
+  }
+
+  /** Whether this statement would stall too. Holding it back leaves connections for reads, renewals and the application. */
+  wouldStall({ text, commitsMidway }: Sent): boolean {
+    for (const { state, statement } of this.#held.values()) {
+      if (state === 'stalled' && Boolean(commitsMidway)) return true
+      if ((state === 'stalled' || state === 'overdue') && statement.text === text) return true
+    }
+    return false
+  }
+
+  close(): void {
+    this.#closing.abort()
+    for (const client of this.#held.keys()) this.end(client)
+  }
+
+  async #watch(): Promise<void> {
+    const { clock } = this.#world
+    this.#isWatching = true
+    for (let checkedMs = -Infinity; this.#held.size > 0; ) {
+      await pause(this.#world, graceMs, this.#closing.signal)
+      const nowMs = clock.monotonicMs()
+      const held = [...this.#held]
+      if (!held.some(([, { seenMs }]) => seenMs > checkedMs || nowMs >= checkedMs + recheckMs)) continue
+      checkedMs = nowMs
+      await this.#check(held, nowMs)
+    }
+    this.#isWatching = false
+  }
+
+  async #check(held: readonly (readonly [PostgresClient, Abandoned])[], nowMs: number): Promise<void> {
+    const statements = held.map(([client, { statement, sentMs }]) => ({
+      id: processIdOf(client),
+      text: statement.text,
+      ageMs: nowMs - sentMs,
+    }))
+    const states = await inspectBackends(this.#world, this.#pool, statements, this.#closing.signal)
+    for (const [i, [client, abandoned]] of held.entries()) {
+      const state = states[i] as BackendState
+      if (state === 'gone') this.end(client)
+      if (state !== 'unknown') abandoned.seenMs = nowMs
+      if (state !== 'unknown' || abandoned.state === 'overdue') abandoned.state = state
+    }
+    if (states.includes('unknown')) this.#giveUpUnknown(nowMs)
+  }
+
+  #giveUpUnknown(nowMs: number): void {
+    if (nowMs - this.#unknownAtMs > firstUnknownMs) this.#unknownMsMax = firstUnknownMs
+    this.#unknownAtMs = nowMs
+    if ([...this.#held.values()].every(({ seenMs }) => nowMs - seenMs < this.#unknownMsMax)) return
+    this.#unknownMsMax *= 4
+    for (const client of this.#held.keys()) this.end(client)
+  }
+}
