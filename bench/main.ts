@@ -14,6 +14,7 @@ import { benchErasure } from './areas/erasure.ts'
 import { benchFailover } from './areas/failover.ts'
 import { benchFiles } from './areas/files.ts'
 import { benchFilesSize } from './areas/files-size.ts'
+import { benchFleet } from './areas/fleet.ts'
 import { benchFrontDoors } from './areas/front-doors.ts'
 import { benchGateway } from './areas/gateway.ts'
 import { benchIds } from './areas/ids.ts'
@@ -101,6 +102,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'workflows-asleep') return benchSleepingWorkflows(options, print)
   if (area === 'actors') return benchActors(options, print)
   if (area === 'scale-out') return benchScaleOut(options, print)
+  if (area === 'fleet') return benchFleet(options, print)
   if (area === 'shards') return benchShards(options, print)
   if (area === 'files') return benchFiles(options, print)
   if (area === 'files-size') return benchFilesSize(print)

@@ -49,6 +49,7 @@ export const areas = [
   'workflows-search',
   'actors',
   'scale-out',
+  'fleet',
   'shards',
   'erasure',
   'files',
@@ -89,6 +90,17 @@ export const actorOperations = ['redis', 'http', 'upsert', 'release', 'history',
 export type ActorOperation = (typeof actorOperations)[number]
 
 export const scaleOutParts = ['balance', 'directory', 'capped', 'workers'] as const
+
+const fleetOperations = ['put', 'actor', 'workflow', 'add', 'publish', 'append'] as const
+export type FleetOperation = (typeof fleetOperations)[number]
+
+export interface FleetWork {
+  readonly operations: readonly FleetOperation[]
+  readonly processes: readonly number[]
+  /** In each process. */
+  readonly callers: number
+  readonly commitMs: number
+}
 
 interface ActorWork {
   readonly operations: readonly ActorOperation[]
@@ -160,6 +172,8 @@ export interface BenchOptions {
   readonly actors?: ActorWork
   /** Of area `scale-out`; absent: all. */
   readonly scaleOut?: readonly (typeof scaleOutParts)[number][] | undefined
+  /** Of area `fleet`. */
+  readonly fleet?: FleetWork
   /** Of area `store-size`. */
   readonly storeSize?: StoreSizeWork
   /** Of area `overload`; absent: all. */
@@ -185,6 +199,7 @@ Areas
   workflows-search    finding ten parked workflows among a million, or --jobs of them, beside among 10,000
   actors              counters and appends beside workerd, Restate, Redis and version 0.2; the cost of long histories and of timers
   scale-out           actors on 1 to 8 PostgreSQL servers: each server's share of the work, and throughput with capped links
+  fleet               1 and 16 processes on one PostgreSQL with slow commits, beside plain SQL, DBOS, pg-boss and Emmett
   shards              single keys by number of shards and by style, beside Redis Cluster; 100 machines in the simulator
   files               erasure; then large and small files, written and read, beside plain files and an S3 server on the same disk
   files-size          a million small files on one node: rate, memory, listing and restart
@@ -240,6 +255,14 @@ Options of agora, agora-size and agora-steps
   --floor            of agora: also measure nine bare processes at the same rate
   --profile          of agora: write each process's CPU profile and event-loop stalls to .cache/agora-profiles
 
+Options of fleet
+  --operation NAME[,NAME]  ${fleetOperations.join(', ')} (default all)
+  --processes N[,N]  default 1,16
+  --clients N        callers in each process (default 1)
+  --commit-ms N      added to each flush of the server's log, from 0 to 100 (default 5)
+  --seconds N        of the warm-up, and again of the measurement (default 8)
+  --rounds N         default 1
+
 Options of store-size
   --operation NAME[,NAME]  sizes; turns: the smallest and the largest store in turns; release: the smallest store beside the last release; member: two nodes join the middle one (default all)
   --keys N[,N]       default 100000,1000000,10000000
@@ -280,6 +303,8 @@ const texts = {
   engine: { type: 'string' },
   jobs: { type: 'string' },
   keys: { type: 'string' },
+  processes: { type: 'string' },
+  'commit-ms': { type: 'string' },
   only: { type: 'string' },
 } as const
 
@@ -326,6 +351,7 @@ function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
   if (area === 'actors') return { clients: '64', seconds: '1', rounds: '5' }
   if (area === 'scale-out') return { clients: '64', seconds: '10', rounds: '3' }
+  if (area === 'fleet') return { clients: '1', seconds: '8', rounds: '1' }
   if (area === 'idle-nodes') return { clients: '1', seconds: '30', rounds: '1' }
   if (area === 'queue') return { clients: '1', seconds: '1', rounds: '3' }
   if (area === 'overload') return { clients: '64', seconds: '7', rounds: '1' }
@@ -363,12 +389,13 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     ...operationsOf(
       area,
       peer,
-      isOfDoors || isOfQueues || ['store-size', 'actors', 'scale-out'].includes(area)
+      isOfDoors || isOfQueues || ['store-size', 'actors', 'scale-out', 'fleet'].includes(area)
         ? undefined
         : values.operation,
     ),
     ...(isOfQueues && { queue: queueOf(values) }),
     ...(area === 'actors' && { actors: actorsOf(values) }),
+    ...(area === 'fleet' && { fleet: fleetOf(values) }),
     ...(area === 'scale-out' && {
       scaleOut: values.operation?.split(',').map((each) => oneOf('--operation', each, scaleOutParts)),
     }),
@@ -393,6 +420,17 @@ function storeSizeOf(values: Partial<Record<keyof typeof texts | 'data', string>
       .sort((a, b) => a - b),
     minutes: minutes === undefined ? undefined : wholeNumber('--minutes', minutes, 1_440),
     dataFolder: data,
+  }
+}
+
+function fleetOf(values: Partial<Record<keyof typeof texts, string>>): FleetWork {
+  const { operation, processes = '1,16', clients = '1', 'commit-ms': commitMs = '5' } = values
+  return {
+    operations:
+      operation?.split(',').map((each) => oneOf('--operation', each, fleetOperations)) ?? fleetOperations,
+    processes: processes.split(',').map((each) => wholeNumber('--processes', each, 256)),
+    callers: wholeNumber('--clients', clients, 4_096),
+    commitMs: wholeNumber('--commit-ms', commitMs, 100, 0),
   }
 }
 

@@ -5,6 +5,7 @@ import { runLoad } from '../load/run-load.ts'
 import type { BenchOptions } from '../options.ts'
 import type { AreaResult } from '../report.ts'
 import { appendRate, emmettUnavailable, openEmmett, openOurEvents } from '../topics/event-stores.ts'
+import { turnsOf } from './sides.ts'
 
 /** Topics beside hand-written SQL, and event appends beside Emmett, on one PostgreSQL with its defaults. */
 export async function benchPostgresLog(
@@ -32,11 +33,6 @@ export async function benchPostgresLog(
   } finally {
     await server.stop()
   }
-}
-
-function turnsOf({ rounds, only }: BenchOptions): ('ours' | 'peer')[] {
-  const sides = (['ours', 'peer'] as const).filter((side) => side === (only ?? side))
-  return Array.from({ length: rounds }, (_, round) => (round % 2 === 0 ? sides : sides.toReversed())).flat()
 }
 
 async function topicFigures(server: PostgresServer, options: BenchOptions): Promise<Figure[]> {

@@ -1,4 +1,5 @@
 import type { Cluster, Contender } from '../cluster.ts'
+import type { BenchOptions } from '../options.ts'
 
 export type Side = 'ours' | 'peer'
 
@@ -42,6 +43,12 @@ export async function startSides<Started extends Stoppable>(
 
 export async function stopSides({ clusters }: Sides<Stoppable>): Promise<void> {
   await Promise.all([...clusters.values()].map((cluster) => cluster.stop()))
+}
+
+/** The sides of all rounds, in the order of {@link inTurn}. */
+export function turnsOf({ rounds, only }: BenchOptions): Side[] {
+  const sides = (['ours', 'peer'] as const).filter((side) => side === (only ?? side))
+  return Array.from({ length: rounds }, (_, round) => (round % 2 === 0 ? sides : sides.toReversed())).flat()
 }
 
 /** Both sides, the other one first in every second round, so that a drift of the machine hits both alike. */
