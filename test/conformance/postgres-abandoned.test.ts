@@ -32,8 +32,9 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable())('an abandoned Pos
     await server?.stop()
   })
 
+  /** Leaves out the store's background work. */
   async function waitingFor(event: 'Lock' | 'SyncRep'): Promise<number[]> {
-    const text = 'select pid from pg_stat_activity where $1 in (wait_event_type, wait_event)'
+    const text = `select pid from pg_stat_activity where $1 in (wait_event_type, wait_event) and query ~ 'puts|keep_alive'`
     return (await admin.query<{ pid: number }>(text, [event])).rows.map(({ pid }) => pid)
   }
 
