@@ -28,7 +28,7 @@ function fixture({ store, world }: App, failures = 0) {
   })
   const put = (...keys: string[]) => store.txn({ then: keys.map((key) => putJson(key, 1)) })
   const watched = () => requests.filter(({ signal }) => signal?.aborted !== true).map(({ key }) => key)
-  return { watch, addressee, heard, missed, errors, put, watched }
+  return { counted, watch, addressee, heard, missed, errors, put, watched }
 }
 
 test("a shared watch splits when most events are others', and loses or repeats none", () =>
@@ -66,4 +66,19 @@ test('an addressee learns up to which revision it must read, after a failure and
     watch.add('p/2/', addressee)
     expect(missed).toEqual([first.revision, second.revision])
     expect(errors).toMatchObject([{ code: 'unavailable' }])
+  }))
+
+test('all watches of a client split only as far as one limit', () =>
+  simulate(async (app) => {
+    const { counted: store, watch, addressee, put, watched } = fixture(app)
+    const other = new AddressedWatch({ store, world: app.world, prefix: 'p/', failure: 'failed' })
+    const noise = Array.from({ length: 100 }, (_, i) => `p/other/${i}`)
+    for (const each of [watch, other]) for (let i = 0; i < 600; i++) each.add(`p/${i}/`, addressee)
+    for (const expected of [601, 600]) {
+      await settle(app.world)
+      for (let i = 0; i < 7; i++) await put(...noise)
+      await settle(app.world)
+      expect(watched()).toHaveLength(expected)
+      watch.clear()
+    }
   }))

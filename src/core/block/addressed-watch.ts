@@ -1,5 +1,5 @@
 import { type ByteString, prefixRange } from '../base/bytes.ts'
-import type { KeyRange, WatchBatch, WatchEvent } from '../contracts/store.ts'
+import type { KeyRange, Store, WatchBatch, WatchEvent } from '../contracts/store.ts'
 import { keepWatching, type KeepWatchingOptions } from './keep-watching.ts'
 
 export interface AddressedWatchOptions
@@ -27,8 +27,9 @@ interface Feed {
 /** One useful event pays for this many of other processes, since a separate watch has its costs too. */
 const wastePerEvent = 3
 const freeWaste = 8
-/** With more addresses, a process keeps the shared watch whatever it hears. */
-const maxWatches = 512
+/** For one client, which may have 10,000 in all. Further addresses share a watch, whatever it hears. */
+const maxWatches = 1_000
+const feedsByStore = new WeakMap<Store, Set<Feed>>()
 /** After a split, this many new addresses get their own watch before sharing is tried again. */
 const addsAfterSplit = 64
 
@@ -39,12 +40,15 @@ const addsAfterSplit = 64
 export class AddressedWatch {
   readonly #options: AddressedWatchOptions
   readonly #entries = new Map<ByteString, { feed: Feed; readonly addressees: Set<Addressee> }>()
+  readonly #clientFeeds: Set<Feed>
   #shared: Feed | undefined
   #waste = 0
   #separateAdds = 0
 
   constructor(options: AddressedWatchOptions) {
     this.#options = options
+    this.#clientFeeds = feedsByStore.get(options.store) ?? new Set()
+    feedsByStore.set(options.store, this.#clientFeeds)
   }
 
   /** The address includes the prefix. */
@@ -75,7 +79,8 @@ export class AddressedWatch {
 
   #feedFor(address: ByteString): Feed {
     if (this.#shared !== undefined) return this.#shared
-    if (this.#entries.size < maxWatches && this.#separateAdds-- > 0) return this.#open(this.#rangeOf(address))
+    if (this.#clientFeeds.size < maxWatches && this.#separateAdds-- > 0)
+      return this.#open(this.#rangeOf(address))
     this.#shared = this.#open(prefixRange(this.#options.prefix))
     return this.#shared
   }
@@ -86,6 +91,8 @@ export class AddressedWatch {
 
   #open(range: KeyRange, fromRevision?: number): Feed {
     const feed: Feed = { stop: new AbortController(), addresses: new Set() }
+    this.#clientFeeds.add(feed)
+    feed.stop.signal.addEventListener('abort', () => this.#clientFeeds.delete(feed))
     const onBatch = (batch: WatchBatch): void => this.#deliver(feed, batch)
     const onError = (error: unknown): void => {
       feed.revision ??= 0
@@ -127,7 +134,8 @@ export class AddressedWatch {
     }
     if (feed !== this.#shared) return
     this.#waste = Math.max(0, this.#waste + waste)
-    if (this.#waste > freeWaste + feed.addresses.size && this.#entries.size <= maxWatches)
+    const { size } = feed.addresses
+    if (this.#waste > freeWaste + size && this.#clientFeeds.size + size <= maxWatches)
       this.#split(batch.revision + 1)
   }
 
