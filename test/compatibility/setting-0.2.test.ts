@@ -85,6 +85,14 @@ const programs: Partial<Record<Difference, Program>> = {
       )
     },
   ],
+  'step-attempts': [
+    ['failed'],
+    ['waiting'],
+    (althing) =>
+      runAll(althing, [
+        (saga) => saga.step('a', () => Promise.reject(retryAfter('1s', 'busy', { counts: false }))),
+      ]),
+  ],
   'saga-drain': [
     ['debit', 'credit'],
     ['debit'],

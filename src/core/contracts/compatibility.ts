@@ -105,6 +105,10 @@ export const differences = {
     '0.2': 'Nothing waits for a step that has timed out or lost a race, unless you set `stopTimeout`.',
     '0.3': 'Retries and compensations wait for it to stop.',
   },
+  'step-attempts': {
+    '0.2': "A step's `retryAfter` with `counts: false` uses up an attempt.",
+    '0.3': 'It uses up none.',
+  },
   'saga-drain': {
     '0.2': 'A drain lets running workflows continue until they end or wait.',
     '0.3': 'It stops them between steps.',

@@ -359,7 +359,8 @@ export class Efforts {
     // An operator's retry has reset the failures.
     if (effort.failures === 0) effort.uncounted = undefined
     // A participant may not postpone a commit for ever, since the others hold locks.
-    if (isUncounted === true && step.isBranch !== true) effort.uncounted = (effort.uncounted ?? 0) + 1
+    if (isUncounted === true && step.isBranch !== true && !sagaKeeps(this.#pass.record, 'step-attempts'))
+      effort.uncounted = (effort.uncounted ?? 0) + 1
     Object.assign(effort, this.#pass.failureOf(error), { failures: effort.failures + 1 })
     return effort.failures - (effort.uncounted ?? 0)
   }
