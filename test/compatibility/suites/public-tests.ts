@@ -32,7 +32,18 @@ const ignored = [
   'src/protocols/{chain,in-sync,primary-backup}/**',
   // Some of the proxy's tests name outside hosts, which a broken proxy would contact.
   '**/http-proxy/**',
-  '**/http-proxy.test.ts',
+  '**/{http-proxy,http2,gateway-requests}.test.ts',
+]
+
+/** Parts of the names of single tests that give the product an outside host, which a broken check would contact. */
+export const outsideHostTests = [
+  'an address of another machine is not asked',
+  'an address elsewhere is not asked',
+  'at once, and says what it may be',
+  'without showing the password',
+  'what cannot be meant is refused, and programs are',
+  'serves libraries that take a fetch',
+  'fails the run with advice: an unknown host',
 ]
 
 const isTestCode = (file: string): boolean => /^(test|src\/testing)\/|test-support|\/sim\//.test(file)

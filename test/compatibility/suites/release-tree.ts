@@ -1,11 +1,12 @@
 import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { dirname, join, posix } from 'node:path'
+import { basename, dirname, join, posix } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { globSync } from 'tinyglobby'
 import { packageFolder } from '../../processes/support/package-folder.ts'
 import { importPathsOf } from '../release.ts'
+import { amended } from './amendments.ts'
 
 /** One name in an `import` or `export … from`. `module` is a package or a path from the root of the tree. */
 export interface Binding {
@@ -27,6 +28,28 @@ const launchers = new Map([
   ['S3Endpoint', inBuild('compat/s3/s3-endpoint.js')],
   ['createProgram', inBuild('cli/program.js')],
 ])
+
+/** Private functions whose state a test shares with the product, so they must come from the bundle. */
+const bundled = ['addSampler', 'lateModule', 'traceOperation']
+
+/** Private classes that a test of the S3 endpoint uses on the product's own objects. */
+const s3Parts = new Map([
+  ['Buckets', inBuild('blocks/files/buckets/buckets.js')],
+  ['Uploads', inBuild('blocks/files/buckets/uploads.js')],
+])
+
+const chunks = (pattern: string): string[] =>
+  globSync(`dist/chunks/${pattern}.cjs`, { cwd: packageFolder, absolute: true })
+
+/** A module that exports one of {@link bundled}. The bundler has shortened its name. */
+function fromBundle(name: string): string {
+  for (const chunk of chunks('*')) {
+    const short = new RegExp(`^exports\\.(\\S+) = ${name};`, 'm').exec(readFileSync(chunk, 'utf8'))?.[1]
+    if (short !== undefined)
+      return `import chunk from '${pathToFileURL(chunk).href}'\nexport const ${name} = chunk.${short}\n`
+  }
+  throw new Error(`no chunk of the current build exports ${name}`)
+}
 
 /** The files of a release, taken from git. After `link`, its tests run against the current build. */
 export class ReleaseTree {
@@ -95,6 +118,9 @@ export class ReleaseTree {
     symlinkSync(join(packageFolder, command), join(this.folder, command))
     for (const file of ['dist/src/cli/main.cjs', 'dist/chunks/key-commands.cjs'])
       this.write(file, readFileSync(join(packageFolder, file), 'utf8'))
+    for (const chunk of chunks('src-cli-main*'))
+      symlinkSync(chunk, join(this.folder, 'dist/chunks', basename(chunk)))
+    for (const name of bundled) this.write(`dist/bundled/${name}.js`, fromBundle(name))
   }
 
   write(file: string, text: string): void {
@@ -117,19 +143,32 @@ export class ReleaseTree {
     }
   }
 
+  /** Where a file gets this binding from the current build, or `undefined` if it keeps the release's own. */
+  #linked(file: string, binding: Binding): Binding | undefined {
+    const { name } = binding
+    if (file.endsWith('.test.ts') && bundled.includes(name))
+      return { ...binding, module: pathToFileURL(join(this.folder, `dist/bundled/${name}.js`)).href }
+    const module = file.endsWith('s3-endpoint.test.ts') ? s3Parts.get(name) : undefined
+    return module === undefined ? this.asPublic(binding) : { ...binding, module }
+  }
+
   #linkImports(file: string): void {
     // The S3 endpoint uses private symbols of its client, so both must come from outside the bundle.
     const main = this.bindingsOf(file).some(({ name }) => name === 'S3Endpoint')
       ? inBuild('blocks/althing.js')
       : 'althing'
-    const linked = this.read(file).replaceAll(
+    const linked = amended(file, this.read(file)).replaceAll(
       statement,
       (text, keyword: string, clause: string, from: string) => {
         const bindings = bindingsIn(file, clause, from)
-        if (!from.startsWith('.') || clause.startsWith('*') || !bindings.some((each) => this.asPublic(each)))
+        if (
+          !from.startsWith('.') ||
+          clause.startsWith('*') ||
+          !bindings.some((each) => this.#linked(file, each))
+        )
           return text
         const statements = bindings.map((binding) => {
-          const { module, name, alias } = this.asPublic(binding) ?? { ...binding, module: from }
+          const { module, name, alias } = this.#linked(file, binding) ?? { ...binding, module: from }
           return `${keyword} { ${name} as ${alias} } from '${module === 'althing' && name === 'open' ? main : module}';`
         })
         // Failures keep the line numbers that they have in git.

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { packageFolder } from '../../processes/support/package-folder.ts'
 import type { PastRelease } from '../release-history.ts'
 import { exceptions } from './exceptions.ts'
+import { outsideHostTests } from './public-tests.ts'
 import type { ReleaseTree } from './release-tree.ts'
 import type { Outcome } from './reporter.ts'
 
@@ -19,7 +20,7 @@ export async function runTests(
   const skipped = exceptions.flatMap(({ releases, isSkipped, tests }) =>
     isSkipped && releases.includes(commit) ? tests : [],
   )
-  tree.write('selection.json', JSON.stringify({ files, skipped }))
+  tree.write('selection.json', JSON.stringify({ files, skipped: [...skipped, ...outsideHostTests] }))
   tree.write('vitest.config.ts', `export { default } from ${JSON.stringify(config)}`)
   tree.write('outcomes.jsonl', '')
   const log = openSync(join(tree.folder, 'vitest.log'), 'w')

@@ -1,0 +1,90 @@
+// Small edits to released tests. Unlike an exception, an amendment excuses nothing: the whole test must then pass.
+
+/** `file` is the end of a path. The text is replaced in every release that has it. */
+type Amendment = readonly [file: string, released: string, current: string]
+
+/** Text for people, which may change. */
+const wording: readonly Amendment[] = [
+  [
+    'saga.test.ts',
+    'the function of a saga has a bug',
+    'a workflow is parked by an error in its code; deploy a fix to resume it',
+  ],
+  ['files/files.test.ts', 'but counts 1 and 3', 'but its quota counters say 1 and 3'],
+  ['gateway-server.test.ts', 'no rule fits', 'no rule matches'],
+  ['gateway-replies.test.ts', 'the head of the reply is over', 'the response headers exceed'],
+  ['gateway-routes.test.ts', 'no rule of the gateway fits', 'no gateway rule matches'],
+  ['auth-service.test.ts', 'nobody with the role root could', 'no user with the role root who can'],
+  ['otlp-routes.test.ts', '400 not JSON', '400 the OTLP body is not JSON'],
+  ['typed-input.test.ts', 'must be without ~', 'must be a path without ~'],
+  ['typed-input.test.ts', 'has another sign', 'has an unexpected character'],
+  ['.test.ts', "note: 'no result within 500", "note: 'the health check gave no result within 500"],
+  ['actor-calls.test.ts', "'cannot join'", "'could not rejoin'"],
+  [
+    '.test.ts',
+    'a bridge cannot deliver, and tries again',
+    'a queue bridge could not deliver a message; retrying',
+  ],
+  ['tls.test.ts', 'what was read before stays', 'the previous ones stay'],
+  ['replicated-cache.test.ts', "'cannot tell where it is'", "'could not advertise the address'"],
+  [
+    'access.test.ts',
+    'a connection was refused before its greeting',
+    'rejected a connection before its handshake was complete',
+  ],
+  ['history.test.ts', '1: is not JSON', '1: the input is not JSON'],
+  ['history.test.ts', 'is not a JSON object but', 'expected a JSON object, but found'],
+  ['history.test.ts', '"", but must be a text', '"", but must be a non-empty string'],
+  ['history.test.ts', 'returns without an open call', 'has a result without a preceding call'],
+  ['history.test.ts', 'is not that of the call at line 1,', 'does not match the call at line 1, where it is'],
+  [
+    'end-writes.test.ts',
+    'refused the writes of atEnd: the attempt has failed',
+    'rejected the writes passed to atEnd(), so this attempt of the job counts as failed',
+  ],
+  ['simulate.test.ts', 'took another course', 'behaved differently'],
+  ['command-line.test.ts', 'of it .* history', 'including .* of history'],
+  ['explain-quorum.test.ts', 'go on with 1 copy down', 'continue with 1 replica down'],
+  ['limits/compute.test-support.ts', "'its result has'", "'step results'"],
+]
+
+/** The test needs an input that is refused, and its example works now: a small bigint, or a workflow value of up to 2 MiB. */
+const raisedLimits: readonly Amendment[] = [
+  ['transactions/idempotency.test.ts', '[1n, 1]', '[2n ** 1024n, 1]'],
+  ['compute-timing.test.ts', '() => 1n]', '() => 2n ** 1024n]'],
+  ['sessions/sessions.test.ts', 'count: 1n', 'count: 2n ** 1024n'],
+  ['sagas/saga.test.ts', "'large', () => 'x'.repeat(70_000)", "'large', () => 'x'.repeat(2 ** 21)"],
+  [
+    'limits/compute.test-support.ts',
+    `saga's input", { max: 64 * KiB }, tooLarge('at most 65536')`,
+    `saga's input", { max: 2 * MiB }, tooLarge('at most 2097152')`,
+  ],
+  [
+    'limits/compute.test-support.ts',
+    `step's result", { max: 64 * KiB }, refused('failed', 'at most 65536')`,
+    `step's result", { max: 2 * MiB }, refused('failed', 'at most 2097152')`,
+  ],
+]
+
+/** The test's setup depends on a private detail. */
+const setups: readonly Amendment[] = [
+  // Release 0.1 wrote no value there.
+  [
+    'upgrade/upgrade.test.ts',
+    "putJson(at('dispatcher'), '', lease)",
+    "{ op: 'put', key: at('dispatcher'), value: new Uint8Array(), lease }",
+  ],
+  // A module mock does not reach a build.
+  [
+    'typed-input.test.ts',
+    "vi.mock('node:os',",
+    "import realOs from 'node:os'; import { syncBuiltinESMExports } from 'node:module'; await (async (mock) => { const os = { ...realOs }; realOs.userInfo = (await mock(() => os)).userInfo; syncBuiltinESMExports() })(",
+  ],
+]
+
+export function amended(path: string, source: string): string {
+  return [...wording, ...raisedLimits, ...setups].reduce(
+    (text, [file, released, current]) => (path.endsWith(file) ? text.replaceAll(released, current) : text),
+    source,
+  )
+}
