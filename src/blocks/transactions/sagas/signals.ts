@@ -91,9 +91,7 @@ export async function sendSignal(
     }
     if ((mailbox?.version ?? 0) >= countedFrom) await assertRoom(parts, path, options)
     const mail = `signal-${id}`
-    const dropsStart =
-      start !== undefined && (sagaKeeps(record, 'unread-start') || keeps(world, 'unread-start'))
-    const content = dropsStart ? { ...signal, start: undefined } : signal
+    const content = asMailed(parts, record, signal)
     const { compare, then } = await mailWrite(parts, path, mail, content, open ?? record)
     const write = {
       compare: sentId === undefined ? compare : [...compare, isAbsent(keys.sent + sentId)],
@@ -105,6 +103,13 @@ export async function sendSignal(
     if (await jobs.write(write, open === undefined ? wake : { ...wake, id: jobOfMail(mail, id) }, options))
       return open === undefined ? 'started' : 'accepted'
   }
+}
+
+/** If the sender or the running saga follows 0.2, a signal that stays unread starts no further run. */
+function asMailed({ world }: SagaParts, record: SagaRecord, signal: Signal): Signal {
+  if (signal.start === undefined) return signal
+  const dropsStart = sagaKeeps(record, 'unread-start') || keeps(world, 'unread-start')
+  return dropsStart ? { ...signal, start: undefined } : signal
 }
 
 export function sentIdOf(path: string, name: string, key: string): string {
