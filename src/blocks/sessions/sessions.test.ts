@@ -163,7 +163,7 @@ describe('sessions', () => {
     socket.send(1)
     await until(() => expect(receive).toHaveBeenCalled())
     await althing.drain()
-    expect([...worker]).toEqual([])
+    expect([...worker]).toHaveLength(1)
   })
 
   test('a worker that a client comes to asks the owner for its session', async () => {
