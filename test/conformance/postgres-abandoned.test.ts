@@ -2,7 +2,10 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
 import type { CallOptions, Store } from '../../src/core/contracts/store.ts'
+import { Calls } from '../../src/engines/polling/calls.ts'
 import type { PostgresStoreOptions } from '../../src/engines/postgres/options.ts'
+import { placeOf } from '../../src/engines/postgres/place.ts'
+import { PostgresConnection, type Statement } from '../../src/engines/postgres/postgres-connection.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { bouncerUnavailable, PgBouncer } from '../engines/servers/pg-bouncer.ts'
@@ -119,6 +122,34 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable())('an abandoned Pos
       await admin.query('select pg_cancel_backend($1)', await waitingFor('SyncRep'))
       expect(await result).toMatchObject({ code: 'timeout', outcome: 'unknown' })
     })
+  })
+
+  test('makes room for reads when stalled commits have filled the pool', async () => {
+    await (await opened({ url: server.url })).close()
+    await admin.query(
+      `create table notes (); create function puts() returns void language sql as 'insert into notes select'`,
+    )
+    const connection = new PostgresConnection({
+      world,
+      pool: poolAt(server.url),
+      place: placeOf('althing'),
+      usesNames: true,
+    })
+    onTestFinished(() => connection.close())
+    const calls = new Calls(world, connection, waitTimeoutMs)
+    const run = (statement: Statement, options: CallOptions = {}) =>
+      calls.repeat(options, (attempt) => calls.run(() => statement, attempt))
+    const [read, write] = [{ text: 'select 1 as one' }, { text: 'select puts()', commitsMidway: true }]
+    await run(read)
+    await loseStandby()
+    const leaving = new AbortController()
+    const writes = Promise.allSettled([1, 2, 3, 4].map(() => run(write, { signal: leaving.signal })))
+    await expect.poll(() => waitingFor('SyncRep')).toHaveLength(4)
+    leaving.abort()
+    await writes
+    expect(await run(read)).toEqual([{ one: 1 }])
+    await expect(run(write, { timeoutMs: 200 })).rejects.toThrow()
+    expect(await waitingFor('SyncRep')).toHaveLength(4)
   })
 
   test("is cancelled after the pool's own query_timeout", { tags: 'long' }, async () => {

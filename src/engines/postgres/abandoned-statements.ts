@@ -37,6 +37,7 @@ export class AbandonedStatements {
   readonly #held = new Map<PostgresClient, Abandoned>()
   readonly #closing = new AbortController()
   #isWatching = false
+  #hasMadeRoom = false
   #unknownMsMax = firstUnknownMs
   #unknownAtMs = -Infinity
 
@@ -83,7 +84,7 @@ export class AbandonedStatements {
       checkedMs = nowMs
       await this.#check(held, nowMs)
     }
-    this.#isWatching = false
+    this.#isWatching = this.#hasMadeRoom = false
   }
 
   async #check(held: readonly (readonly [PostgresClient, Abandoned])[], nowMs: number): Promise<void> {
@@ -100,6 +101,17 @@ export class AbandonedStatements {
       if (state !== 'unknown' || abandoned.state === 'overdue') abandoned.state = state
     }
     if (states.includes('unknown')) this.#giveUpUnknown(nowMs)
+    if (!this.#hasMadeRoom && (this.#pool.waitingCount ?? 0) > 0) this.#makeRoom()
+  }
+
+  /** Writes may fill the pool before the first times out. One is then left behind, once, so that reads and renewals go on. */
+  #makeRoom(): void {
+    const stalled = [...this.#held].filter(([, { state }]) => state === 'stalled')
+    const write = stalled.find(([, { statement }]) => Boolean(statement.commitsMidway))
+    // Another must stay, to hold back further writes.
+    if (write === undefined || stalled.length < 2) return
+    this.#hasMadeRoom = true
+    this.end(write[0])
   }
 
   #giveUpUnknown(nowMs: number): void {
