@@ -1,0 +1,160 @@
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { wholeNumber } from '../../../src/core/contracts/whole-number.ts'
+import { bouncerUnavailable, PgBouncer } from '../../engines/servers/pg-bouncer.ts'
+import { postgresUnavailable, urlAt } from '../../engines/servers/postgres-server.ts'
+import { porcupineVerdict, withStaleRead } from '../../soak/hosts/porcupine.ts'
+import { built, Child, fixture, killAllChildren } from '../support/child.ts'
+import { eventually, Hopeless, pause } from '../support/eventually.ts'
+import { cachedRelease } from '../support/previous-release.ts'
+import { ReplicatedPostgres } from './replicated-postgres.ts'
+import { facts, loadRelease, openBlocks, registers, type Report, sources, streams } from './reports.ts'
+
+/** Version 0.3.0, whose readers trust all that is committed. */
+const release = await cachedRelease('90648135')
+const current = built('src/index.js')
+const faultCount = wholeNumber(
+  'ALTHING_STANDBY_FAULTS',
+  Number(process.env['ALTHING_STANDBY_FAULTS'] ?? 50),
+  1,
+)
+
+interface Fault {
+  readonly kind: 'crash' | 'failOver'
+  /** For how long the flush is slow, or replication is held. */
+  readonly forMs: number
+  /** Meanwhile, two processes are killed. Two of this version join. */
+  readonly joining?: 'old' | 'current'
+}
+
+/** Each series starts with a new database. Calls give up on a statement after 2.5 s, and the server does after 10 s. */
+const series: readonly Fault[] = [
+  { kind: 'failOver', forMs: 1_000 },
+  { kind: 'crash', forMs: 500 },
+  { kind: 'failOver', forMs: 12_000 },
+  { kind: 'failOver', forMs: 4_000, joining: 'old' },
+  { kind: 'crash', forMs: 500 },
+  { kind: 'failOver', forMs: 1_000 },
+  { kind: 'crash', forMs: 2_000, joining: 'old' },
+  { kind: 'failOver', forMs: 12_000 },
+  { kind: 'failOver', forMs: 2_000, joining: 'current' },
+  { kind: 'crash', forMs: 500 },
+]
+
+const reportsOf = (child: Child, from = 0): Report[] =>
+  child.lines.slice(from).map((line) => JSON.parse(line) as Report)
+const factsOf = (child: Child, wanted: Report['source']) =>
+  reportsOf(child).flatMap(({ source, fact }) => (source === wanted ? [fact] : []))
+
+/** The clients have loaded their code, and connect at `go`. */
+async function prepare(entry: string, url: string, writers: number): Promise<Child[]> {
+  const roles = ['observer', ...Array<string>(writers).fill('writer')]
+  const clients = roles.map((role) => Child.script(fixture('standby-client'), [entry, url, role]))
+  await Promise.all(clients.map((client) => client.event({})))
+  return clients
+}
+
+function go(clients: readonly Child[]): void {
+  for (const client of clients) client.say('go')
+}
+
+/** Waits until each client has heard of a change, and each kind of call has succeeded. */
+async function progress(clients: readonly Child[]): Promise<void> {
+  const from = clients.map(({ lines }) => lines.length)
+  await eventually('the clients make progress', () => {
+    for (const { isRunning, errors } of clients) if (!isRunning) throw new Hopeless(errors.slice(-4_000))
+    const seen = clients.map((client, i) => reportsOf(client, from[i]).map(({ source }) => source))
+    expect(sources.filter((source) => !seen.flat().includes(source))).toEqual([])
+    return seen.every((each) => each.includes('watch'))
+  })
+}
+
+/** The facts that have survived. Those of the store are in the order of their revisions. */
+async function survivingFacts(url: string): Promise<string[]> {
+  const open = await loadRelease(current)
+  await using althing = await open(url)
+  const { topic, events } = openBlocks(althing)
+  const found: string[] = []
+  const { revision } = await althing.raw.txn({ then: [{ op: 'put', key: 'end', value: new Uint8Array() }] })
+  for await (const batch of althing.raw.watch({ key: '\0', end: null, fromRevision: 1 })) {
+    expect(batch.kind, 'the history is whole').not.toBe('resync')
+    if (batch.kind !== 'events') continue
+    for (const { kv } of batch.events.filter((event) => event.type === 'put'))
+      found.push(kv.key.startsWith(registers.key) ? facts.put(kv) : facts.token(kv.key, kv.createRevision))
+    if (batch.revision >= revision) break
+  }
+  for await (const message of topic.read({ until: 'end' })) found.push(facts.message(message))
+  for (const stream of streams)
+    for await (const event of events.read(stream)) found.push(facts.event(stream, event))
+  return found
+}
+
+async function audit(url: string, clients: readonly Child[]): Promise<string> {
+  const reports = clients.flatMap((client) => reportsOf(client))
+  const history = [
+    ...new Map(
+      reports.flatMap(({ operation }) => (operation ? [[operation.process, operation]] : [])),
+    ).values(),
+  ]
+  expect.soft(porcupineVerdict(history)).toBe('Ok')
+  const quiet = history.filter(({ op, outcome }) => op === 'write' && outcome === 'ok')
+  expect(porcupineVerdict(withStaleRead(quiet))).toBe('Illegal')
+
+  const surviving = new Set(await survivingFacts(url))
+  const takenBack = clients.flatMap((client, i) =>
+    reportsOf(client).flatMap(({ source, fact }) =>
+      fact === undefined || surviving.has(fact) ? [] : `client ${i}, ${source}: ${fact}`,
+    ),
+  )
+  expect([...new Set(takenBack)]).toEqual([])
+  const changes = [...surviving].filter((fact) => fact.startsWith(registers.key))
+  for (const watched of clients.map((client) => factsOf(client, 'watch')))
+    expect(watched).toEqual(changes.slice(0, watched.length))
+  const tokens = clients.flatMap((client) => factsOf(client, 'token'))
+  expect(new Set(tokens).size).toBe(tokens.length)
+  return `${history.length} operations, ${reports.filter(({ fact }) => fact).length} observations, ${tokens.length} tokens`
+}
+
+describe.skipIf(postgresUnavailable() ?? bouncerUnavailable()).each(['directly', 'behind PgBouncer'])(
+  'eight processes use a PostgreSQL with a synchronous standby %s',
+  (route) => {
+    const numbers = Array.from({ length: Math.ceil(faultCount / series.length) }, (_, i) => i)
+
+    test.for(numbers)(
+      'no crash or promotion takes back what one has seen: series %i',
+      async (number, { skip, annotate }) => {
+        if ('missing' in release) return skip(release.missing)
+        const postgres = await ReplicatedPostgres.start()
+        onTestFinished(() => postgres.stop())
+        const pooling = 'pool_mode = transaction\ndefault_pool_size = 60\nserver_login_retry = 1'
+        const bouncer = route === 'directly' ? undefined : await PgBouncer.start(postgres, pooling)
+        onTestFinished(() => killAllChildren().then(() => bouncer?.stop()))
+        const url = bouncer?.url ?? urlAt(postgres.address)
+        const entries = { old: release.entry, current }
+
+        // In every second series, the old version creates the schema.
+        const steady = await prepare(current, url, 5)
+        let changing = await prepare(number % 2 === 0 ? current : entries.old, url, 1)
+        const all = [...steady, ...changing]
+        go(changing)
+        await progress(changing)
+        go(steady)
+        await progress(all)
+        for (const { kind, forMs, joining } of series.slice(0, faultCount - number * series.length)) {
+          const next = joining && (await prepare(entries[joining], url, 1))
+          await postgres[kind](async () => {
+            await pause(forMs / 4)
+            if (next !== undefined) {
+              await Promise.all(changing.map((client) => client.kill()))
+              go((changing = next))
+              all.push(...next)
+            }
+            await pause((forMs * 3) / 4)
+          })
+          await progress([...steady, ...changing])
+        }
+        await killAllChildren()
+        await annotate(await audit(url, all))
+      },
+    )
+  },
+)
