@@ -83,7 +83,7 @@ export interface DoorWork {
   readonly operations: readonly DoorOperation[]
 }
 
-const queueOperations = ['done', 'add', 'delay', 'serial', 'mixed'] as const
+const queueOperations = ['done', 'add', 'delay', 'serial', 'mixed', 'cold'] as const
 export type QueueOperation = (typeof queueOperations)[number]
 
 export const actorOperations = ['redis', 'http', 'upsert', 'release', 'history', 'awake', 'timers'] as const

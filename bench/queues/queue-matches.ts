@@ -42,7 +42,7 @@ export const matches: readonly Match[] = [
     title: 'PostgreSQL / pg-boss',
     ours: postgres,
     peer: { ...postgres, kind: 'pg-boss' },
-    goals: { done: { must: 1.5 }, add: level },
+    goals: { done: { must: 1.5 }, add: level, cold: level },
   },
   {
     title: 'PostgreSQL / graphile-worker',

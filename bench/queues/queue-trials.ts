@@ -30,6 +30,18 @@ function doing(processes: number, atOnce: number): Trial['run'] {
   }
 }
 
+const coldJobs = 10_000
+
+/** New processes with new connections, timed from the call that starts the workers. */
+const doingCold: Trial['run'] = async (crew) => {
+  await crew.fill(coldJobs)
+  await crew.close()
+  await crew.work(4)
+  const reports = await crew.stopAfter(coldJobs)
+  await crew.close()
+  return [rateOf(reports.map((report) => ({ ...report, firstMs: report.startMs })))]
+}
+
 const addingAndDoing: Trial['run'] = async (crew, { seconds }) => {
   await crew.work(1, 50)
   const { jobs } = await (await crew.member()).ask('add', { seconds, inFlight: 50 })
@@ -66,4 +78,5 @@ export const trials: readonly Trial[] = [
   delays(2, 'other process'),
   { operation: 'serial', processes: 1, names: ['done, one at a time'], run: doing(1, 1) },
   { operation: 'mixed', processes: 1, names: ['added and done at once, by 50'], run: addingAndDoing },
+  { operation: 'cold', processes: 4, names: ['done, 4 new processes, backlog of 10,000'], run: doingCold },
 ]
