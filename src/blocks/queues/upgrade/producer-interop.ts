@@ -8,7 +8,14 @@ import type { Timer } from '../../../core/contracts/world.ts'
 import { emptyInbox } from '../inbox.ts'
 import type { Addition } from '../job-addition.ts'
 import type { QueueLink } from '../queue-link.ts'
-import { hasOldProcesses, interopKey, layoutOf, type LayoutState, oldJobsRange } from './layout-state.ts'
+import {
+  hasOldProcesses,
+  interopKey,
+  layoutOf,
+  type LayoutState,
+  oldJobsRange,
+  readRanges,
+} from './layout-state.ts'
 
 const soonMs = 500
 /** Between the checks of a queue that has new workers and no old process. */
@@ -106,7 +113,7 @@ export class ProducerInterop {
     const { world, keys } = this.#link
     this.#isUsed = false
     try {
-      await this.#check()
+      if (!(await this.#isStillUnshared())) await this.#check()
     } catch (error) {
       // A role that may only add jobs leaves this to others.
       if (isAlthingError(error, 'closed') || isAlthingError(error, 'permission-denied'))
@@ -125,6 +132,19 @@ export class ProducerInterop {
     if (!this.#isUsed) this.#idleMs += delayMs
     if (this.#isUsed || this.isMixed || (!this.#isSettled && this.#idleMs < patrolledMs))
       this.#patrolAfter(delayMs)
+  }
+
+  /** Between full checks, two counts tell whether an old process has come. */
+  async #isStillUnshared(): Promise<boolean> {
+    const { store, keys, world } = this.#link
+    const isRecent = world.clock.monotonicMs() - this.#checkedAtMs < settledMs
+    if (!isRecent || this.isMixed || this.#isSettled || this.#state?.hasOldData !== false) return false
+    const signs = [this.#oldJobs, prefixRange(`${keys.prefix}workers/`)]
+    const replies = await readRanges(
+      store,
+      signs.map((range) => ({ ...range, countOnly: true })),
+    )
+    return replies.every(({ count }) => count === 0)
   }
 
   async #check(call?: CallOptions): Promise<void> {
