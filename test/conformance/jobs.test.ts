@@ -13,6 +13,7 @@ import { openNatsBed } from './beds/nats-bed.ts'
 import { openPostgresBed } from './beds/postgres-bed.ts'
 import { openRedisBed } from './beds/redis-bed.ts'
 import { lineCases } from './jobs/line-cases.ts'
+import { offerCases } from './jobs/offer-cases.ts'
 import { race } from './jobs/race.ts'
 import { playRandomCommands } from './jobs/random-commands.ts'
 import { recordCases } from './jobs/record-cases.ts'
@@ -49,7 +50,7 @@ function describeEngine({ name, openBed, seeds }: (typeof engines)[number]) {
   })
   afterAll(() => disconnect().then(() => bed[Symbol.asyncDispose]()))
 
-  for (const [title, play] of Object.entries({ ...lineCases, ...recordCases }))
+  for (const [title, play] of Object.entries({ ...lineCases, ...recordCases, ...offerCases }))
     test(title, () => play(scene()))
 
   test('random commands get the answers of the model', async () => {

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { Kysely, PostgresDialect } from 'kysely'
 import pg from 'pg'
@@ -5,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { openShop } from '../../docs/examples/queue-postgres.ts'
 import { migratePostgres, openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
 import { openJobs } from '../../src/blocks/queues/adapters/open-jobs.ts'
+import { SentStep } from '../../src/blocks/queues/adapters/postgres/job-steps.ts'
 import { putJson } from '../../src/core/block/key-operations.ts'
 import { fenceCompare } from '../../src/core/contracts/fenced-txn.ts'
 import type { SqlTransaction } from '../../src/core/contracts/sql-jobs.ts'
@@ -181,6 +183,36 @@ describe.skipIf(isAbsent)("jobs in the user's PostgreSQL transaction", () => {
     ])
   })
 
+  test('are announced after the commit, which itself takes no lock for a notification', async () => {
+    const s = await scene()
+    await s.add('a')
+    const [listener, client] = [await begin(), await begin()]
+    const senders: number[] = []
+    listener.on('notification', ({ payload, processId }) => payload === s.queue && senders.push(processId))
+    await listener.query('listen "althing_althing:jobs"; commit')
+    await s.sql.add(client, s.queue, numbered(1))
+    await s.status()
+    expect(senders).toEqual([])
+    await client.query('commit')
+    await waitFor(() => expect(senders).toHaveLength(1))
+    expect(senders).not.toContain((await client.query('select pg_backend_pid() as pid')).rows[0].pid)
+  })
+
+  test('are found when they commit after a later transaction, or after a restore to a younger server', async () => {
+    const s = await scene()
+    const [slow, fast, restored] = [await begin(), await begin(), await begin()]
+    await s.sql.add(slow, s.queue, [{ id: 'slow', body: '' }])
+    await s.sql.add(fast, s.queue, [{ id: 'fast', body: '' }])
+    await fast.query('commit')
+    expect(await s.claimed()).toEqual(['fast'])
+    await slow.query('commit')
+    expect(await s.claimed()).toEqual(['slow'])
+    await pool.query('update althing.job_queues set staged_from = 1e12 where name = $1', [s.queue])
+    await s.sql.add(restored, s.queue, [{ id: 'restored', body: '' }])
+    await restored.query('commit')
+    expect(await s.claimed()).toEqual(['restored'])
+  })
+
   test('keep their order and their ids, however many there are', async () => {
     const s = await scene()
     const [first, second] = [await begin('serializable'), await begin('serializable')]
@@ -207,6 +239,43 @@ describe.skipIf(isAbsent)('queues on PostgreSQL', () => {
     await untilWaiting('advisory')
     await client.query('commit')
     expect([(await writing).succeeded, await ending]).toEqual([true, [true]])
+  })
+
+  test('touch no more pages while another transaction holds an old snapshot', async () => {
+    const s = await scene()
+    await s.add('first')
+    await (await begin('repeatable read')).query('select')
+    const client = await begin()
+    await client.query('commit')
+    const id = randomUUID()
+    const steps = JSON.stringify([{ commands: [{ type: 'claim', queue: 1, worker: 'w', most: 1 }] }])
+    const round = (n: string | number) => `
+      althing.stage_jobs(format('{"queue": "${s.queue}", "entries": [{"id": "%s", "body": "%s"}]}', ${n}, repeat('x', 500))::jsonb),
+      althing.apply_call('${id}', ${n}, false, false, '{${s.queue}}', '${steps}')`
+    const pagesAfter = async (from: number, to: number) => {
+      await client.query(
+        `do $$ begin for n in ${from} .. ${to - 1} loop perform ${round('n')}; commit; end loop; end $$`,
+      )
+      const { rows } = await client.query(`explain (analyze, buffers, format json) select ${round(to)}`)
+      return rows[0]['QUERY PLAN'][0].Plan['Shared Hit Blocks'] as number
+    }
+    const early = await pagesAfter(1, 40)
+    expect(await pagesAfter(41, 680)).toBeLessThan(2 * early)
+    // A call that hung in the network for many eras is still refused.
+    await expect(client.query(`select ${round(0)}`)).rejects.toMatchObject({ code: '23505' })
+  })
+
+  test('show a job only with the keys that were written with it, even if their writer died before its flush', async () => {
+    const s = await scene()
+    await s.add('first')
+    const txn = { compare: [], then: [putJson('with-job', 1)] }
+    const steps = JSON.stringify([new SentStep({ commands: [s.adding('a')], txn }).json([s.queue])])
+    await pool.query(
+      'select althing.begin_late_write(), althing.apply_call(gen_random_uuid(), 1, false, true, $1, $2), althing.end_late_write()',
+      [[s.queue], steps],
+    )
+    expect(await s.claimed()).toEqual(['first', 'a'])
+    expect((await s.store.range({ key: 'with-job' })).count).toBe(1)
   })
 
   test('trim behind many unique jobs', async () => {

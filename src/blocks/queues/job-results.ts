@@ -4,12 +4,18 @@ import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
-import type { StoredJob, StoredJobEvent } from '../../core/contracts/job-store.ts'
+import type {
+  JobEventBatch,
+  JobEventsOptions,
+  StoredJob,
+  StoredJobEvent,
+} from '../../core/contracts/job-store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
 import { Chore } from './claims/chore.ts'
 import { hasEnded, resultInNote } from './job-end.ts'
 import { JobIntake } from './job-intake.ts'
 import { noteOf } from './job-record.ts'
+import { endsJob } from './model/records.ts'
 import type { QueueLink } from './queue-link.ts'
 import { readRanges } from './upgrade/layout-state.ts'
 import { OldProducer } from './upgrade/old-producer.ts'
@@ -19,6 +25,8 @@ type End = Pick<StoredJob, 'state' | 'note' | 'attempts'>
 interface Waiters {
   readonly end: Deferred<End | undefined>
   callers: number
+  /** Stops the stream that follows this job alone. */
+  alone?: AbortController | undefined
   /** Stops the wait for an end in the layout of version 0.1.0. */
   inOldLayout?: AbortController | undefined
 }
@@ -26,17 +34,28 @@ interface Waiters {
 const retryMs = 200
 const inboxLookMs = 1_000
 const readMax = 32
+/** Following a job alone costs about as much as hearing this many ends of other jobs. */
+const aloneCost = 4
+const maxForeignEnds = 16
+const aloneMs = 60_000
+const maxAlone = 256
 const places = ['inbox', 'jobs', 'done', 'dead']
 
-/** Waits for the ends of jobs. All callers share one stream of events, which exists only while somebody waits. */
+/**
+ * Waits for the ends of jobs. Callers share one stream of the queue's events, which is cheapest while those concern them.
+ * Once it carries mostly other processes' results, each job is followed alone for a while.
+ */
 export class JobResults {
   readonly #link: QueueLink
   readonly #waiting = new Map<string, Waiters>()
   /** These may have ended unseen. */
   readonly #unread = new Set<string>()
-  #following: AbortController | undefined
-  /** Set once events arrive. */
-  #reading: Chore | undefined
+  /** Exists while somebody waits. */
+  #reading: { readonly chore: Chore; readonly over: AbortController } | undefined
+  /** The shared stream, and the jobs that rely on it. */
+  #shared: { readonly ids: Set<string>; readonly over: AbortController; isOpen: boolean } | undefined
+  #foreignEnds = 0
+  #aloneUntilMs = -Infinity
   #old: OldProducer | undefined
 
   constructor(link: QueueLink) {
@@ -52,40 +71,94 @@ export class JobResults {
     const known: Waiters = this.#waiting.get(id) ?? { end: createDeferred(), callers: 0 }
     known.callers += 1
     this.#waiting.set(id, known)
-    if (this.#following === undefined) void detached(() => this.#follow())
-    else this.#read([id])
+    if (known.callers === 1) this.#begin(id)
     try {
       return resultIn(name, await untilAborted(known.end.promise, signal))
     } finally {
-      if (--known.callers === 0) {
-        known.inOldLayout?.abort()
-        this.#waiting.delete(id)
-        this.#unread.delete(id)
-      }
-      if (this.#waiting.size === 0) {
-        this.#following?.abort()
-        this.#following = this.#reading = undefined
-      }
+      if (--known.callers === 0) this.#forget(id, known)
     }
   }
 
-  async #follow(): Promise<void> {
-    const { jobs, queue, world } = this.#link
-    this.#following = sharedAbortController()
-    const { signal } = this.#following
-    while (!signal.aborted) {
-      try {
-        for await (const batch of jobs.events(queue, { signal })) {
-          if (signal.aborted) return
-          this.#reading ??= new Chore(this.#link, signal, () => this.#readSome())
-          if (batch.kind === 'events') for (const event of batch.events) this.#hear(event)
-          else this.#read(this.#waiting.keys())
-        }
-      } catch (error) {
-        if (!signal.aborted) this.#failIfRefused(error)
-      }
-      await pause(world, retryMs, signal)
+  #begin(id: string): void {
+    if (this.#reading === undefined) {
+      const over = sharedAbortController()
+      this.#reading = { over, chore: new Chore(this.#link, over.signal, () => this.#readSome()) }
     }
+    const mayBeAlone =
+      this.#link.world.clock.monotonicMs() < this.#aloneUntilMs && this.#waiting.size <= maxAlone
+    if (this.#shared !== undefined) {
+      this.#shared.ids.add(id)
+      if (this.#shared.isOpen) this.#read([id])
+    } else if (mayBeAlone) this.#followAlone(id)
+    else this.#followShared(id)
+  }
+
+  #forget(id: string, { inOldLayout, alone }: Waiters): void {
+    inOldLayout?.abort()
+    alone?.abort()
+    this.#waiting.delete(id)
+    this.#unread.delete(id)
+    if (this.#shared?.ids.delete(id) === true && this.#shared.ids.size === 0) this.#stopSharing()
+    if (this.#waiting.size > 0) return
+    this.#reading?.over.abort()
+    this.#reading = undefined
+  }
+
+  #stopSharing(): void {
+    this.#shared?.over.abort()
+    this.#shared = undefined
+  }
+
+  #followShared(first: string): void {
+    const shared = { ids: new Set([first]), over: sharedAbortController(), isOpen: false }
+    this.#shared = shared
+    this.#follow({ signal: shared.over.signal }, (batch) => {
+      shared.isOpen = true
+      if (batch.kind !== 'events') return this.#read(shared.ids)
+      for (const event of batch.events) {
+        if (!endsJob(event)) continue
+        this.#foreignEnds = Math.max(0, this.#foreignEnds + (this.#waiting.has(event.id) ? -aloneCost : 1))
+        this.#hear(event)
+      }
+      if (this.#foreignEnds <= maxForeignEnds + aloneCost * shared.ids.size || this.#waiting.size > maxAlone)
+        return
+      this.#foreignEnds = 0
+      this.#aloneUntilMs = this.#link.world.clock.monotonicMs() + aloneMs
+      for (const id of shared.ids) this.#followAlone(id, batch.events.at(-1)?.position)
+      this.#stopSharing()
+    })
+  }
+
+  #followAlone(id: string, after?: string): void {
+    const { signal } = ((this.#waiting.get(id) as Waiters).alone = new AbortController())
+    let isResumed = after !== undefined
+    this.#follow({ endOf: id, after, signal }, (batch) => {
+      if (batch.kind === 'events')
+        for (const event of batch.events.filter((each) => each.id === id)) this.#hear(event)
+      else if (!isResumed) this.#read([id])
+      isResumed = false
+    })
+  }
+
+  #follow(
+    options: JobEventsOptions & { readonly signal: AbortSignal },
+    onBatch: (batch: JobEventBatch) => void,
+  ): void {
+    const { jobs, queue, world } = this.#link
+    const { signal } = options
+    void detached(async () => {
+      while (!signal.aborted) {
+        try {
+          for await (const batch of jobs.events(queue, options)) {
+            if (signal.aborted) return
+            onBatch(batch)
+          }
+        } catch (error) {
+          if (!signal.aborted) this.#failIfRefused(error)
+        }
+        await pause(world, retryMs, signal)
+      }
+    })
   }
 
   #hear({ id, from, to, text, attempts }: StoredJobEvent): void {
@@ -100,7 +173,7 @@ export class JobResults {
 
   #read(ids: Iterable<string>): void {
     for (const id of ids) this.#unread.add(id)
-    this.#reading?.request()
+    this.#reading?.chore.request()
   }
 
   async #readSome(): Promise<void> {
@@ -122,7 +195,7 @@ export class JobResults {
       for (const id of ids) if (this.#waiting.has(id)) this.#unread.add(id)
       throw error
     }
-    this.#reading?.request()
+    this.#reading?.chore.request()
   }
 
   async #find(ids: readonly string[]): Promise<readonly (StoredJob | 'inbox' | 'old-layout' | undefined)[]> {
@@ -147,8 +220,8 @@ export class JobResults {
 
   /** A job may leave the inbox for the old layout, without an event. */
   async #readLater(ids: readonly string[]): Promise<void> {
-    if (ids.length === 0 || this.#following === undefined) return
-    await pause(this.#link.world, inboxLookMs, this.#following.signal)
+    if (ids.length === 0 || this.#reading === undefined) return
+    await pause(this.#link.world, inboxLookMs, this.#reading.over.signal)
     this.#read(ids.filter((id) => this.#waiting.has(id)))
   }
 

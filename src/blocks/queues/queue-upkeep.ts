@@ -13,8 +13,12 @@ export function startUpkeep(
   { results }: QueueSettings,
 ): (status: QueueStatus) => void {
   const dependencies = new JobDependencies(link)
-  void member.chore(() => emptyInbox(link)).follow(link.keys.range('inbox'))
-  void member.chore(() => dependencies.resolve(member.signal)).follow(link.keys.range('after/due'))
+  const emptying = member.chore(() => emptyInbox(link))
+  const resolving = member.chore(() => dependencies.resolve(member.signal))
+  void member.untilSenior().then(() => {
+    void emptying.follow(link.keys.range('inbox'))
+    void resolving.follow(link.keys.range('after/due'))
+  })
   void new Repeats(link, member).follow()
   const bounds = { keep: results.most, ageMs: Math.ceil(results.forMs) }
   const sweeping = member.chore(() => dependencies.sweep())
@@ -26,6 +30,9 @@ export function startUpkeep(
     await link.trim('cancelled', bounds)
   })
   return ({ counts }) => {
+    // The senior workers may all be blocked.
+    if (!member.isSenior) emptying.request()
+    if (!member.isSenior && counts.blocked > 0) resolving.request()
     if (counts.blocked > 0) sweeping.request()
     if (counts.completed > 0) trimming.request()
     if (counts.cancelled > 0) trimmingCancelled.request()

@@ -36,9 +36,10 @@ export interface JobStore {
   /**
    * Subscribes to notifications that jobs may be available, or were taken from their worker, and returns a
    * function that unsubscribes. Notifications may be spurious: both kinds are sent on subscribing, and
-   * whenever one may have been lost.
+   * whenever one may have been lost. With `worker`, `work` is reported only when it is offered to that worker,
+   * and `taken` also when the idle list has become unreliable.
    */
-  listen(queue: string, hear: (notice: QueueNotice) => void): () => void
+  listen(queue: string, hear: (notice: QueueNotice) => void, worker?: string): () => void
   /** A condition for the store's transactions: the queue has no job of this id, in any state. */
   isAbsent(queue: string, id: string): Compare
   /** Closes this handle and releases its resources. */
@@ -146,7 +147,17 @@ export type JobCommand = { readonly queue: string } & (
    * subject to the queue's limits and the reply size. Higher priorities go first. Within a priority, keys are
    * served round-robin, and jobs without a key form one group. Within a key, the lowest `order` goes first.
    */
-  | { readonly type: 'claim'; readonly worker: string; readonly most: number }
+  | {
+      readonly type: 'claim'
+      readonly worker: string
+      readonly most: number
+      /**
+       * Puts the worker on the queue's idle list if it gets fewer than `most` jobs. Otherwise the worker
+       * leaves the list, and any remaining work is offered to the next. An offer takes a worker off the list.
+       * Workers without a `members` key are skipped.
+       */
+      readonly wantsOffers?: true | undefined
+    }
   /** Removes, oldest first and without events, up to `most` jobs that are not among the newest `keep`, or that ended at least `ageMs` ago. */
   | {
       readonly type: 'trim'
@@ -184,6 +195,11 @@ export interface ClaimReply {
    * counting one window after the job is next updated.
    */
   readonly isRated: boolean
+  /**
+   * The worker's place on the idle list, after a claim with `wantsOffers`. Absent if the engine cannot make
+   * offers now, for example because an older release writes to the queue.
+   */
+  readonly idle?: 'unlisted' | 'listed' | 'newest' | undefined
 }
 
 /** Job fields to set. Omitted fields are unchanged, or 0 or empty for a new job. */
@@ -323,6 +339,8 @@ export type QueueNotice = 'work' | 'taken'
 export interface JobEventsOptions {
   /** Starts after the event at this position. Default: only new events. */
   readonly after?: string | undefined
+  /** Lets the engine omit every event except the one that ends or removes this job. */
+  readonly endOf?: string | undefined
   /** Stops the stream of events when aborted. */
   readonly signal?: AbortSignal | undefined
 }

@@ -100,9 +100,11 @@ function jobMethods(link: OwnerLink): Partial<JobStore> {
           : reply,
       ),
     events: (queue, options) => endingAt(options.signal, link.stream('events', [queue], options)),
-    listen: (queue, hear) => {
+    listen: (queue, hear, worker) => {
       // Jobs may have arrived while nobody listened.
-      const { ready, stop } = link.listen([queue], hear, () => hear('work'))
+      const { ready, stop } = link.listen(worker === undefined ? [queue] : [queue, worker], hear, () =>
+        hear('work'),
+      )
       ready.catch(() => {})
       return stop
     },

@@ -42,8 +42,11 @@ const handlers: { readonly [Each in Target]: Readonly<Record<string, Handler<Con
       ),
     ],
     events: (jobs, { args: [queue], options }) => jobs.events(queue as string, options),
-    listen: (jobs, { args: [queue], options }) =>
-      notices(async (hear) => jobs.listen(queue as string, hear), options.signal),
+    listen: (jobs, { args: [queue, worker], options }) =>
+      notices(
+        async (hear) => jobs.listen(queue as string, hear, worker as string | undefined),
+        options.signal,
+      ),
   },
   log: {},
   blobs: {

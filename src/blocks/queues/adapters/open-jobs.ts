@@ -50,13 +50,13 @@ class LateJobs implements SqlJobStore {
     yield* (await this.#open()).events(...given)
   }
 
-  readonly listen: JobStore['listen'] = (queue, hear) => {
+  readonly listen: JobStore['listen'] = (...given) => {
     const stopped = new AbortController()
     const { signal } = stopped
     const start = async (): Promise<void> => {
       try {
         const jobs = await this.#open()
-        if (!signal.aborted) signal.addEventListener('abort', jobs.listen(queue, hear))
+        if (!signal.aborted) signal.addEventListener('abort', jobs.listen(...given))
       } catch (error) {
         if (isAlthingError(error, 'closed')) return
         // The worker's claims report the reason.

@@ -1,4 +1,5 @@
 import { detached } from '../../../core/base/async-context.ts'
+import { keepWatching } from '../../../core/block/keep-watching.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { KeyRange } from '../../../core/contracts/store.ts'
@@ -27,20 +28,19 @@ export class Chore {
   }
 
   /** Requests a run at the start, and whenever a key of the range is written or, if asked, deleted. */
-  async follow(range: KeyRange, on: 'put' | 'delete' = 'put'): Promise<void> {
-    const signal = this.#signal
-    while (!signal.aborted) {
-      try {
-        for await (const batch of this.#link.store.watch({ ...range, signal }))
-          if (batch.kind !== 'events' || batch.events.some(({ type }) => type === on)) this.request()
-      } catch (error) {
-        if (isAlthingError(error, 'closed')) return
-        await loopFailed(this.#link.world, signal, 'could not watch a queue; retrying', error, {
-          queue: this.#link.keys.name,
-        })
-      }
-      await pause(this.#link.world, retryMs, signal)
-    }
+  follow(range: KeyRange, on: 'put' | 'delete' = 'put'): Promise<void> {
+    const { store, world, keys } = this.#link
+    return keepWatching({
+      store,
+      world,
+      range,
+      signal: this.#signal,
+      failure: 'could not watch a queue; retrying',
+      subject: { queue: keys.name },
+      onBatch: (batch) => {
+        if (batch.kind !== 'events' || batch.events.some(({ type }) => type === on)) this.request()
+      },
+    })
   }
 
   async #run(): Promise<void> {

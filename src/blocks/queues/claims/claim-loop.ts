@@ -15,6 +15,7 @@ import type { QueueLink } from '../queue-link.ts'
 import { Chore } from './chore.ts'
 import { Claim, type ClaimOwner, isSameDelivery, unchanged } from './claim.ts'
 import { type MemberParts, Membership } from './membership.ts'
+import { Wakeups } from './wakeups.ts'
 
 export interface ClaimLoopOptions extends MemberParts {
   readonly keeper: LeaseKeeper
@@ -59,6 +60,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   readonly #onIdle: (() => void)[] = []
   #member: Membership | undefined
   #checking: Chore | undefined
+  #wakeups: Wakeups | undefined
   #concurrency: number
   #asked = 0
   #mayFindJobs = true
@@ -68,6 +70,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   #unstoredEnds = 0
   #sliceEndMs: number | undefined
   #alarm: Timer | undefined
+  #hasAlarmRung = false
 
   constructor(options: ClaimLoopOptions) {
     this.link = options.link
@@ -127,13 +130,16 @@ export class ClaimLoop implements Claimer, ClaimOwner {
    */
   nextClaim(addsJobs: boolean): JobCommand | undefined {
     const member = this.#member
-    const isHeldBack = this.#isBackingOff || this.#unstoredEnds > 0 || this.#room <= 0
-    if (isHeldBack || !(this.#mayFindJobs || addsJobs) || member?.lease.isValid !== true) return undefined
+    if (this.#isBackingOff || member?.lease.isValid !== true) return undefined
+    const room = this.#unstoredEnds > 0 ? 0 : Math.max(0, this.#room)
+    if (!(room > 0 ? this.#mayFindJobs || addsJobs : this.#wakeups?.mustPassOn)) return undefined
     this.#mayFindJobs = false
+    this.#wakeups?.claiming()
     const { prefetch } = this.#options
     const share = prefetch > wholePrefetchMax ? Math.ceil(prefetch / 2) : prefetch
-    this.#asked = Math.min(this.#room, this.#concurrency + share, claimMax)
-    return { queue: this.link.queue, type: 'claim', worker: member.name, most: this.#asked }
+    this.#asked = Math.min(room, this.#concurrency + share, claimMax)
+    const claim = { queue: this.link.queue, type: 'claim', worker: member.name, most: this.#asked } as const
+    return this.#wakeups?.wantsOffers === true ? { ...claim, wantsOffers: true } : claim
   }
 
   /** Receives the jobs that the queue has assigned to this worker. */
@@ -144,7 +150,9 @@ export class ClaimLoop implements Claimer, ClaimOwner {
       else void this.#giveBack(job)
     }
     const isShort = reply.jobs.length < this.#asked
-    this.#wakeAfter(isShort ? reply.retryAfterMs : 0)
+    this.#wakeups?.claimed(reply)
+    this.#wakeAfter(isShort ? this.#nextAlarmMs(reply) : 0)
+    this.#hasAlarmRung = false
     const start = (): void => {
       this.#startReady()
       this.#returnExcess()
@@ -170,7 +178,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   /** Frees the job's concurrency slot, so that the worker can start another job. */
   free(claim: Claim): void {
     if (!this.#running.delete(claim)) return
-    if (this.#member !== undefined) this.#member.isActive = true
+    if (this.#member !== undefined && this.#wakeups?.hearsAll === true) this.#member.isActive = true
     this.#wake()
     this.#startReady()
   }
@@ -203,6 +211,12 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.#begun = new Set(this.#begun)
   }
 
+  /** A worker whose alarm found nothing leaves the next one to the newest idle worker. Otherwise each delayed job would wake them all. */
+  #nextAlarmMs({ jobs, idle, retryAfterMs }: ClaimReply): number | undefined {
+    const isSpare = this.#hasAlarmRung && jobs.length === 0 && idle === 'listed' && !this.#wakeups?.hearsAll
+    return isSpare && retryAfterMs !== 0 ? undefined : retryAfterMs
+  }
+
   get #room(): number {
     const most = this.#concurrency === 0 ? 0 : this.#concurrency + this.#options.prefetch
     return most - this.#running.size - this.#ready.length
@@ -232,10 +246,9 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   }
 
   async #serve(lease: KeptLease, signal: AbortSignal, over: AbortController): Promise<void> {
-    const { jobs, queue, batcher } = this.link
+    const { upgrades, queue, batcher } = this.link
     const member = new Membership(this.#options, lease, signal)
     const checking = new Chore(this.link, signal, () => this.#check(member))
-    let stopListening: (() => void) | undefined
     try {
       await member.join()
       await this.#options.onJoin?.(member)
@@ -245,22 +258,23 @@ export class ClaimLoop implements Claimer, ClaimOwner {
       this.#isUnsure = false
       signal.addEventListener('abort', () => this.#loseAll(signal.reason), { once: true })
       batcher.claimers.add(this)
-      stopListening = jobs.listen(queue, (notice) => {
-        member.isActive = true
-        if (notice === 'work') this.#wake()
-        else checking.request()
-      })
+      const wake = (): void => this.#wake()
+      upgrades.followOldProducers(queue, signal, wake)
+      const wakeups = new Wakeups(this.link, member, { wake, check: () => checking.request() })
+      this.#wakeups = wakeups
       this.#wakeAfter(0)
-      await member.serve((status) => {
-        if (this.#isUnsure && member.name in status.workers) checking.request()
-        if (status.counts.waiting + status.counts.delayed > 0) this.#wake()
+      const onLook = (status: QueueStatus): void => {
+        const stored = status.workers[member.name] ?? 0
+        const mayHaveLost = !wakeups.hearsAll && stored < this.#running.size + this.#ready.length
+        if (mayHaveLost || (this.#isUnsure && member.name in status.workers)) checking.request()
+        if (status.counts.waiting + status.counts.delayed > 0) wakeups.checkForWork()
         this.#options.onLook?.(status)
-      })
+      }
+      await member.serve(onLook, (countBefore) => wakeups.membersChanged(countBefore))
     } finally {
       over.abort(
         refusal('lost', "the worker's lease expired, so its jobs will be redelivered to other workers"),
       )
-      stopListening?.()
       batcher.claimers.delete(this)
       await this.#leave(member).catch(() => {})
     }
@@ -325,14 +339,20 @@ export class ClaimLoop implements Claimer, ClaimOwner {
 
   #wake(): void {
     this.#mayFindJobs = true
-    if (this.#member !== undefined && this.#room > 0) this.link.batcher.schedule()
+    if (this.#member !== undefined && (this.#room > 0 || this.#wakeups?.mustPassOn === true))
+      this.link.batcher.schedule()
   }
 
   #wakeAfter(delayMs: number | undefined): void {
     this.#alarm?.cancel()
     if (delayMs === undefined || this.#member === undefined) return
     if (delayMs > 0)
-      this.#alarm = this.link.world.timers.after(Math.min(delayMs, alarmMsMax), () => this.#wakeAfter(0))
+      this.#alarm = this.link.world.timers.after(Math.min(delayMs, alarmMsMax), () => {
+        this.#hasAlarmRung = true
+        // A worker that was paused meanwhile passes the due job on.
+        this.#wakeups?.checkForWork()
+        this.#wakeAfter(0)
+      })
     else {
       this.#isBackingOff = false
       this.#wake()

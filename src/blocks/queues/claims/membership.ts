@@ -1,4 +1,5 @@
 import { type ProcessRecord, version } from '../../../core/base/version.ts'
+import { createDeferred } from '../../../core/base/deferred.ts'
 import { isAbsent, isPresent, putJson } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
@@ -36,6 +37,8 @@ const idleTicks = 10
 const turnMs = 100
 const turnsMax = 5
 const clockStepMs = 500
+/** Every worker sees each report of the queue's rates, so a larger fleet gets them less often. */
+const reportMsPerMember = 250
 
 /** A worker's name for the time of one lease. It watches the other workers, and takes back the jobs of those that are gone. */
 export class Membership {
@@ -45,16 +48,34 @@ export class Membership {
   readonly signal: AbortSignal
   /** Set when something happens in the queue. An idle queue is looked at less often. */
   isActive = true
+  /** The number of older workers. */
+  rank = 0
   readonly #parts: MemberParts
   readonly #meter = new QueueMeter()
   /** The oldest first. */
   #members: readonly string[] = []
+  readonly #senior = createDeferred<void>()
+  #reportAtMs = -Infinity
 
   constructor(parts: MemberParts, lease: KeptLease, signal: AbortSignal) {
     this.#parts = parts
     this.name = randomId(parts.link.world)
     this.lease = lease
     this.signal = signal
+  }
+
+  /** The number of the queue's workers. */
+  get count(): number {
+    return this.#members.length
+  }
+
+  /** Whether this is one of the few oldest workers, which watch for chores. */
+  get isSenior(): boolean {
+    return this.rank < turnsMax
+  }
+
+  untilSenior(): Promise<void> {
+    return this.#senior.promise
   }
 
   /** Comes before the first claim: so a worker that has jobs and no key is gone for good. */
@@ -75,14 +96,17 @@ export class Membership {
   chore(work: () => Promise<unknown>): Chore {
     const { link } = this.#parts
     return new Chore(link, this.signal, async () => {
-      const rank = Math.min(turnsMax, this.#members.indexOf(this.name))
+      const rank = Math.min(turnsMax, this.rank)
       if (rank > 0) await pause(link.world, rank * turnMs, this.signal)
       if (!this.signal.aborted) await work()
     })
   }
 
   /** Runs until the membership ends or its key is gone. Calls `onLook` each second while the queue is active, and otherwise every ten. */
-  async serve(onLook: (status: QueueStatus) => void): Promise<void> {
+  async serve(
+    onLook: (status: QueueStatus) => void,
+    onMembers: (countBefore: number) => void,
+  ): Promise<void> {
     const { link } = this.#parts
     const looking = new Chore(link, this.signal, async () => {
       const status = await link.status({ signal: this.signal })
@@ -96,10 +120,14 @@ export class Membership {
     await new Promise<void>((resolve, reject) => {
       const onState = ({ kvs, changed }: RangeState): void => {
         const [oldest] = this.#members
+        const { count } = this
         this.#members = byCreation([...kvs.values()]).map(({ key }) => lastSegment(key))
         if (oldest !== undefined && oldest !== this.name && this.#members[0] === this.name) barring.request()
-        if (!this.#members.includes(this.name)) resolve()
-        else if (changed?.every((key) => kvs.has(key)) !== true) looking.request()
+        if (!this.#members.includes(this.name)) return resolve()
+        this.rank = this.#members.indexOf(this.name)
+        if (this.isSenior) this.#senior.resolve()
+        onMembers(count)
+        if (changed?.every((key) => kvs.has(key)) !== true) looking.request()
       }
       const { store, world, keys } = link
       followRange({ store, world, range: keys.range('members'), signal: this.signal, onState }).then(
@@ -142,16 +170,18 @@ export class Membership {
 
   async #report({ totals }: QueueStatus): Promise<void> {
     const { link, program, lendsJobs } = this.#parts
-    const perSecond = this.#meter.look(link.world.clock.monotonicMs(), totals)
+    const nowMs = link.world.clock.monotonicMs()
+    const perSecond = this.#meter.look(nowMs, totals)
     if (this.#members[0] !== this.name) return
     if (Object.values(perSecond).some((rate) => rate > 0)) this.isActive = true
-    if (!this.#meter.isNews(perSecond)) return
+    if (!this.#meter.isNews(perSecond) || nowMs < this.#reportAtMs) return
     const key = link.keys.of('members', this.name)
     await link.store.txn({
       compare: [isPresent(key)],
       then: [putJson(key, { althing: version, program, lendsJobs, perSecond }, this.lease.id)],
     })
     this.#meter.reported = perSecond
+    this.#reportAtMs = nowMs + Math.min(idleTicks * tickMs, (this.count - 1) * reportMsPerMember)
   }
 
   async #tick(looking: Chore): Promise<void> {

@@ -114,6 +114,7 @@ function setFields(queue: QueueState, job: Job, given: JobToAdd | JobChange): vo
 }
 
 function setDue(queue: QueueState, job: Job, { atMs, delayMs, place }: JobToAdd | JobChange): void {
+  queue.hasNewTime = true
   if (place === 'front-when-due') job.flags |= flags.frontWhenDue
   if (place === 'back-when-due') job.flags |= flags.backWhenDue
   if (atMs !== undefined) {

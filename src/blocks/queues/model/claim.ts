@@ -1,4 +1,4 @@
-import type { ClaimedJob, ClaimReply } from '../../../core/contracts/job-store.ts'
+import type { ClaimedJob, ClaimReply, JobCommand } from '../../../core/contracts/job-store.ts'
 import type { Line } from './line.ts'
 import { firstPart, lines, sortable, timeOf } from './layout.ts'
 import { heldKey, type QueueState } from './queue-state.ts'
@@ -8,7 +8,19 @@ import { startsLeft } from './starts.ts'
 /** A claim stops at the first job beyond these. */
 const claimMax = { jobs: 1_000, chars: 512 * 1024 }
 
-export function claim(queue: QueueState, worker: string, most: number): ClaimReply {
+export function claim(
+  queue: QueueState,
+  { worker, most, wantsOffers }: JobCommand & { type: 'claim' },
+): ClaimReply {
+  const reply = startJobs(queue, worker, most)
+  // A claim does not create its queue.
+  if (wantsOffers !== true || queue.head.tick === 0) return reply
+  const idle = queue.idle.set(worker, reply.jobs.length < most)
+  queue.isPassedOn ||= idle === 'unlisted'
+  return idle === undefined ? reply : { ...reply, idle }
+}
+
+function startJobs(queue: QueueState, worker: string, most: number): ClaimReply {
   const { head, draft, time } = queue
   const { concurrency = Infinity, rate, perKey } = head.limits
   wakeDue(queue)

@@ -10,10 +10,13 @@
  *     line/lane/KEY           the use that a key has made of its limits
  *     news/events/PART        the events of the last change. The store's history has the earlier ones
  *     news/notice/KIND        written to wake workers
+ *     news/idle/WORKER        a worker that waits for an offer
  */
 export const queuesRoot = '/althing/queues/'
 
 export const prefixOf = (queue: string): string => `${queuesRoot}${queue}/`
+
+export const idleKey = (worker: string): string => `news/idle/${worker}`
 
 /** All that the model writes, except `news`. */
 export const modelKinds = ['head', 'meta', 'job/', 'body/', 'note/', 'held/', 'line/']

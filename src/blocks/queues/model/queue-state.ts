@@ -1,5 +1,6 @@
 import type { QueueNotice, StoredJob } from '../../../core/contracts/job-store.ts'
 import { afterWrites, Draft, type OrderedMap } from './draft.ts'
+import { IdleWorkers, maxLooks } from './idle-workers.ts'
 import { type Lane, Lanes } from './lanes.ts'
 import { lines, prefixOf, sortable } from './layout.ts'
 import type { Line, Room } from './line.ts'
@@ -45,6 +46,7 @@ export class QueueState {
   readonly head: Head
   readonly time: QueueTime
   readonly lanes: Lanes
+  readonly idle: IdleWorkers
   /** Of the claims. The commit gives them their token. */
   readonly fences: { readonly key: string; token: number }[] = []
   /** The fence of a committed delivery that has ended here. */
@@ -52,6 +54,10 @@ export class QueueState {
   /** A job whose delivery has ended here is in line again. Its next fence needs another commit. */
   hasSpentToken = false
   isDropped = false
+  /** A job was delayed, so a worker must learn when it is due. */
+  hasNewTime = false
+  /** A worker without a free slot leaves the remaining jobs to the next. */
+  isPassedOn = false
   readonly #headBefore: string
   readonly #tickBefore: number
   readonly #started = new Map<string, Job>()
@@ -76,6 +82,7 @@ export class QueueState {
     this.#headBefore = text ?? JSON.stringify(this.head)
     this.#tickBefore = this.head.tick
     this.lanes = new Lanes(this.draft, this.head, this.time.steadyMs)
+    this.idle = new IdleWorkers(this.draft, this.head, this.time.steadyMs)
     // For `finish`: the head, the events and two notices.
     room.writes -= 4
   }
@@ -178,6 +185,7 @@ export class QueueState {
     const { draft, head } = this
     const events = this.#events
     draft.writeLines()
+    this.#offerWork()
     if (draft.writes.size + events.length === 0 && JSON.stringify(head) === this.#headBefore) return
     for (let part = 0; part < Math.max(events.length, head.eventParts); part++)
       draft.set(`news/events/${sortable(part)}`, events[part])
@@ -185,6 +193,18 @@ export class QueueState {
     head.eventParts = events.length
     head.clock = this.time.clock
     draft.set('head', JSON.stringify(head))
+  }
+
+  #offerWork(): void {
+    const { head, draft, idle } = this
+    const { waiting, delayed } = head.counts
+    if (waiting === 0 && !this.hasNewTime) this.#notices.delete('work')
+    if (head.idle === undefined) return
+    head.idle.tick = head.tick
+    const hasWork = this.#notices.has('work') || (this.isPassedOn && waiting + delayed > 0)
+    // A commit may exceed its room by the writes of one job. Beyond that, the backups find the work.
+    if (hasWork && draft.room.writes > -2 * maxLooks) idle.offer()
+    if (idle.mustWakeAll) this.notify('taken')
   }
 
   /** Enters the job in the counts and in the index of its state, or takes it out. */

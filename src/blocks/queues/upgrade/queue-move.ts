@@ -7,6 +7,7 @@ import {
   recordIn,
   writtenAt,
 } from '../../../core/block/key-operations.ts'
+import { keepWatching } from '../../../core/block/keep-watching.ts'
 import { byCreation } from '../../../core/block/range-pages.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -103,18 +104,29 @@ export class QueueMove {
       }
     })
     const pausing = new Chore(link, signal, () => applyOldPause(link))
-    void this.#repeat(signal, lookMs, async () => {
-      for await (const _ of link.store.watch({ key: this.#old.key('paused'), signal }))
-        (isAwaiting ? pausing : chore).request()
+    const { store, world, keys } = link
+    const watch = {
+      store,
+      world,
+      signal,
+      failure: 'could not watch a queue; retrying',
+      subject: { queue: keys.name },
+    }
+    void keepWatching({
+      ...watch,
+      range: { key: this.#old.key('paused') },
+      onBatch: () => (isAwaiting ? pausing : chore).request(),
     })
-    await this.#repeat(signal, lookMs, async () => {
-      for await (const batch of link.store.watch({ ...this.#old.range('jobs'), signal })) {
+    await keepWatching({
+      ...watch,
+      range: this.#old.range('jobs'),
+      onBatch: (batch) => {
         if (batch.kind !== 'events') mayHaveMissed = true
         else
           for (const event of batch.events)
             this.#due.add(lastSegment(event.type === 'put' ? event.kv.key : event.key))
         chore.request()
-      }
+      },
     })
   }
 

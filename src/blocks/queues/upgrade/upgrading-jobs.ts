@@ -1,5 +1,4 @@
 import { detached } from '../../../core/base/async-context.ts'
-import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
 import { warnOfEarlierRelease } from '../../../core/contracts/compatibility.ts'
 import { isAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
@@ -106,8 +105,10 @@ export class UpgradingJobs implements SqlJobStore {
     if (options.signal?.aborted !== true) yield* this.#jobs.events(queue, options)
   }
 
-  readonly listen: JobStore['listen'] = (queue, hear) => {
-    const stopped = sharedAbortController()
+  readonly listen: JobStore['listen'] = (...given) => this.#jobs.listen(...given)
+
+  /** Imports the jobs that producers of Althing 0.1.0 still add, and calls `wake` after each import. */
+  followOldProducers(queue: string, signal: AbortSignal, wake: () => void): void {
     const move = this.#moves.get(queue) ?? new QueueMove(this.oldRecords(queue))
     const hasOldKeys = async (): Promise<boolean> => {
       const { hasOldData, isSealed } = await layoutOf(this.#linkTo(queue))
@@ -117,9 +118,7 @@ export class UpgradingJobs implements SqlJobStore {
       if (isSealed) await applyOldPause(this.#linkTo(queue))
       return hasOldData
     }
-    void detached(() => move.follow(stopped.signal, hasOldKeys, () => hear('work')))
-    stopped.signal.addEventListener('abort', this.#jobs.listen(queue, hear))
-    return () => stopped.abort()
+    void detached(() => move.follow(signal, hasOldKeys, wake))
   }
 
   /**
@@ -320,7 +319,7 @@ export class UpgradingJobs implements SqlJobStore {
   #withinLimits(step: JobStep): JobStep {
     const limited = (command: JobCommand): JobCommand =>
       command.type === 'claim' && this.#moves.get(command.queue)?.holdsClaims === true
-        ? { ...command, most: 0 }
+        ? { ...command, most: 0, wantsOffers: undefined }
         : command
     return { ...step, commands: step.commands.map(limited) }
   }

@@ -23,18 +23,27 @@ export async function* followEvents(
     notices,
   }: { readonly world: World; readonly calls: JobCalls; readonly notices: QueueNotices },
   queue: string,
-  { after, signal }: JobEventsOptions,
+  { after, signal, ...options }: JobEventsOptions,
 ): AsyncGenerator<JobEventBatch> {
   let [start, past = 0] = after?.split('-').map(Number) ?? []
+  const endOf = calls.hasOffers ? options.endOf : undefined
+  // A lone end has no index within its row.
+  if (endOf !== undefined && start !== undefined) [start, past] = [start + Math.sign(past), 0]
+  let wasAnnounced = false
   let woken = createDeferred<void>()
   const wake = (): void => woken.resolve()
   const isOver = (): boolean => signal?.aborted === true
-  const stop = notices.listen(queue, wake)
+  const stop = notices.listen(queue, [endOf === undefined ? 'all' : `ends/${endOf}`], () => {
+    wasAnnounced = true
+    wake()
+  })
   signal?.addEventListener('abort', wake)
   try {
     for (let isFirst = true; !isOver(); isFirst = false) {
       woken = createDeferred()
-      const [from, next, end, rows] = await readPage(calls, queue, start, signal)
+      const query = endOf === undefined ? { from: start } : { from: start, endOf, wasAnnounced }
+      wasAnnounced = false
+      const [from, next, end, rows] = await readPage(calls, queue, query, signal)
       if (isFirst) yield { kind: 'watching', position: after ?? `${from}-0` }
       if (start !== undefined && start !== 0 && start !== from)
         yield { kind: 'missed', position: `${from}-0` }
@@ -55,10 +64,10 @@ export async function* followEvents(
 }
 
 /** Outlasts an outage, as a watch does. */
-async function readPage(calls: JobCalls, queue: string, from?: number, signal?: AbortSignal): Promise<Page> {
+async function readPage(calls: JobCalls, queue: string, query: object, signal?: AbortSignal): Promise<Page> {
   for (;;) {
     try {
-      return (await calls.read(queue, 'events', { from }, signal && { signal })) as Page
+      return (await calls.read(queue, 'events', query, signal && { signal })) as Page
     } catch (error) {
       if (!asAlthingError(error).retryable) throw error
     }

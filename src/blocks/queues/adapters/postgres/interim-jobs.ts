@@ -76,11 +76,11 @@ class InterimJobs implements SqlJobStore {
       yield isWatching && batch.kind === 'watching' ? { ...batch, kind: 'missed' } : batch
   }
 
-  readonly listen: JobStore['listen'] = (queue, hear) => {
-    if (this.#tables !== undefined) return this.#tables.listen(queue, hear)
+  readonly listen: JobStore['listen'] = (...given) => {
+    if (this.#tables !== undefined) return this.#tables.listen(...given)
     void detached(() => this.#follow())
-    let stop: (() => void) | undefined = this.#keys.listen(queue, hear)
-    const move = (): void => void (stop = this.#tables?.listen(queue, hear))
+    let stop: (() => void) | undefined = this.#keys.listen(...given)
+    const move = (): void => void (stop = this.#tables?.listen(...given))
     this.#over.signal.addEventListener('abort', move)
     return () => {
       this.#over.signal.removeEventListener('abort', move)

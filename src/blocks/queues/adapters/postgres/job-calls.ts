@@ -8,7 +8,7 @@ import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-
 import type { PostgresConnection, Statement } from '../../../../engines/postgres/postgres-connection.ts'
 import type { JsonCodec } from './job-json.ts'
 import { type ClaimedJson, SentStep, type StepAnswer } from './job-steps.ts'
-import { isDirectStart, plainValues } from './plain-call.ts'
+import { isDirectStart, plainValues, singleAddValues } from './plain-call.ts'
 
 interface JobStatement extends Statement {
   /** Takes its place if it answers with empty text, having changed nothing. */
@@ -23,6 +23,8 @@ const decliningMax = 1_000
 export class JobCalls {
   readonly schema: string
   readonly json: JsonCodec
+  /** Whether the schema has `sql/offers.ts`, and the patches that come with it. */
+  readonly hasOffers: boolean
   readonly #calls: Calls<JobStatement, unknown>
   readonly #runs: BatchQueue<readonly SentStep[], readonly JobStepReply[], JobStatement, unknown>
   readonly #hasPlainCalls: boolean
@@ -31,8 +33,9 @@ export class JobCalls {
   constructor(
     { world, connection, place, timeoutMs }: PostgresAccess,
     json: JsonCodec,
-    hasPlainCalls = false,
+    { hasPlainCalls = false, hasOffers = false } = {},
   ) {
+    this.hasOffers = hasOffers
     this.#hasPlainCalls = hasPlainCalls
     this.schema = place.schema
     this.json = json
@@ -46,7 +49,7 @@ export class JobCalls {
 
   run(steps: readonly JobStep[], options: CallOptions = {}): Promise<readonly JobStepReply[]> {
     return this.#runs.submit(
-      steps.map((step) => new SentStep(step)),
+      steps.map((step) => new SentStep(this.hasOffers ? step : withoutOffers(step))),
       options,
     )
   }
@@ -81,6 +84,8 @@ export class JobCalls {
     const text = `call ${this.schema}.run_jobs($1, $2, $3, $4, $5, $6, null)`
     const plainName = `althing_plain_${this.schema}`
     const plainText = `call ${this.schema}.run_plain_jobs($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, null)`
+    const addName = `althing_add_${this.schema}`
+    const addText = `call ${this.schema}.add_job($1, $2, $3, $4, $5, $6, $7, null)`
     // An unanswered call may still arrive. The server then records the next one even if it changes nothing, and so refuses the late one.
     let isInDoubt = false
     return {
@@ -103,7 +108,9 @@ export class JobCalls {
         }
         const [queue = ''] = queues
         const mayBePlain = !wasInDoubt && queues.length === 1 && this.#hasPlainCalls
-        const values = mayBePlain ? plainValues(steps.map(({ step }) => step)) : undefined
+        const sent = steps.map(({ step }) => step)
+        const single = mayBePlain && this.hasOffers ? singleAddValues(sent) : undefined
+        const values = single ?? (mayBePlain ? plainValues(sent) : undefined)
         const declining = this.#declining.get(queue)
         if (values === undefined || (declining !== undefined && declining.passes-- > 0)) return general()
         this.#declining.delete(queue)
@@ -114,8 +121,8 @@ export class JobCalls {
           return general()
         }
         return {
-          name: plainName,
-          text: plainText,
+          name: single ? addName : plainName,
+          text: single ? addText : plainText,
           values: [client, number, queue, ...values],
           commitsMidway: true,
           otherwise,
@@ -134,6 +141,14 @@ export class JobCalls {
       },
     }
   }
+}
+
+/** Another process may patch the schema, but this one would still listen on the common channel. */
+function withoutOffers(step: JobStep): JobStep {
+  const commands = step.commands.map((each) =>
+    each.type === 'claim' ? { ...each, wantsOffers: undefined } : each,
+  )
+  return { ...step, commands }
 }
 
 function stepsJson(steps: readonly SentStep[], queues: readonly string[]): object[] {

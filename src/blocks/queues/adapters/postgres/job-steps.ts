@@ -12,6 +12,7 @@ import { checkRequest } from '../../../../cluster/store/request-limits.ts'
 import { refusalError } from '../../../../engines/polling/refusals.ts'
 import { hexOf, txnJson } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
+import { idlePlaces } from '../../model/idle-workers.ts'
 import { guardedRange } from '../guarded-range.ts'
 import { limits } from '../../../../engines/postgres/server-settings.ts'
 import { type ClaimColumns, type JobJson, jobOf, jobsOfColumns } from './job-json.ts'
@@ -223,7 +224,12 @@ function replyOf(
     }
   }
   if (type === 'claim') {
-    const [token, isRated, afterMs] = (answer ?? [0, false, null]) as [number, boolean, number | null]
+    const [token, isRated, afterMs, place = 0] = (answer ?? [0, false, null]) as [
+      number,
+      boolean,
+      number | null,
+      number?,
+    ]
     const stored = Array.isArray(claimed)
       ? jobsOfColumns(claimed, command.worker)
       : (claimed[`${queue}/${token}`] ?? []).map(jobOf)
@@ -234,6 +240,7 @@ function replyOf(
       type,
       jobs,
       isRated,
+      idle: command.wantsOffers && idlePlaces[place],
       retryAfterMs: afterMs === null || jobs.length >= command.most ? undefined : Math.max(0, afterMs),
     }
   }

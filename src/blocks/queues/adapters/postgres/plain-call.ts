@@ -5,6 +5,7 @@ import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
 import { guardedRange } from '../guarded-range.ts'
 import { isPlainJob } from '../plain-job.ts'
 import { heldEndState, jobsPerPart } from './job-steps.ts'
+import { offersMark } from './sql/offers.ts'
 import { queueOfKey } from './sql/store-keys.ts'
 
 /** The arguments of `run_plain_jobs` behind the queue. `undefined` unless the steps are at most an end, an add and a claim, in this order. */
@@ -20,21 +21,34 @@ export function plainValues(steps: readonly JobStep[]): unknown[] | undefined {
   }
   const ends = take('change')?.changes
   const adding = steps[at]
-  const range = adding && guardedRange(adding)
   const jobs = take('add')?.jobs
   const claim = take('claim')
   if (at < steps.length || (ends && !heldEndState(ends)) || (jobs && !arePlain(jobs))) return undefined
   if (claim && !(Number.isInteger(claim.most) && claim.most <= jobsPerPart)) return undefined
-  const bounds = range && boundsOf(range)
   return [
     ...endValues(ends),
     jobs?.map(({ id }) => id),
     jobs?.map(({ body }) => body),
-    bounds && `\\x${hexOf(bounds.from)}`,
-    bounds && `\\x${hexOf(bounds.end)}`,
-    claim?.worker,
+    ...guardValues(adding),
+    claim?.wantsOffers ? claim.worker + offersMark : claim?.worker,
     claim?.most,
   ]
+}
+
+/** The arguments of `add_job` behind the queue. `undefined` unless the steps only add one plain job. */
+export function singleAddValues(steps: readonly JobStep[]): unknown[] | undefined {
+  const step = steps.length === 1 ? steps[0] : undefined
+  const command = step?.commands.length === 1 ? step.commands[0] : undefined
+  const job = command?.type === 'add' && command.jobs.length === 1 ? command.jobs[0] : undefined
+  if (step === undefined || job === undefined || step.isAtomic || step.txn || !isPlainJob(job))
+    return undefined
+  return [job.id, job.body, ...guardValues(step)]
+}
+
+function guardValues(step: JobStep | undefined): unknown[] {
+  const range = step && guardedRange(step)
+  const bounds = range && boundsOf(range)
+  return [bounds && `\\x${hexOf(bounds.from)}`, bounds && `\\x${hexOf(bounds.end)}`]
 }
 
 function endValues(ends: readonly JobChange[] | undefined): unknown[] {

@@ -15,6 +15,7 @@ import type { CallOptions, Compare } from '../../../../core/contracts/store.ts'
 import { invalidArgument } from '../../../../core/contracts/errors.ts'
 import { closedError } from '../../../../cluster/store/command-store.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
+import { canCall } from '../../../../engines/postgres/sql/edit-function.ts'
 import { followEvents } from './follow-events.ts'
 import { JobCalls } from './job-calls.ts'
 import { asciiJson, type JobJson, jobOf } from './job-json.ts'
@@ -23,6 +24,7 @@ import { atomicJobsMax } from './job-steps.ts'
 import { QueueNotices } from './queue-notices.ts'
 import { jobKey } from './sql/store-keys.ts'
 import { is } from './sql/tables.ts'
+import { StagedNotices } from './staged-notices.ts'
 import { StagedJobs } from './staged-jobs.ts'
 
 /** So that the largest jobs still fit one answer. */
@@ -31,13 +33,16 @@ const idsPerRead = 100
 /** Creates or updates the tables where the store may do that. */
 export async function openPostgresJobs(access: PostgresAccess): Promise<SqlJobStore> {
   const { schema } = access.place
-  const { id, encoding, plain } = await access.prepare(
+  const { id, encoding, plain, offers } = await access.prepare(
     { ...jobSchema, oldestUsable: access.needsTables === true ? undefined : 1 },
-    `select id, getdatabaseencoding() as encoding, to_regproc('${schema}.run_plain_jobs') is not null as plain from ${schema}.job_store`,
+    `select id, getdatabaseencoding() as encoding, to_regproc('${schema}.run_plain_jobs') is not null as plain, ${canCall(schema, 'announce_staged')} as offers from ${schema}.job_store`,
   )
   if (access.closing.aborted) throw closedError('none')
-  const calls =
-    encoding === 'UTF8' ? new JobCalls(access, JSON, plain === true) : new JobCalls(access, asciiJson)
+  const isUtf8 = encoding === 'UTF8'
+  const calls = new JobCalls(access, isUtf8 ? JSON : asciiJson, {
+    hasPlainCalls: isUtf8 && plain === true,
+    hasOffers: offers === true,
+  })
   return new PostgresJobs(access, calls, id as string)
 }
 
@@ -49,12 +54,14 @@ class PostgresJobs implements SqlJobStore {
   readonly #access: PostgresAccess
   readonly #calls: JobCalls
   readonly #notices: QueueNotices
+  readonly #staged: StagedNotices
 
   constructor(access: PostgresAccess, calls: JobCalls, store: string) {
     this.#access = access
     this.#calls = calls
     this.#notices = new QueueNotices(access, calls)
-    this.sql = new StagedJobs(calls, store)
+    this.#staged = new StagedNotices(access.world, calls)
+    this.sql = new StagedJobs(calls, store, this.#staged)
     access.closing.addEventListener('abort', this.#close)
   }
 
@@ -124,10 +131,14 @@ class PostgresJobs implements SqlJobStore {
     )
   }
 
-  listen(queue: string, hear: (notice: QueueNotice) => void): () => void {
-    return this.#notices.listen(queue, (kind) => {
-      if (kind !== 'events') hear(kind)
-    })
+  listen(queue: string, hear: (notice: QueueNotice) => void, worker?: string): () => void {
+    return this.#notices.listen(
+      queue,
+      worker === undefined ? ['all'] : ['workers', `offers/${worker}`],
+      (kind) => {
+        if (kind !== 'events') hear(kind)
+      },
+    )
   }
 
   isAbsent(queue: string, id: string): Compare {
@@ -135,11 +146,13 @@ class PostgresJobs implements SqlJobStore {
   }
 
   async close(): Promise<void> {
+    await this.#staged.flush()
     this.#close()
   }
 
   readonly #close = (): void => {
     this.#access.closing.removeEventListener('abort', this.#close)
+    this.#staged.close()
     this.#calls.close()
     this.#notices.close()
   }

@@ -1,64 +1,83 @@
+import { createHash } from 'node:crypto'
+import { randomId } from '../../../../core/block/names.ts'
 import { loopFailed } from '../../../../core/contracts/background-failure.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'
-import type { World } from '../../../../core/contracts/world.ts'
 import { ServerListener } from '../../../../engines/polling/server-listener.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
 import type { JobCalls } from './job-calls.ts'
+import type { Address } from './sql/offers.ts'
 
 const kinds = ['work', 'taken', 'events'] as const
-type Hear = (kind: (typeof kinds)[number]) => void
+type Kind = (typeof kinds)[number]
+
+interface Hearer {
+  readonly queue: string
+  /** It hears only its own share of the queue's notifications. */
+  readonly isAddressed: boolean
+  readonly listeners: readonly ServerListener[]
+  readonly hear: (kind: Kind) => void
+  marks: readonly string[]
+}
 
 /** A pooler in transaction mode passes no notification on, so polls are frequent until one has arrived. */
 const pollMs = { notified: 1_000, alone: 50 }
 const unannouncedMax = 3
+const decoder = new TextDecoder()
 
-/** Tells of changes to queues. Notifications and polls both give `QUEUE/WORK/TAKEN/EVENTS` with three counters, or `QUEUE` for staged jobs. */
+/** Tells of changes to queues. Notifications and polls both give `QUEUE/WORK/TAKEN/EVENTS` with three counters, or `QUEUE` for an offer, an end or staged jobs. */
 export class QueueNotices {
-  readonly #world: World
+  readonly #access: PostgresAccess
   readonly #calls: JobCalls
-  readonly #listener: ServerListener
-  readonly #queues = new Map<string, { readonly hearers: Set<Hear>; marks: readonly string[] }>()
+  /** The process notifies itself on this channel, to find out whether notifications arrive. */
+  readonly #ownChannel: string
+  readonly #probe: ServerListener
+  readonly #hearers = new Set<Hearer>()
   #polling: AbortController | undefined
   #isClosed = false
   #isNotified = false
-  /** Polls that found news since the last notification. */
+  /** Polls that found new work since the last notification. */
   #unannounced = 0
 
-  constructor({ world, connection, place }: PostgresAccess, calls: JobCalls) {
-    this.#world = world
+  constructor(access: PostgresAccess, calls: JobCalls) {
+    this.#access = access
     this.#calls = calls
-    const channel = `${place.channel}:jobs`
-    const decoder = new TextDecoder()
-    this.#listener = new ServerListener(world, (events) => connection.listenTo(channel, events), {
-      // Finds out whether notifications arrive.
-      listening: () => void calls.select(`pg_notify($1, '')`, [channel]).catch(() => {}),
-      heard: (message) => {
-        this.#isNotified = true
-        this.#unannounced = 0
-        this.#tell(decoder.decode(message))
-      },
-      broken: () => {
-        this.#isNotified = false
-      },
-    })
+    this.#ownChannel = `althing:${randomId(access.world)}`
+    this.#probe = this.#listenerOn(this.#ownChannel, () => this.#notifySelf())
   }
 
   /** Begins with every kind. Returns what stops it. */
-  listen(queue: string, hear: Hear): () => void {
-    const entry = this.#queues.get(queue) ?? { hearers: new Set(), marks: [] }
-    this.#queues.set(queue, entry)
-    entry.hearers.add(hear)
-    queueMicrotask(() => {
-      for (const kind of kinds) if (entry.hearers.has(hear)) hear(kind)
-    })
+  listen(queue: string, addresses: readonly Address[], hear: (kind: Kind) => void): () => void {
+    const tellAll = (): void => {
+      for (const kind of kinds) if (this.#hearers.has(hearer)) hear(kind)
+    }
+    const listeners = addresses.map((address, i) =>
+      this.#listenerOn(
+        this.#channel(queue, address),
+        () => (i === 0 ? tellAll() : hear('work')),
+        (message) => {
+          for (const kind of newsIn(message, hearer)) hear(kind)
+        },
+      ),
+    )
+    const hearer: Hearer = {
+      queue,
+      isAddressed: !addresses.includes('all'),
+      listeners,
+      hear,
+      marks: ['', '0'],
+    }
+    this.#hearers.add(hearer)
+    if (!this.#isClosed) for (const listener of listeners) listener.start()
     if (this.#polling === undefined && !this.#isClosed) {
       this.#polling = new AbortController()
-      this.#listener.start()
+      this.#probe.start()
       void this.#poll(this.#polling.signal)
     }
+    if (!this.#isNotified && !hearer.isAddressed) queueMicrotask(tellAll)
     return () => {
-      if (entry.hearers.delete(hear) && entry.hearers.size === 0) this.#queues.delete(queue)
-      if (this.#queues.size === 0) this.#stop()
+      if (!this.#hearers.delete(hearer)) return
+      for (const listener of listeners) listener.stop()
+      if (this.#hearers.size === 0) this.#stop()
     }
   }
 
@@ -66,44 +85,92 @@ export class QueueNotices {
   close(): void {
     this.#isClosed = true
     this.#stop()
-    for (const { hearers } of this.#queues.values()) for (const hear of hearers) hear('events')
+    for (const { hear } of this.#hearers) hear('events')
+  }
+
+  get #listeners(): ServerListener[] {
+    return [this.#probe, ...[...this.#hearers].flatMap(({ listeners }) => listeners)]
+  }
+
+  /** As `notify_queue` names it. */
+  #channel(queue: string, address: Address): string {
+    const { name, channel } = this.#access.place
+    if (!this.#calls.hasOffers) return `${channel}:jobs`
+    return `althing:${createHash('sha256').update(`${name}/${queue}/${address}`).digest('hex').slice(0, 24)}`
+  }
+
+  #listenerOn(channel: string, listening: () => void, heard?: (message: string) => void): ServerListener {
+    const { world, connection } = this.#access
+    return new ServerListener(world, (events) => connection.listenTo(channel, events), {
+      listening,
+      heard: (message) => {
+        this.#isNotified = true
+        this.#unannounced = 0
+        heard?.(decoder.decode(message))
+      },
+      broken: () => {
+        this.#isNotified = false
+      },
+    })
+  }
+
+  #notifySelf(): void {
+    this.#calls.select(`pg_notify($1, '')`, [this.#ownChannel]).catch(() => {})
   }
 
   #stop(): void {
-    this.#listener.stop()
+    for (const listener of this.#listeners) listener.stop()
     this.#polling?.abort()
     this.#polling = undefined
     this.#isNotified = false
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
+    const { world } = this.#access
     for (;;) {
-      await pause(this.#world, this.#isNotified ? pollMs.notified : pollMs.alone, signal)
+      await pause(world, this.#isNotified ? pollMs.notified : pollMs.alone, signal)
       if (signal.aborted) return
       try {
-        const found = await this.#calls.select(`${this.#calls.schema}.poll_queues($1)`, [
-          [...this.#queues.keys()],
-        ])
-        const news = (found as string[]).filter((message) => this.#tell(message))
-        if (news.length === 0 || !this.#isNotified || ++this.#unannounced < unannouncedMax) continue
-        this.#isNotified = false
-        this.#listener.distrust()
+        const queues = new Set(Array.from(this.#hearers, ({ queue }) => queue))
+        const found = await this.#calls.select(`${this.#calls.schema}.poll_queues($1)`, [[...queues]])
+        const hasNewWork = this.#tellPolled(found as string[])
+        if (!this.#isNotified) continue
+        if (this.#unannounced >= unannouncedMax) {
+          this.#isNotified = false
+          for (const listener of this.#listeners) listener.distrust()
+        } else if (hasNewWork && ++this.#unannounced === unannouncedMax) this.#notifySelf()
       } catch (error) {
-        await loopFailed(this.#world, signal, 'could not poll PostgreSQL for new jobs; retrying', error)
-        await pause(this.#world, pollMs.notified, signal)
+        await loopFailed(world, signal, 'could not poll PostgreSQL for new jobs; retrying', error)
+        await pause(world, pollMs.notified, signal)
       }
     }
   }
 
-  /** Returns whether the counter of work has moved. */
-  #tell(message: string): boolean {
-    const [queue = '', ...marks] = message.split('/')
-    const entry = this.#queues.get(queue)
-    if (entry === undefined) return false
-    const isStaged = marks.length === 0
-    const news = kinds.filter((kind, i) => (isStaged ? kind !== 'taken' : marks[i] !== entry.marks[i]))
-    if (!isStaged) entry.marks = marks
-    for (const kind of news) for (const hear of entry.hearers) hear(kind)
-    return !isStaged && news.includes('work')
+  /** Returns whether a counter of work has moved. */
+  #tellPolled(messages: readonly string[]): boolean {
+    const byQueue = new Map<string | undefined, string[]>()
+    for (const message of messages) {
+      const [queue] = message.split('/')
+      byQueue.set(queue, [...(byQueue.get(queue) ?? []), message])
+    }
+    let hasNewWork = false
+    for (const hearer of this.#hearers)
+      for (const message of byQueue.get(hearer.queue) ?? []) {
+        const isStaged = message === hearer.queue
+        const news = newsIn(message, hearer)
+        hasNewWork ||= !isStaged && news.includes('work')
+        const isForOthers = hearer.isAddressed && this.#isNotified && !isStaged
+        for (const kind of news) if (!isForOthers || kind === 'taken') hearer.hear(kind)
+      }
+    return hasNewWork
   }
+}
+
+function newsIn(message: string, hearer: Hearer): Kind[] {
+  const [queue, ...marks] = message.split('/')
+  if (queue !== hearer.queue) return []
+  if (marks.length === 0) return ['work', 'events']
+  const news = kinds.filter((_, i) => marks[i] !== hearer.marks[i])
+  hearer.marks = marks
+  return news
 }

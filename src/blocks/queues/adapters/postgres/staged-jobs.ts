@@ -7,6 +7,7 @@ import type { JobCalls } from './job-calls.ts'
 import { checkedBytes } from './job-steps.ts'
 import { foreignState, staleState } from './sql/staging.ts'
 import { jobKey } from './sql/store-keys.ts'
+import type { StagedNotices } from './staged-notices.ts'
 
 const noSuchSchema = '3F000'
 const noSuchTable = '42P01'
@@ -15,8 +16,10 @@ const noSuchTable = '42P01'
 export class StagedJobs implements SqlJobs {
   readonly #calls: JobCalls
   readonly #store: string
+  readonly #notices: StagedNotices
 
-  constructor(calls: JobCalls, store: string) {
+  constructor(calls: JobCalls, store: string, notices: StagedNotices) {
+    this.#notices = notices
     this.#calls = calls
     this.#store = store
   }
@@ -31,7 +34,7 @@ export class StagedJobs implements SqlJobs {
   }
 
   async end(transaction: SqlTransaction, queue: string, change: SqlJobEnd): Promise<StagedEnd> {
-    const id = await this.#stage(transaction, queue, [change])
+    const id = await this.#stage(transaction, queue, [change], change.id)
     const question = `${this.#calls.schema}.is_end_committed($1, $2, $3)`
     return {
       isCommitted: async () =>
@@ -53,10 +56,15 @@ export class StagedJobs implements SqlJobs {
     transaction: SqlTransaction,
     queue: string,
     entries: readonly (JobToAdd | JobChange)[],
+    ended?: string,
   ): Promise<string> {
     checkedBytes(queue, entries)
-    const request = this.#calls.json.stringify({ store: this.#store, queue, entries })
-    return await this.#select(transaction, `${this.#calls.schema}.stage_jobs($1::text::jsonb)`, request)
+    const { json, schema, hasOffers } = this.#calls
+    const request = json.stringify({ store: this.#store, queue, entries, announces: hasOffers || undefined })
+    const staging = `concat(${schema}.stage_jobs($1::text::jsonb), '/', pg_current_xact_id())`
+    const [reply = '', writer = ''] = (await this.#select(transaction, staging, request)).split('/')
+    if (hasOffers) this.#notices.add({ writer, queue, ended })
+    return reply
   }
 
   async #select(transaction: SqlTransaction, expression: string, parameter: string): Promise<string> {

@@ -102,18 +102,67 @@ export class RedisJobs implements JobStore {
     return (await this.#read<Buffer[]>('queues', '', 0, options)).map(String)
   }
 
-  async *events(queue: string, { after, signal }: JobEventsOptions): AsyncIterable<JobEventBatch> {
+  async *events(queue: string, { after, endOf, signal }: JobEventsOptions): AsyncIterable<JobEventBatch> {
     if (after !== undefined && !/^\d{1,16}-\d{1,16}$/.test(after))
       throw invalidArgument('after', after, "the position of an event, such as '12-3'")
+    try {
+      yield* endOf === undefined
+        ? this.#allEvents(queue, after, signal)
+        : this.#end(queue, endOf, after, signal)
+    } catch (error) {
+      if (signal?.aborted !== true) throw error
+    }
+  }
+
+  /** Reads once an end is announced. Older releases announce none, so beside them it reads after each event. */
+  async *#end(queue: string, id: string, after?: string, signal?: AbortSignal): AsyncIterable<JobEventBatch> {
+    let woken = createDeferred<void>()
+    let wasAnnounced = after !== undefined
+    const listen = (name: string, isPolled = false): (() => void) =>
+      this.#channels.listen(this.#channel(queue, name), (message) => {
+        wasAnnounced ||= message !== undefined
+        if (isPolled || message !== undefined) woken.resolve()
+      })
+    const stops = [listen('ends'), listen(`ends/${id}`, true)]
+    const [entry = Number.MAX_SAFE_INTEGER, seen = 0] = after?.split('-').map(Number) ?? []
+    try {
+      for (let from = entry + Math.sign(seen), isFirst = true; ; isFirst = false) {
+        woken = createDeferred()
+        const query = { id, from, wasAnnounced }
+        wasAnnounced = false
+        const [announces, newest, forgotten, found] = await this.#insist<[number, ...RawEvents]>(
+          'ending',
+          queue,
+          query,
+          signal,
+        )
+        if (announces === 0) stops[2] ??= listen('events', true)
+        if (isFirst) yield { kind: 'watching', position: after ?? `${newest + 1}-0` }
+        if (found !== undefined) yield { kind: 'events', events: eventsOf(...found) }
+        else if (from <= forgotten) yield { kind: 'missed', position: `${forgotten + 1}-0` }
+        from = newest + 1
+        await untilAborted(woken.promise, signal)
+      }
+    } finally {
+      for (const stop of stops) stop()
+    }
+  }
+
+  async *#allEvents(queue: string, after?: string, signal?: AbortSignal): AsyncIterable<JobEventBatch> {
     let woken = createDeferred<void>()
     const stop = this.#channels.listen(this.#channel(queue, 'events'), () => woken.resolve())
     try {
-      const [newestAtStart, forgottenAtStart] = await this.#entries(queue, Number.MAX_SAFE_INTEGER, signal)
+      const [newestAtStart, forgottenAtStart] = await this.#insist<RawEvents>(
+        'events',
+        queue,
+        Number.MAX_SAFE_INTEGER,
+        signal,
+      )
       const position = after === '0-0' ? `${forgottenAtStart + 1}-0` : (after ?? `${newestAtStart + 1}-0`)
       yield { kind: 'watching', position }
       for (let [from = 0, seen = 0] = position.split('-').map(Number); ; seen = 0) {
         woken = createDeferred()
-        const [newest, forgotten, ...entries] = await this.#entries(queue, from, signal)
+        const [newest, forgotten, ...entries] = await this.#insist<RawEvents>('events', queue, from, signal)
         if (from <= forgotten) yield { kind: 'missed', position: `${forgotten + 1}-0` }
         const events = entries.flatMap(([entry, bytes]) =>
           eventsOf(entry, bytes).slice(entry === from ? seen : 0),
@@ -122,14 +171,20 @@ export class RedisJobs implements JobStore {
         from = (entries.at(-1)?.[0] ?? newest) + 1
         if (from > newest) await untilAborted(woken.promise, signal)
       }
-    } catch (error) {
-      if (signal?.aborted !== true) throw error
     } finally {
       stop()
     }
   }
 
-  listen(queue: string, hear: (notice: QueueNotice) => void): () => void {
+  listen(queue: string, hear: (notice: QueueNotice) => void, worker?: string): () => void {
+    if (worker !== undefined) {
+      const stopOffers = this.#channels.listen(this.#channel(queue, `offers/${worker}`), () => hear('work'))
+      const stopTaken = this.#channels.listen(this.#channel(queue, 'offers'), () => hear('taken'))
+      return () => {
+        stopOffers()
+        stopTaken()
+      }
+    }
     return this.#channels.listen(this.#channel(queue, 'notices'), (message) => {
       if (message !== 'taken') hear('work')
       if (message !== 'work') hear('taken')
@@ -158,10 +213,15 @@ export class RedisJobs implements JobStore {
   }
 
   /** Outlasts an outage, as a watch does. */
-  async #entries(queue: string, from: number, signal: AbortSignal | undefined): Promise<RawEvents> {
+  async #insist<Reply>(
+    name: string,
+    queue: string,
+    argument: unknown,
+    signal: AbortSignal | undefined,
+  ): Promise<Reply> {
     for (;;) {
       try {
-        return await this.#read('events', queue, from, { signal })
+        return await this.#read(name, queue, argument, { signal })
       } catch (error) {
         if (!isAlthingError(error, 'timeout') && !mayPass(asAlthingError(error))) throw error
       }

@@ -14,6 +14,7 @@ import {
 } from '../../../../core/contracts/job-store.ts'
 import { refusalOf } from '../../../../engines/redis/redis-commands.ts'
 import { jobFenceKey } from '../../../../engines/redis/scripts/job-keys.ts'
+import { idlePlaces } from '../../model/idle-workers.ts'
 
 const statesByCode = [undefined, ...storedStates, 'removed'] as const
 
@@ -131,9 +132,15 @@ function replyOf(command: JobCommand, raw: unknown): JobReply {
   if (type === 'change') return { type, versions: (raw as number[]).map(unlessNegative) }
   if (type === 'trim') return { type, ids: (raw as Buffer[]).map(String) }
   if (type !== 'claim') return { type }
-  const [bytes, afterMs, isRated] = raw as [Buffer, number, number]
+  const [bytes, afterMs, isRated, place = 0] = raw as [Buffer, number, number, number?]
   const jobs = jobsOf(bytes, command.queue) as ClaimedJob[]
-  return { type, jobs, retryAfterMs: unlessNegative(afterMs), isRated: isRated === 1 }
+  return {
+    type,
+    jobs,
+    retryAfterMs: unlessNegative(afterMs),
+    isRated: isRated === 1,
+    idle: idlePlaces[place],
+  }
 }
 
 function unlessNegative(number: number): number | undefined {

@@ -86,7 +86,12 @@ export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgume
 
 /** See `scripts/plain-calls.ts`. */
 function isPlainClaim({ commands }: JobStep): boolean {
-  return commands.length === 1 && commands[0]?.type === 'claim' && commands[0].most >= 1
+  return (
+    commands.length === 1 &&
+    commands[0]?.type === 'claim' &&
+    commands[0].most >= 1 &&
+    !commands[0].wantsOffers
+  )
 }
 
 /** `undefined` unless the step only adds one plain job that {@link stepArgs} would accept. */

@@ -230,7 +230,7 @@ export class CommitPlan {
           ? { type, versions: done.splice(0) as (number | undefined)[] }
           : undefined
       case 'claim':
-        return claim(queue, command.worker, command.most)
+        return claim(queue, command)
       case 'trim':
         return trim(queue, command, done) || isAtomic ? { type, ids: done.splice(0) as string[] } : undefined
       case 'configure':

@@ -1,16 +1,14 @@
 // Events and notices, from watches of the keys that each commit writes.
 import { prefixRange } from '../../../../core/base/bytes.ts'
-import { loopFailed } from '../../../../core/contracts/background-failure.ts'
+import { keepWatching } from '../../../../core/block/keep-watching.ts'
 import { invalidArgument, isAlthingError } from '../../../../core/contracts/errors.ts'
 import type { JobEventBatch, QueueNotice, StoredJobEvent } from '../../../../core/contracts/job-store.ts'
-import type { Store, WatchEvent } from '../../../../core/contracts/store.ts'
-import { pause } from '../../../../core/contracts/waiting.ts'
-import { prefixOf } from '../../model/layout.ts'
-import { decodeEvents } from '../../model/records.ts'
+import type { KeyRange, KeyValue, Store, WatchEvent } from '../../../../core/contracts/store.ts'
+import { idleKey, prefixOf } from '../../model/layout.ts'
+import { decodeEvents, decodeJob, endsJob } from '../../model/records.ts'
 import { textOf, type JobWorld } from './backend.ts'
 
 const notices = ['work', 'taken'] as const
-const rewatchMs = 1_000
 
 /** A position is a revision, and how many of its events have been seen. */
 export async function* followEvents(
@@ -44,6 +42,37 @@ export async function* followEvents(
   }
 }
 
+/** Watches only the job's own key, and reads the events of the commit that ended it. If they are gone or deferred, it follows all events instead. */
+export async function* followEnd(
+  store: Store,
+  { queue, id }: { readonly queue: string; readonly id: string },
+  after: string | undefined,
+  signal: AbortSignal,
+): AsyncGenerator<JobEventBatch> {
+  const [fromRevision, seen = 0] = after?.split('-').map(Number) ?? []
+  const range = prefixRange(`${prefixOf(queue)}news/events/`)
+  const endsIn = async (change: WatchEvent): Promise<StoredJobEvent[] | undefined> => {
+    const to = change.type === 'put' ? decodeJob(id, textOf(change.kv)).state : 'removed'
+    const revision = change.type === 'put' ? change.kv.modRevision : change.modRevision
+    if (to === 'active') return []
+    const { kvs } = await store.range({ ...range, revision }, { signal }).catch(() => ({ kvs: [] }))
+    const parts = kvs.flatMap((kv) => (kv.modRevision === revision ? ({ type: 'put', kv } as const) : []))
+    const ends = eventsIn(parts, fromRevision, seen).filter((event) => event.id === id && endsJob(event))
+    return ends.length === 0 && endsJob({ to }) ? undefined : ends
+  }
+  let position: string | undefined
+  for await (const batch of store.watch({ key: `${prefixOf(queue)}job/${id}`, fromRevision, signal })) {
+    if (position === undefined)
+      yield { kind: 'watching', position: (position = after ?? `${batch.revision + 1}-0`) }
+    const found = await Promise.all(batch.kind === 'events' ? batch.events.map(endsIn) : [])
+    const events = found.flatMap((ends) => ends ?? [])
+    if (events.length > 0) yield { kind: 'events', events }
+    if (batch.kind === 'resync' || found.includes(undefined)) break
+  }
+  for await (const batch of followEvents(store, queue, position, signal))
+    if (batch.kind !== 'watching') yield batch
+}
+
 async function oldestKept(store: Store, key: string, lost: number, newest: number): Promise<number> {
   try {
     await store.range({ key, revision: lost })
@@ -69,29 +98,36 @@ function eventsIn(changes: readonly WatchEvent[], first: number | undefined, see
 }
 
 /** Ends when the signal fires or the store closes. */
-export async function followNotices(
+export function followNotices(
   { store, world }: { readonly store: Store; readonly world: JobWorld },
-  queue: string,
+  { queue, worker }: { readonly queue: string; readonly worker: string | undefined },
   hear: (notice: QueueNotice) => void,
   signal: AbortSignal,
-): Promise<void> {
-  while (!signal.aborted) {
-    try {
-      for await (const batch of store.watch({ ...prefixRange(`${prefixOf(queue)}news/notice/`), signal }))
-        for (const notice of notices)
+): void {
+  const { clock, timers, random, logger = { log() {} } } = world
+  const follow = (
+    range: KeyRange,
+    kinds: readonly QueueNotice[],
+    tells: (kv: KeyValue, kind: QueueNotice) => boolean = ({ key }, kind) => key.endsWith(kind),
+  ): void =>
+    void keepWatching({
+      store,
+      world: { clock, timers, random, logger },
+      range,
+      signal,
+      failure: 'could not watch a queue; retrying',
+      subject: { queue },
+      onBatch: (batch) => {
+        for (const kind of kinds)
           if (
             batch.kind !== 'events' ||
-            batch.events.some((each) => each.type === 'delete' || each.kv.key.endsWith(notice))
+            batch.events.some((each) => each.type === 'delete' || tells(each.kv, kind))
           )
-            hear(notice)
-    } catch (error) {
-      if (isAlthingError(error, 'closed')) return
-      const { logger, clock, timers } = world
-      if (logger !== undefined)
-        await loopFailed({ logger, clock, timers }, signal, 'could not watch a queue; retrying', error, {
-          queue,
-        })
-    }
-    await pause(world, rewatchMs, signal)
-  }
+            hear(kind)
+      },
+    })
+  const prefix = prefixOf(queue)
+  if (worker === undefined) return follow(prefixRange(`${prefix}news/notice/`), notices)
+  follow({ key: `${prefix}news/notice/taken` }, ['taken'])
+  follow({ key: prefix + idleKey(worker) }, ['work'], ({ value }) => value.length > 0)
 }

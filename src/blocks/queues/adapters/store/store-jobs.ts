@@ -19,7 +19,7 @@ import { QueueState } from '../../model/queue-state.ts'
 import { pageOf, statusOf } from '../../model/reads.ts'
 import { type KeyStore, type KeyView, mapOf, type JobWorld } from './backend.ts'
 import { checkedStep } from './checked-step.ts'
-import { followEvents, followNotices } from './queue-news.ts'
+import { followEnd, followEvents, followNotices } from './queue-news.ts'
 import { RemoteBackend } from './remote-backend.ts'
 import { readRemotely } from './remote-view.ts'
 import type { QueueClock } from './steady-clock.ts'
@@ -103,22 +103,28 @@ export class StoreJobs implements JobStore {
     }
   }
 
-  async *events(queue: string, { after, signal }: JobEventsOptions): AsyncGenerator<JobEventBatch> {
+  async *events(
+    queue: string,
+    { after, endOf: id, signal }: JobEventsOptions,
+  ): AsyncGenerator<JobEventBatch> {
     this.#assertOpen()
     if (signal?.aborted === true) return
     const watch = this.#newWatch()
     signal?.addEventListener('abort', watch.stop)
     try {
-      yield* followEvents(this.#store, queue, after, watch.signal)
+      yield* id !== undefined
+        ? followEnd(this.#store, { queue, id }, after, watch.signal)
+        : followEvents(this.#store, queue, after, watch.signal)
     } finally {
       signal?.removeEventListener('abort', watch.stop)
       watch.stop()
     }
   }
 
-  listen(queue: string, hear: (notice: QueueNotice) => void): () => void {
+  listen(queue: string, hear: (notice: QueueNotice) => void, worker?: string): () => void {
     const { signal, stop } = this.#newWatch()
-    if (!this.#isClosed) void followNotices({ store: this.#store, world: this.#world }, queue, hear, signal)
+    if (!this.#isClosed)
+      followNotices({ store: this.#store, world: this.#world }, { queue, worker }, hear, signal)
     return stop
   }
 

@@ -1,7 +1,7 @@
 import { is, never } from './tables.ts'
 
-const eventBytesKept = 16 * 1024 * 1024
-const eventBytesCleared = 256 * 1024
+export const eventBytesKept = 16 * 1024 * 1024
+export const eventBytesCleared = 256 * 1024
 
 /** Aggregates rows into `job_move[]`. The plain ones, which touch no lane, rate or special count, become one move; each other row is the move `own`. */
 export const movesOf = (isPlain: string, was: number, state: number, own: string): string => `array_append(

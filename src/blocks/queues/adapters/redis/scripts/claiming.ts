@@ -1,5 +1,7 @@
+import { idling } from './offers.ts'
+
 /** Defines the command `claim`. */
-export const claiming = String.raw`
+export const claiming = String.raw`${idling}
 -- The session keeps a copy of the claimed jobs, which must fit into the reserve of a full server.
 local claimedMax, claimedBytesMax, dueMax = 1000, 524288, 1000
 
@@ -81,7 +83,7 @@ local function startJobs(q, worker, most)
   return jobs, now
 end
 
--- -> { jobs, milliseconds until more may start or -1, whether a rate applies }
+-- -> { jobs, milliseconds until more may start or -1, whether a rate applies, the place on the idle list }
 function commands.claim(q, command)
   local head, jobs, time = q.head, {}, never
   local dueAt = promote(q)
@@ -93,6 +95,7 @@ function commands.claim(q, command)
     if head.keyed > 0 then time = min(time, nextWake(q)) end
   end
   time = #jobs < command.most and min(time, dueAt) or never
-  return { shown(q, jobs), time == never and -1 or max(0, time - now), (q.limits.rate or keyRate(q)) and 1 or 0 }
+  return { shown(q, jobs), time == never and -1 or max(0, time - now), (q.limits.rate or keyRate(q)) and 1 or 0,
+    command.wantsOffers and setIdle(q, command.worker, #jobs < command.most) }
 end
 `

@@ -10,6 +10,7 @@ end
 
 local function emit(q, id, from, to, attempts, text)
   q.isChanged = true
+  if ended[to] or to == 'removed' then q.ended[#q.ended + 1] = id end
   q.events[#q.events + 1] = pack('${eventFormat}', id, stateCodes[from] or 0, stateCodes[to] or 0, attempts, text or '')
 end
 
@@ -220,7 +221,7 @@ function commands.drop(q)
   call('HSET', META, 'droppedToken', digits(max(q.head.token, tonumber(call('HGET', META, 'droppedToken') or 0))))
   queues[q.name] = nil
   local fresh = queueOf(q.name)
-  fresh.isDropped, fresh.isTaken, fresh.head.stamp = true, q.isTaken, q.head.stamp
+  fresh.isDropped, fresh.isTaken, fresh.head.stamp = true, q.isTaken or q.head.idle ~= nil, q.head.stamp
   return 0
 end
 `

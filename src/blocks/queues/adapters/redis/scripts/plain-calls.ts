@@ -21,7 +21,9 @@ do
   local prefix, id, body = string.sub(META, 1, -5) .. 'queues/' .. ARGV[3] .. '/', ARGV[4], ARGV[5]
   local meta = string.find(call('INFO', 'replication'), 'role:master', 1, true) and call('HMGET', META, 'id', 'guarded')
   local stored = meta and meta[1] == ARGV[1] and (not meta[2] or isWhole()) and call('GET', prefix .. 'head')${readingCounters}
-  if stored and eventBytes <= ${eventBytesMax + eventBytesSlack} and call('ZLEXCOUNT', INDEX, ARGV[6], ARGV[7]) == 0 then
+  -- The general path makes offers, and notices older releases.
+  if stored and stamp ~= lastEntry and not string.find(rest, 'idle', 1, true)
+    and eventBytes <= ${eventBytesMax + eventBytesSlack} and call('ZLEXCOUNT', INDEX, ARGV[6], ARGV[7]) == 0 then
     local time, order, sequence = call('TIME'), order + 1, tonumber(ARGV[2])
     local version = math.max(stamp + 1, (time[1] * 1000 + math.floor(time[2] / 1000)) * 1000)
     local record = struct.pack('${recordFormat}', 0, '', '', ${waiting}, 0, 0, version, order, 0, 0, 0, #body, 0, 0, 0)
@@ -33,7 +35,7 @@ do
         call('ZADD', prefix .. 'waiting', '0', struct.pack('>ddc0', 2 ^ 31, 2 ^ 52 + order, id))
         redis.pcall('PUBLISH', prefix .. 'notices', 'work')
         local event = struct.pack('${eventFormat}', id, 0, ${waiting}, 0, '')
-        stamp, lastEntry, eventBytes, added, waiting = version + 1, version + 1, eventBytes + #event, added + 1, waiting + 1
+        stamp, lastEntry, eventBytes, added, waiting = version + 2, version + 1, eventBytes + #event, added + 1, waiting + 1
         call('XADD', prefix .. 'events', digits(lastEntry) .. '-0', '', event)
         call('SET', prefix .. 'head', ${headWithCounters})
         redis.pcall('PUBLISH', prefix .. 'events', '')
@@ -66,7 +68,7 @@ const claiming = String.raw`
       call('ZADD', prefix .. 'active', '0', member)
       call('ZADD', prefix .. 'held', '0', worker .. '\0' .. member)
       local event = struct.pack('${eventFormat}', id, ${waiting}, ${active}, 1, worker)
-      head.stamp, head.lastEntry, head.eventBytes = version + 1, version + 1, head.eventBytes + #event
+      head.stamp, head.lastEntry, head.eventBytes = version + 2, version + 1, head.eventBytes + #event
       call('XADD', prefix .. 'events', digits(head.lastEntry) .. '-0', '', event)
       call('SET', prefix .. 'head', cmsgpack.pack(head))
       redis.pcall('PUBLISH', prefix .. 'events', '')
@@ -81,7 +83,7 @@ if not isFull and #ARGV == at + 3 and string.sub(ARGV[at + 3], -2) == ' p' then
   local stored = prefix and call('GET', prefix .. 'head')
   local head = stored and cmsgpack.unpack(stored)
   local counts = head and head.counts
-  if head and head.eventBytes <= ${eventBytesMax + eventBytesSlack} and ${isPlainQueue} then
+  if head and head.stamp ~= head.lastEntry and head.eventBytes <= ${eventBytesMax + eventBytesSlack} and ${isPlainQueue} then
     local version = math.max(head.stamp + 1, now * 1000)${claiming}
     local answer = { { { 0, reply } } }
     if member or mustRemember then remember(answer) end

@@ -1,7 +1,7 @@
 import { script } from '../../../../../engines/redis/script.ts'
 import { prelude, scanning, timekeeping } from '../../../../../engines/redis/scripts/prelude.ts'
 import { reading } from '../../../../../engines/redis/scripts/reading.ts'
-import { layout } from './layout.ts'
+import { eventFormat, layout } from './layout.ts'
 import { rates } from './turns.ts'
 
 const main = String.raw`
@@ -96,6 +96,34 @@ function reads.events(q, from)
       answer[#answer + 1] = { from - 1, entry[2][2] }
     end
     if bytes == 0 then break end
+  end
+  return answer
+end
+
+local function endIn(events, id)
+  local from = string.find(events, id, 1, true) and 1
+  while from and from <= #events do
+    local each, _, to, _, _, after = unpackStruct('${eventFormat}', events, from)
+    if each == id and to >= stateCodes.completed then return sub(events, from, after - 1) end
+    from = after
+  end
+end
+
+-- The newest end of one job. -> { whether ends are announced, then as reads.events }
+function reads.ending(q, query)
+  readClock()
+  local newest, job = q.head.lastEntry or 0, jobAt(q, query.id)
+  local answer = { (q.hasOldWriter or (q.head.oldUntil or 0) > now) and 0 or 1, newest, q.head.forgotten }
+  if job and not ended[job.state] and not query.wasAnnounced then return answer end
+  while newest >= query.from do
+    local entries = call('XREVRANGE', q.prefix .. 'events', digits(newest), digits(query.from), 'COUNT', '16')
+    if #entries == 0 then break end
+    for _, entry in ipairs(entries) do
+      newest = tonumber(sub(entry[1], 1, -3)) - 1
+      local event = endIn(entry[2][2], query.id)
+      answer[4] = event and { newest + 1, event }
+      if event then return answer end
+    end
   end
   return answer
 end

@@ -5,6 +5,7 @@ import { room, sessionMs, writing } from '../../../../../engines/redis/scripts/w
 import { claiming } from './claiming.ts'
 import { commands, upkeep } from './commands.ts'
 import { eventBytesMax, layout } from './layout.ts'
+import { offers } from './offers.ts'
 import { plainAdd, plainClaim } from './plain-calls.ts'
 import { rates, turns } from './turns.ts'
 
@@ -102,18 +103,27 @@ local function storeEvents(q)
   end
   head.eventBytes, head.lastEntry = head.eventBytes + #entry, nextStamp(q)
   call('XADD', key, digits(head.lastEntry) .. '-0', '', entry)
+  head.stamp = head.stamp + 1
   redis.pcall('PUBLISH', key, '')
+  if q.ended[1] then announceEnds(q) end
 end
 
 local function storeQueue(q)
   settleKeys(q)
-  if q.isTaken then redis.pcall('PUBLISH', q.prefix .. 'notices', 'taken') end
+  noteOldWriter(q)
+  if q.isTaken then
+    redis.pcall('PUBLISH', q.prefix .. 'notices', 'taken')
+    redis.pcall('PUBLISH', q.prefix .. 'offers', '')
+  end
+  local waiting, delayed = q.head.counts[stateCodes.waiting], q.head.counts[stateCodes.delayed]
+  local hasWork = q.hasNewTime or (q.mayHaveWork and waiting > 0)
+  if q.head.idle and (hasWork or (q.isPassedOn and waiting + delayed > 0)) then offerWork(q) end
   if not q.isChanged then return q.isDropped end
   for part in pairs(q.writes) do flushed(q, part) end
   if #q.events > 0 then storeEvents(q) end
   call('SET', q.prefix .. 'head', cmsgpack.pack(q.head))
   if q.isNew then call('ZADD', QUEUES, '0', q.name) end
-  if q.hasNewTime or (q.mayHaveWork and q.head.counts[stateCodes.waiting] > 0) then redis.pcall('PUBLISH', q.prefix .. 'notices', 'work') end
+  if hasWork then redis.pcall('PUBLISH', q.prefix .. 'notices', 'work') end
   return true
 end
 
@@ -135,7 +145,7 @@ if mustRemember or revision > before then remember(answer) end
 return answer
 `
 
-const general = [timekeeping, room, begin, plainClaim, layout, rates, turns, commands, main]
+const general = [timekeeping, room, begin, plainClaim, layout, rates, turns, commands, offers, main]
 
 /**
  * The waiting calls of one client. As in the store's own batches, a repeat is answered from the session, and after much work the script answers only the first calls.

@@ -1,0 +1,70 @@
+import type { ClaimReply } from '../../../core/contracts/job-store.ts'
+import type { Draft } from './draft.ts'
+import { idleKey, lastPlace } from './layout.ts'
+import type { Head } from './records.ts'
+
+/** As Redis and PostgreSQL number them in a claim's reply. */
+export const idlePlaces = [undefined, 'unlisted', 'listed', 'newest'] as const
+/** A backlog is offered to this many workers. Each passes the rest on, so the number of active workers doubles. */
+export const maxOffers = 2
+/** Releases up to 0.3 make no offers. After one has written to a queue, its workers hear of all work for this long. */
+export const oldWriterMs = 300_000
+/** One commit looks at this many entries. */
+export const maxLooks = 4
+
+/** The idle list. Each worker on it has a key, and is offered work by the deletion of that key, or by a value in it. Offers go round in the order of the names. */
+export class IdleWorkers {
+  /** The list cannot be relied on, so every worker must claim again. */
+  mustWakeAll = false
+  readonly #draft: Draft
+  readonly #head: Head
+
+  constructor(draft: Draft, head: Head, steadyMs: number) {
+    this.#draft = draft
+    this.#head = head
+    const { idle } = head
+    if (idle === undefined) return
+    if (idle.tick !== head.tick) {
+      this.mustWakeAll = idle.offUntilMs === undefined
+      idle.offUntilMs = steadyMs + oldWriterMs
+    } else if ((idle.offUntilMs ?? Infinity) <= steadyMs) idle.offUntilMs = undefined
+  }
+
+  /** Adds or removes a worker. */
+  set(worker: string, isIdle: boolean): ClaimReply['idle'] {
+    const idle = (this.#head.idle ??= { count: 0, tick: 0, newest: '', offered: '' })
+    if (idle.offUntilMs !== undefined) return undefined
+    const wasIdle = idle.count > 0 && this.#draft.get(idleKey(worker)) !== undefined
+    if (isIdle !== wasIdle) {
+      this.#draft.set(idleKey(worker), isIdle ? '' : undefined)
+      idle.count += isIdle ? 1 : -1
+      if (isIdle) idle.newest = worker
+    }
+    if (!isIdle) return 'unlisted'
+    return idle.newest === worker ? 'newest' : 'listed'
+  }
+
+  offer(): void {
+    const draft = this.#draft
+    const { idle, counts } = this.#head
+    if (idle === undefined || idle.count === 0 || idle.offUntilMs !== undefined) return
+    const from = `${idle.offered}\0`
+    const next = [
+      ...draft.stored(idleKey(''), from, lastPlace, maxLooks),
+      ...draft.stored(idleKey(''), '', from, maxLooks),
+    ].map(([worker]) => worker)
+    const workers = next.filter((worker) => !draft.writes.has(idleKey(worker))).slice(0, maxLooks)
+    const alive = workers.filter((worker) => draft.get(`members/${worker}`) !== undefined)
+    const last = alive[Math.min(maxOffers, counts.waiting || 1) - 1]
+    for (const worker of workers) {
+      draft.set(idleKey(worker), undefined)
+      idle.count -= 1
+      idle.offered = worker
+      if (worker === last) break
+    }
+    if (alive.length > 0) return
+    if (workers.length === maxLooks) this.mustWakeAll = true
+    // A key that came and went within one commit would show no event.
+    else if (draft.writes.get(idleKey(idle.newest)) === '') draft.set(idleKey(idle.newest), 'offer')
+  }
+}
