@@ -3,14 +3,15 @@ import { open } from 'althing'
 import { afterAll, describe, test } from 'vitest'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
-import { setUps, withServers } from './outside-servers.ts'
+import { recordedSetUps, setUps, withServers } from './outside-servers.ts'
 import { newestInCi, readStored, releasesWithWork } from './stored-data.ts'
 
 afterAll(removeScratchFolders)
 
 // Concurrent, because the S3 server idles for 15 seconds before it takes a write.
 describe.concurrent.each(releasesWithWork)('the data of %s', (release) => {
-  test.for(Object.entries(setUps))(
+  // PostgreSQL has had its own topics and files since the third of them, 0.3.0.
+  test.for(Object.entries(releasesWithWork.indexOf(release) < 2 ? setUps : recordedSetUps))(
     'opens whole on %s, and its work resumes',
     newestInCi(release),
     async ([engine, setUp], { skip }) => {

@@ -14,12 +14,15 @@ import { dumpPostgres } from './dumps/postgres.ts'
 import { dumpRedis, loadRedis, type RedisDump } from './dumps/redis.ts'
 import { dumpS3, loadS3, type S3Dump } from './dumps/s3.ts'
 import { fromGzippedJson, gzippedJson, packFolder, unpackFolder } from './stored-data.ts'
+import { diariesIn } from './in-flight/actors.ts'
 import { outboxIn } from './in-flight/outbox.ts'
 import type { Scenarios } from './in-flight/scenarios.ts'
 
 interface Server {
   readonly url: string
   readonly login?: typeof s3Login
+  /** Further stores on this server, for actors. */
+  readonly homes?: OpenOptions['homes']
   /** Scenarios that need this server. */
   readonly scenarios?: Scenarios
   dump(): Promise<Buffer>
@@ -76,6 +79,18 @@ const postgres: ServerKind = {
   },
 }
 
+const postgresWithHome: ServerKind = {
+  ...postgres,
+  async start() {
+    const server = await postgres.start()
+    return {
+      ...server,
+      homes: { second: `${server.url}?schema=second` },
+      scenarios: { ...server.scenarios, actorHomes: diariesIn('spread', ['main', 'second']) },
+    }
+  },
+}
+
 const redis: ServerKind = {
   missing: redisUnavailable(),
   async start() {
@@ -115,8 +130,8 @@ const folder: ServerKind = {
   },
 }
 
-/** Without `log`, the store keeps its own topics. */
-type SetUp<Part> = { readonly store: Part; readonly log?: Part; readonly blobs: Part }
+/** Without `log` or `blobs`, the store keeps its own topics or files. */
+type SetUp<Part> = { readonly store: Part; readonly log?: Part; readonly blobs?: Part }
 
 export const setUps: Readonly<Record<string, SetUp<ServerKind>>> = {
   etcd: { store: etcd, log: redis, blobs: s3 },
@@ -124,6 +139,9 @@ export const setUps: Readonly<Record<string, SetUp<ServerKind>>> = {
   redis: { store: redis, blobs: folder },
   nats: { store: nats, blobs: folder },
 }
+
+/** A release is recorded on each of these that it supports. */
+export const recordedSetUps: typeof setUps = { ...setUps, 'postgres-alone': { store: postgresWithHome } }
 
 /** The engines that have their own layout for queues. */
 export const queueSetUps: typeof setUps = {
@@ -146,8 +164,13 @@ export async function withServers(
   const starting = Object.entries(setUp).map(async ([role, kind]) => [role, await kind.start()] as const)
   try {
     const servers = Object.fromEntries(await Promise.all(starting)) as SetUp<Server>
-    const { log, blobs } = servers
-    await use(servers, { ...singleServer, log: log?.url, blobs: { url: blobs.url, ...blobs.login } })
+    const { store, log, blobs } = servers
+    await use(servers, {
+      ...singleServer,
+      homes: store.homes,
+      log: log?.url,
+      blobs: blobs && { url: blobs.url, ...blobs.login },
+    })
   } finally {
     await Promise.allSettled(starting.map(async (started) => (await started)[1].stop()))
   }

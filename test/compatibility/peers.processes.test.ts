@@ -93,7 +93,7 @@ function countersOf({ actors }: Althing) {
 
 afterAll(removeScratchFolders)
 
-describe.each(['9de544b', 'e6541b5'])('beside release %s', { tags: 'long' }, (commit) => {
+describe.each(['9de544b', 'e6541b5', '90648135'])('beside release %s', { tags: 'long' }, (commit) => {
   let old: Build
   let current: Build
   beforeAll(() => {

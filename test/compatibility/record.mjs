@@ -1,5 +1,6 @@
 // `node test/compatibility/record.mjs [FOLDER]`: stores what this release writes, offers and answers, or the one whose built
 // checkout is in FOLDER. Run it at each release. The recording is named for the commit, and needs all test servers.
+// A second run adds only the samples that are missing.
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { build } from '../../scripts/prepare.mjs'

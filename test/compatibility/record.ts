@@ -15,10 +15,11 @@ import { compactDocument, documentOf } from './http-forms.ts'
 import { answersToCalls, answersToCommands, blockCalls, metricsOf } from './node-answers.ts'
 import { answersOf, operator, setUp } from './node-contents.ts'
 import { done, NodeOfRelease } from './node-of-release.ts'
-import { setUps, singleServer, withServers } from './outside-servers.ts'
+import { recordedSetUps, singleServer, withServers } from './outside-servers.ts'
 import { declarationsOf, reachable } from './public-types.ts'
 import { recordFiles } from './record-files.ts'
 import { recordKeys } from './record-keys.ts'
+import { recordPeerTls } from './record-peer-tls.ts'
 import { recordPeers } from './record-peers.ts'
 import { recordShards } from './record-shards.ts'
 import { recordStreams } from './record-streams.ts'
@@ -29,8 +30,6 @@ import { type Scenarios, scenarios } from './in-flight/scenarios.ts'
 
 const release = await loadRelease(process.argv[2] ?? '.')
 const place = `releases/${release.name}`
-if (existsSync(storedFile(place)))
-  throw new Error(`testdata/${place} exists. To record it again, delete it first`)
 
 const { open, Althing: AlthingOfRelease } = release.main
 const { openLocalStore, openNatsStore } = release.engines
@@ -129,19 +128,18 @@ async function openNatsWithSnapshots(url: string): Promise<Althing> {
   return new AlthingOfRelease(await openNatsStore(world, { url, snapshotMessages: 100 }), world, singleServer)
 }
 
-async function recordOutsideEngines(): Promise<void> {
-  for (const [name, setUp] of Object.entries(setUps))
-    await withServers(setUp, async (servers, options) => {
-      const { url, scenarios: more } = servers.store
-      const connect = (isLast: boolean) =>
-        name === 'nats' && isLast ? openNatsWithSnapshots(url) : open(url, options)
-      const althing = await fill(name, connect, more)
-      const contents = await readAll(althing)
-      storeJson(`${place}/${name}.contents.json`, common(contents, await readAll(althing)) as Contents)
-      for (const [role, server] of Object.entries(servers))
-        store(`${place}/${name}.${role}.json.gz`, await server.dump())
-      abandon(althing)
-    })
+async function recordOutsideEngine(name: string, setUp: (typeof recordedSetUps)[string]): Promise<void> {
+  await withServers(setUp, async (servers, options) => {
+    const { url, scenarios: more } = servers.store
+    const connect = (isLast: boolean) =>
+      name === 'nats' && isLast ? openNatsWithSnapshots(url) : open(url, options)
+    const althing = await fill(name, connect, more)
+    const contents = await readAll(althing)
+    storeJson(`${place}/${name}.contents.json`, common(contents, await readAll(althing)) as Contents)
+    for (const [role, server] of Object.entries(servers))
+      store(`${place}/${name}.${role}.json.gz`, await server.dump())
+    abandon(althing)
+  })
 }
 
 /** What a release offers and answers, whatever its files are like. */
@@ -165,18 +163,31 @@ async function recordInterfaces(): Promise<void> {
   storeJson(`${place}/command-answers.json`, commands)
 }
 
-await recordPeers(release)
-await recordKeys(release, 'flushed')
-await recordKeys(release, 'cut-short')
-await recordInterfaces()
-await recordTopics(release)
-await recordStreams(release)
-await recordShards(release)
-await recordFiles(release)
-await recordEmbedded('embedded-log', (directory) => open(`file:${directory}`, options))
-await recordEmbedded('embedded-snapshot', openWithSnapshots)
-await recordEmbedded('embedded-disk', (directory) => openWithSnapshots(directory, 4_096))
-await recordNode()
-await recordOutsideEngines()
+/** Never changes a sample. To record one again, delete its files. */
+async function unlessStored(sample: string, record: () => Promise<void>): Promise<void> {
+  if (existsSync(storedFile(sample))) console.log(`keeping testdata/${sample}`)
+  else await record()
+}
+
+const folders: Record<string, (directory: string) => Promise<Althing>> = {
+  'embedded-log': (directory) => open(`file:${directory}`, options),
+  'embedded-snapshot': openWithSnapshots,
+  'embedded-disk': (directory) => openWithSnapshots(directory, 4_096),
+}
+
+await unlessStored(`peers/${release.name}`, () => recordPeers(release))
+await unlessStored(`peer-tls/${release.name}.json`, () => recordPeerTls(release))
+for (const kind of ['flushed', 'cut-short'] as const)
+  await unlessStored(`keys/${release.name}/${kind}.json`, () => recordKeys(release, kind))
+await unlessStored(`${place}/command-answers.json`, recordInterfaces)
+await unlessStored(`topics/${release.name}.json.gz`, () => recordTopics(release))
+await unlessStored(`streams/${release.name}.json.gz`, () => recordStreams(release))
+await unlessStored(`shards/${release.name}`, () => recordShards(release))
+await unlessStored(`files/${release.name}`, () => recordFiles(release))
+for (const [name, openFirst] of Object.entries(folders))
+  await unlessStored(`${place}/${name}.contents.json`, () => recordEmbedded(name, openFirst))
+await unlessStored(`${place}/node.answers.json`, recordNode)
+for (const [name, setUp] of Object.entries(recordedSetUps))
+  await unlessStored(`${place}/${name}.store.json.gz`, () => recordOutsideEngine(name, setUp))
 await killAllChildren()
 process.exit(0)

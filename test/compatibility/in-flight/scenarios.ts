@@ -1,3 +1,5 @@
+import { diariesIn, dueTimer } from './actors.ts'
+import { liveOutput } from './live-output.ts'
 import * as queues from './queues.ts'
 import type { Scenario } from './scenario.ts'
 import * as sessions from './sessions.ts'
@@ -16,4 +18,7 @@ export const scenarios: Scenarios = {
   ...topics,
   ...transactions,
   ...workflows,
+  actorCollections: diariesIn('diaries'),
+  dueTimer,
+  liveOutput,
 }

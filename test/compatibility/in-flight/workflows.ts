@@ -90,3 +90,32 @@ export const childWorkflows: Scenario = {
     assert.deepEqual(undone, [{ id: 'june-bob', hasStepKey: true, hasOwnKey: true }])
   },
 }
+
+/** Above the 64 KiB that fit into a workflow's record. */
+const large = (word: string): string => `${word} 🦊 `.repeat(10_000)
+
+const reportOf = ({ transactions }: Althing, writer: string) =>
+  transactions.saga('report', async (saga, input: string) => {
+    const draft = await saga.step('draft', () => large(writer))
+    await (await saga.waitForUpdate('author')).reply(await saga.step('sign', () => writer))
+    await saga.waitFor('publish')
+    return input + draft
+  })
+
+export const largeValues: Scenario = {
+  async begin(althing) {
+    const report = reportOf(althing, 'old')
+    for (const id of ['ended', 'waiting']) {
+      await report.start(large(id), { id, keepFor: century })
+      await report.update(id, 'author', null, { key: '7' })
+    }
+    await report.signal('ended', 'publish')
+    await report.result('ended')
+  },
+  async resume(althing) {
+    const report = reportOf(althing, 'new')
+    assert.equal(await report.update('waiting', 'author', null, { key: '7' }), 'old')
+    await report.signal('waiting', 'publish')
+    for (const id of ['ended', 'waiting']) assert.ok((await report.result(id)) === large(id) + large('old'))
+  },
+}

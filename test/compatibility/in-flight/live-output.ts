@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict'
+import { eventually } from '../../processes/support/eventually.ts'
+import { awkwardKeys, type Scenario } from './scenario.ts'
+
+const retained = { retention: '1h' } as const
+/** Large enough that the older ones leave the stream's head for pages of their own. */
+const chunks = awkwardKeys.map((key) => key.padEnd(8_000, '.'))
+
+/** The notes are the position of a client that has seen the first chunk. */
+export const liveOutput: Scenario<string> = {
+  async begin({ bus }) {
+    const live = bus.live('answer/größe', retained)
+    const positions: string[] = []
+    await live.produce({}, (output) => output.write('replaced'), { end: false })
+    await live.produce(
+      {},
+      async (output) => {
+        for (const chunk of chunks) {
+          output.write(chunk)
+          const stored = async () => {
+            const snapshot = await live.read()
+            return snapshot?.chunks.at(-1) === chunk ? snapshot.id : undefined
+          }
+          positions.push(await eventually('the chunk is stored', stored))
+        }
+      },
+      { end: false },
+    )
+    return positions[0] as string
+  },
+  async resume({ bus }, after) {
+    const live = bus.live('answer/größe', retained)
+    const found = await live.read()
+    assert.deepEqual([found?.state, found?.attempt, found?.chunks], ['open', 2, chunks])
+    await live.end()
+    const rest: string[] = []
+    for await (const event of live.follow({ after }))
+      rest.push(event.type === 'chunk' ? event.data : event.type)
+    assert.deepEqual(rest, [...chunks.slice(1), 'end'])
+  },
+}
