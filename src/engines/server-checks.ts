@@ -5,5 +5,8 @@ export type ServerCheck =
   | { readonly severity: 'ok'; readonly message: string }
   | { readonly severity: 'warning' | 'problem'; readonly message: string; readonly advice: string }
 
-/** An engine's part of `althing doctor`. It opens and closes a connection of its own, and rejects as `open` does. */
-export type CheckServer = (url: string, world: World) => Promise<readonly ServerCheck[]>
+/**
+ * An engine's part of `althing doctor`. It opens and closes a connection of its own, and rejects as `open` does.
+ * `isThorough` allows checks that cost too much for a console, which repeats them every minute.
+ */
+export type CheckServer = (url: string, world: World, isThorough?: boolean) => Promise<readonly ServerCheck[]>

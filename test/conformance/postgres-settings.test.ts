@@ -5,6 +5,7 @@ import { openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
 import { postgres } from '../../src/blocks/transactions/index.ts'
 import type { World } from '../../src/core/contracts/world.ts'
 import type { PostgresPool } from '../../src/engines/postgres/library.ts'
+import { plugin as checkServer } from '../../src/engines/postgres/postgres-checks.ts'
 import { PostgresServer, postgresUnavailable, query } from '../engines/servers/postgres-server.ts'
 import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import { warnedWorld } from '../engines/warned-world.ts'
@@ -60,6 +61,25 @@ describe.skipIf(postgresUnavailable() !== undefined)("an application's PostgreSQ
     expect(warnings).not.toContain('hunter2')
     expect(await query(url, 'select from public.jobs')).toHaveLength(1)
     expect(await addJob(`${url}?schema=own&sslmode=disable`)).toBe('')
+  })
+
+  test.each([
+    ['public', 'warning'],
+    ['shop', 'ok'],
+  ])('a pool that drops schema=%s is warned, and doctor names both stores', async (schema, severity) => {
+    const url = `${await database()}?schema=${schema}`
+    const { world, warnings } = warnedWorld()
+    const doctor = async () =>
+      (await checkServer(url, world)).filter(({ message }) => message.includes('other Althing'))
+    const pool = new pg.Pool({ connectionString: url }) as unknown as PostgresPool
+    onTestFinished(() => pool.end())
+    await (await openPostgresStore(world, { pool, schema })).close()
+    expect([warnings(), await doctor()]).toEqual(['', []])
+    await (await openPostgresStore(world, { pool })).close()
+    expect(warnings()).toContain(`schema=${schema} in a connectionString has no effect`)
+    expect(await doctor()).toMatchObject([
+      { severity, message: expect.stringMatching(`${schema} .* althing$`) },
+    ])
   })
 
   test.each(['fsync', 'full_page_writes'])(

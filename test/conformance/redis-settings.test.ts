@@ -2,6 +2,8 @@ import { Redis } from 'ioredis'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { open } from '../../src/blocks/althing.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
+import type { World } from '../../src/core/contracts/world.ts'
+import { plugin as checkServer } from '../../src/engines/redis/redis-checks.ts'
 import type { RedisClient } from '../../src/engines/redis/library.ts'
 import type { RedisStoreOptions } from '../../src/engines/redis/options.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
@@ -21,9 +23,9 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
   })
 
   /** Counts how often this store has been opened. */
-  async function visit(options: RedisStoreOptions) {
+  async function visit(options: RedisStoreOptions, compatibility?: '0.2') {
     const { world, warnings } = warnedWorld()
-    const store = await openRedisStore(world, options)
+    const store = await openRedisStore({ ...world, compatibility }, options)
     const { revision } = await store.txn({ then: [{ op: 'put', key: 'a', value: new Uint8Array() }] })
     await store.close()
     return [revision - 1, warnings()]
@@ -35,12 +37,80 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
   ])('keyPrefix %s selects the store %s', async (keyPrefix, prefix) => {
     const client = new Redis({ ...configOf(keyPrefix), lazyConnect: true }) as unknown as RedisClient
     expect(await visit({ config: configOf('production:') })).toEqual([1, ''])
-    expect(await visit({ config: configOf(keyPrefix) })).toEqual([1, ''])
-    expect(await visit({ client })).toEqual([2, ''])
+    const split = expect.stringContaining("with clients of 'production:althing'")
+    expect(await visit({ config: configOf(keyPrefix) })).toEqual([1, split])
+    expect(await visit({ client })).toEqual([2, split])
     expect(await visit({ client, prefix })).toEqual([3, ''])
     expect(await visit({ url: `${server.url}?prefix=${prefix}` })).toEqual([4, ''])
-    expect(await visit({ url: server.url })).toEqual([1, ''])
-    expect(await visit({ client })).toEqual([5, expect.stringContaining('has two Althing stores')])
+    expect(await visit({ url: server.url })).toEqual([1, split])
+    expect(await visit({ client })).toEqual([5, expect.stringContaining('has several Althing stores')])
+  })
+
+  const doctor = async (url: string) =>
+    (await checkServer(url, warnedWorld().world, true)).filter(({ message }) =>
+      message.includes('Althing stores'),
+    )
+
+  test.each(['', 'worker:'])(
+    "a running client and a later one with keyPrefix '%s' are both warned",
+    async (keyPrefix) => {
+      const { world, warnings } = warnedWorld()
+      // Upkeep comes every 30 seconds. Only the timeouts of calls keep their length.
+      const timers: World['timers'] = {
+        after: (ms, run, isAwaited) =>
+          world.timers.after(isAwaited === true || ms > 45_000 ? ms : ms / 200, run, isAwaited),
+        immediate: (run) => world.timers.immediate(run),
+      }
+      const web = await openRedisStore({ ...world, timers }, { config: configOf('web:'), timeoutMs: 600_000 })
+      try {
+        expect(warnings()).toBe('')
+        expect(await visit({ config: configOf(keyPrefix) })).toEqual([
+          1,
+          expect.stringContaining("with clients of 'web:althing'"),
+        ])
+        await expect.poll(warnings).toContain(`with clients of '${keyPrefix}althing'`)
+      } finally {
+        await web.close()
+      }
+      const url = `${server.url}?prefix=web:althing`
+      expect(await doctor(url)).toMatchObject([{ severity: 'warning' }])
+      await visit({ config: configOf('web:'), prefix: 'web:althing' })
+      expect(await doctor(url)).toMatchObject([{ severity: 'ok' }])
+      expect(await visit({ config: configOf(keyPrefix) })).toEqual([2, ''])
+    },
+  )
+
+  test('doctor finds a store whose clients do not register, and nobody names a deleted one', async () => {
+    await visit({ config: configOf('gone:') })
+    await server.command('del', '{gone:althing}:meta')
+    expect([await visit({ url: server.url }), await doctor(server.url)]).toEqual([[1, ''], []])
+    await visit({ url: server.url, prefix: 'shop:althing' })
+    expect(await doctor(server.url)).toMatchObject([
+      { severity: 'warning', message: expect.stringContaining("'shop:althing'") },
+    ])
+  })
+
+  test("with compatibility '0.2', keyPrefix selects only a store that exists", async () => {
+    await visit({ config: configOf('kept:') })
+    expect(await visit({ config: configOf('kept:') }, '0.2')).toEqual([2, ''])
+    expect(await visit({ config: configOf('shop:') }, '0.2')).toEqual([
+      1,
+      expect.stringContaining('keyPrefix is ignored'),
+    ])
+    expect(await visit({ url: server.url, prefix: 'althing' })).toEqual([2, ''])
+  })
+
+  test("a client's own choice of a store or database is not dropped in silence", async () => {
+    const client = new Redis(`${server.url}?prefix=shop`)
+    try {
+      await client.select(3)
+      expect(await visit({ client: client as unknown as RedisClient })).toEqual([
+        1,
+        expect.stringMatching(/prefix=shop.*SELECT 3/s),
+      ])
+    } finally {
+      client.disconnect()
+    }
   })
 
   test.each([undefined, 'shop'])('data stored without keyPrefix is found, with prefix %s', async (prefix) => {

@@ -1,6 +1,7 @@
 import type { CheckServer, ServerCheck } from '../server-checks.ts'
 import { type PostgresClient, type Row, types } from './library.ts'
 import { withPrimary } from './open-postgres-store.ts'
+import { defaultSchema } from './place.ts'
 import { asynchronousStandby, mayLoseCommits } from './server-settings.ts'
 import { isDirect } from './timeline.ts'
 
@@ -11,14 +12,33 @@ const factsQuery = `select pg_backend_pid() as pid,
   coalesce(has_schema_privilege(to_regnamespace($1), 'usage'), has_database_privilege(current_database(), 'create')) and not exists (
     select from pg_class c, unnest('{select,insert,update,delete}'::text[]) privilege
     where relnamespace = to_regnamespace($1) and relkind = 'r' and relname not like '%migrations' and not has_table_privilege(c.oid, privilege)
-  ) as permitted`
+  ) as permitted,
+  (select string_agg(name, ', ') from (
+    select relnamespace::regnamespace::text as name from pg_class
+    where relname in ('meta', 'keys', 'leases', 'marks', 'purge') and relnamespace is distinct from to_regnamespace($1)
+    group by relnamespace having count(*) = 5 order by relnamespace::regnamespace::text not in ('public', '${defaultSchema}'), 1 limit 10
+  ) stores) as others`
 
 export const plugin: CheckServer = (url, world) =>
-  withPrimary(world, { url }, async (client, settings, { schema }) => {
+  withPrimary(world, { url }, async (client, settings, { name, schema }) => {
     const { rows } = await client.query({ text: factsQuery, values: [schema], types })
     const facts = { ...settings, ...rows[0] }
-    return [replication(facts), ...risks(facts, client, schema)]
+    return [replication(facts), ...risks(facts, client, schema), ...otherStores(facts, name)]
   })
+
+/** Several stores are usually intended. One in `public` beside the default one comes from a URL written for Prisma. */
+function otherStores({ others }: Row, own: string): ServerCheck[] {
+  if (typeof others !== 'string') return []
+  const message = `this database has other Althing stores: clients of the schema ${own} share no jobs, locks or data with clients of ${others}`
+  const stores = [own, ...others.split(', ')]
+  if (!stores.includes('public') || !stores.includes(defaultSchema)) return [{ severity: 'ok', message }]
+  return [
+    warning(
+      message,
+      'a pool or config ignores ?schema= in its URL. Give all processes of one application the same schema',
+    ),
+  ]
+}
 
 function replication(facts: Row): ServerCheck {
   if (mayLoseCommits(facts)) return { severity: 'warning', ...asynchronousStandby }

@@ -1,12 +1,17 @@
 import { createHash } from 'node:crypto'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { untilReady } from '../until-ready.ts'
 import type { FoundServer } from './find-server.ts'
-import type { RedisOptions } from './library.ts'
+import type { RedisClient, RedisOptions } from './library.ts'
 import { Link } from './link.ts'
 import type { CheckedOptions } from './options.ts'
 import { defaultName, type Place, placeOf } from './place.ts'
-import { redisError, replyCodeOf } from './redis-errors.ts'
+import { isOutOfReach } from './other-stores.ts'
+import { redisError } from './redis-errors.ts'
+
+/** `ioredis` remembers the last `SELECT` here. */
+type SelectingClient = RedisClient & { readonly condition?: { readonly select?: number } | null }
 
 type Presence = 'present' | 'absent' | 'forbidden'
 
@@ -22,10 +27,8 @@ export async function choosePlace(
   options: CheckedOptions,
   server: FoundServer,
 ): Promise<Place> {
-  const { source, place, isNamed } = options
-  const given = 'client' in source ? source.client.options : source.config
-  const ofNodes = given?.['redisOptions'] as RedisOptions | undefined
-  const keyPrefix = ((given?.['keyPrefix'] || ofNodes?.['keyPrefix'] || '') as string | Buffer).toString()
+  const { place, isNamed } = options
+  const keyPrefix = keyPrefixOf(options)
   if (keyPrefix === '') return place
   const own = placeOf(storeNameOf(keyPrefix))
   const advice = `set Althing's prefix option to '${own.name}' to keep this client's data separate, or to '${place.name}' to share it`
@@ -40,18 +43,47 @@ export async function choosePlace(
       : ignoring("Althing's own prefix option is set")
   const [ofOwn, ofDefault] = await presenceOf(world, options, server, [own, place])
   if (ofOwn === 'forbidden') return ignoring(`this client may not use the store '${own.name}'`)
-  if (ofDefault !== 'present') return own
-  if (ofOwn === 'absent') return ignoring(`the store '${place.name}' already exists`)
-  world.logger.log(
-    'warn',
-    "this Redis server has two Althing stores: one under this client's keyPrefix, which is used, and the default one, whose data this client does not see",
-    {
-      keyPrefix,
-      store: own.name,
-      advice,
-    },
-  )
-  return own
+  // Release 0.3 created this store whatever the compatibility setting said.
+  if (ofOwn === 'present') return own
+  if (ofDefault === 'present') return ignoring(`the store '${place.name}' already exists`)
+  return ofDefault === 'absent' && keeps(world, 'redis-key-prefix')
+    ? ignoring('of the compatibility setting')
+    : own
+}
+
+/** The store that the client's `keyPrefix` names, whether or not it is used. */
+export function storeOfKeyPrefix(options: CheckedOptions): string | undefined {
+  const keyPrefix = keyPrefixOf(options)
+  return keyPrefix === '' ? undefined : storeNameOf(keyPrefix)
+}
+
+/** Warns of an `ioredis` client that seems to be in another store or database than Althing will be. */
+export function warnOfClientSettings(
+  { logger }: World,
+  { source, isNamed }: CheckedOptions,
+  place: Place,
+): void {
+  if (!('client' in source)) return
+  const { options: { prefix, db = 0 } = {}, condition } = source.client as SelectingClient
+  const warn = (setting: string, advice: string): void =>
+    logger.log(
+      'warn',
+      `${setting} has no effect on Althing, so this process shares nothing with those that open it by URL`,
+      { store: place.name, database: db, advice },
+    )
+  if (!isNamed && typeof prefix === 'string' && prefix !== place.name)
+    warn(`the store ?prefix=${prefix} in the Redis client's URL`, "set Althing's prefix option")
+  if (condition?.select !== undefined && Number(condition.select) !== Number(db))
+    warn(
+      `the database that the Redis client chose with SELECT ${condition.select}`,
+      "set the client's db option",
+    )
+}
+
+function keyPrefixOf({ source }: CheckedOptions): string {
+  const given = 'client' in source ? source.client.options : source.config
+  const ofNodes = given?.['redisOptions'] as RedisOptions | undefined
+  return ((given?.['keyPrefix'] || ofNodes?.['keyPrefix'] || '') as string | Buffer).toString()
 }
 
 /** Stored data depends on these names: never change them. */
@@ -82,8 +114,7 @@ async function lookUp(link: Link, { keys, channel }: Place): Promise<Presence> {
   try {
     return String(await link.command('eval', [presenceScript, '1', keys[0] as string, channel])) as Presence
   } catch (error) {
-    // MOVED: the client reaches only one node of a Cluster.
-    if (['NOPERM', 'MOVED'].includes(replyCodeOf(error) ?? '')) return 'forbidden'
+    if (isOutOfReach(error)) return 'forbidden'
     throw error
   }
 }

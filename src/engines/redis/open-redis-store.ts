@@ -8,8 +8,9 @@ import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
 import { renewalOf } from '../renewal.ts'
 import { untilReady } from '../until-ready.ts'
 import { findServer, type FoundServer } from './find-server.ts'
-import { choosePlace } from './key-prefix.ts'
+import { choosePlace, storeOfKeyPrefix, warnOfClientSettings } from './key-prefix.ts'
 import { type CheckedOptions, checkOptions, type RedisStoreOptions } from './options.ts'
+import { SplitWatch, unregister } from './other-stores.ts'
 import { layoutVersion } from './place.ts'
 import { RedisNotices } from './redis-notices.ts'
 import { RedisCommands } from './redis-commands.ts'
@@ -69,11 +70,29 @@ export async function connectRedis(
           'maxmemory-policy': settings.evictionPolicy,
         },
       )
-    return storeOn({ world, checked, server, connection, adapters }, found)
+    warnOfClientSettings(world, given, place)
+    const split = await watchForSplit(world, checked, connection)
+    return storeOn({ world, checked, server, connection, adapters, split }, found)
   } catch (error) {
     await connection.close()
     throw clusterError ?? error
   }
+}
+
+/** A client that sets `prefix` has chosen its store, and needs no warning. */
+async function watchForSplit(
+  world: World,
+  options: CheckedOptions,
+  connection: RedisConnection,
+): Promise<SplitWatch | undefined> {
+  if (options.isNamed) {
+    const former = storeOfKeyPrefix(options)
+    if (former !== undefined) await unregister(connection, former)
+    return undefined
+  }
+  const split = new SplitWatch(world.logger, options.place.name)
+  await split.look(connection)
+  return split
 }
 
 interface Opening {
@@ -82,6 +101,7 @@ interface Opening {
   readonly server: FoundServer
   readonly connection: RedisConnection
   readonly adapters: EngineAdapters
+  readonly split: SplitWatch | undefined
 }
 
 function storeOn(
@@ -162,7 +182,11 @@ async function logOn({ world, server, checked: { place, timeoutMs }, adapters }:
 }
 
 /** Programs rely on the settings and the form of the store that they found. */
-async function inspect({ world, checked, server, connection }: Opening, partitions: number): Promise<void> {
+async function inspect(
+  { world, checked, server, connection, split }: Opening,
+  partitions: number,
+): Promise<void> {
+  await split?.look(connection)
   const store = connection.name
   try {
     const link = await connection.link()

@@ -1,11 +1,16 @@
+import type { World } from '../../core/contracts/world.ts'
 import type { CheckServer, ServerCheck } from '../server-checks.ts'
-import { findServer } from './find-server.ts'
+import { findServer, type FoundServer } from './find-server.ts'
+import { Link } from './link.ts'
 import { connectRedis } from './open-redis-store.ts'
-import { checkOptions } from './options.ts'
+import { type CheckedOptions, checkOptions } from './options.ts'
+import { findOtherStores, splitWarning } from './other-stores.ts'
+import { redisError } from './redis-errors.ts'
 import { weaknessesOf } from './server-settings.ts'
 
-export const plugin: CheckServer = async (url, world) => {
-  const server = await findServer(world, checkOptions({ url }))
+export const plugin: CheckServer = async (url, world, isThorough = false) => {
+  const options = checkOptions({ url })
+  const server = await findServer(world, options)
   const { product, mode, hasMemoryLimit } = server.settings
   const warnings = weaknessesOf(server.settings, server)
   const warn = (message: string, advice: string) => warnings.push({ message, advice })
@@ -14,7 +19,11 @@ export const plugin: CheckServer = async (url, world) => {
       'the server has no memory limit, so Redis can grow until the operating system kills it',
       "set 'maxmemory' below the machine's memory",
     )
-  const store = await connectRedis(world, { url, keepRevisions: 0, keepMs: 0 }, {})
+  const store = await connectRedis(
+    world,
+    { url, prefix: options.place.name, keepRevisions: 0, keepMs: 0 },
+    {},
+  )
   await store.close()
   const restart = "stop all clients, and open the store once with '?plainKeys=true'"
   if (store.plainKeys === undefined)
@@ -33,5 +42,30 @@ export const plugin: CheckServer = async (url, world) => {
       message: `${product}, ${server.config?.['sentinels'] === undefined ? mode : 'behind Sentinel'}`,
     },
     ...warnings.map((each): ServerCheck => ({ severity: 'warning', ...each })),
+    ...(await otherStores(world, options, server, isThorough)),
   ]
+}
+
+async function otherStores(
+  world: World,
+  { place, isNamed, timeoutMs }: CheckedOptions,
+  { factory, settings }: FoundServer,
+  isThorough: boolean,
+): Promise<ServerCheck[]> {
+  const link = new Link(world, factory(), timeoutMs / 2)
+  try {
+    await link.connect()
+    const { others, isRegistered } = await findOtherStores(
+      link,
+      place.name,
+      isThorough && settings.mode !== 'cluster',
+    )
+    if (others.length === 0) return []
+    const { message, advice } = splitWarning(place.name, others)
+    return [isNamed && !isRegistered ? { severity: 'ok', message } : { severity: 'warning', message, advice }]
+  } catch (error) {
+    throw redisError(error)
+  } finally {
+    link.abandon(new Error('the connection to Redis was closed'))
+  }
 }

@@ -21,12 +21,15 @@ export async function examineServer(
   url: string,
   world: World,
   examineStore: () => Promise<Finding[]>,
+  { isThorough = false } = {},
 ): Promise<Finding[]> {
   const [, paired] =
     Object.entries(declared('serverChecks')).find(([name]) => url.startsWith(`${name}:`)) ?? []
   const load = paired ?? storeChecks[engineKindOf(url).schemes[0]]
   const check = (await load?.())?.plugin as CheckServer | undefined
-  const findings = ((await check?.(url, world)) ?? []).map((each): Finding => ({ check: 'store', ...each }))
+  const findings = ((await check?.(url, world, isThorough)) ?? []).map(
+    (each): Finding => ({ check: 'store', ...each }),
+  )
   if (paired !== undefined) return findings
   try {
     return [...findings, ...(await examineStore())]
