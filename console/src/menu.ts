@@ -42,6 +42,8 @@ import { TracesView } from './views/traces/traces-view.tsx'
 import { TrafficView } from './views/traffic/traffic-view.tsx'
 import { t as transactionText } from './views/transactions/text.ts'
 import { TransactionsView } from './views/transactions/transactions-view.tsx'
+import { t as versionText } from './views/versions/text.ts'
+import { VersionsView } from './views/versions/versions-view.tsx'
 import { isOnNode } from './site.ts'
 import { EngineOverview } from './views/engine-overview.tsx'
 
@@ -90,6 +92,7 @@ export const menu = {
     title: () => t('nav.groups'),
     tally: () => largest(statuses()?.map((status) => status?.groups.copies)),
   },
+  versions: { page: VersionsView, title: () => versionText('title') },
   shards: { ...ofNodes, page: ShardsView, title: () => shardText('title') },
   keys: {
     page: KeysView,
@@ -125,7 +128,7 @@ export const menu = {
 
 /** In the order of the manual's groups, after the cluster's own state. */
 export const menuGroups = [
-  ['nav.operations', ['overview', 'health', 'alerts', 'members', 'groups']],
+  ['nav.operations', ['overview', 'health', 'alerts', 'members', 'groups', 'versions']],
   ['nav.coordination', ['locks', 'services', 'schedules']],
   ['nav.data', ['keys', 'shards', 'caches', 'config', 'files']],
   ['nav.messaging', ['queues', 'topics', 'streams', 'transactions', 'actors', 'compute']],

@@ -90,6 +90,27 @@ describe('the status', () => {
     ])
   })
 
+  test('lists the version of each process, and says if the workers are missing', () => {
+    const processes = [
+      { name: 'a:7400', version: '0.4.0', roles: [{ kind: 'node', name: '1' } as const] },
+      {
+        name: 'b',
+        version: null,
+        roles: ['1', '2', '3', '4', '5'].map((name) => ({ kind: 'queue', name }) as const),
+      },
+    ]
+    expect(
+      formatStatus([answer(1)], { processes, workersError: 'timeout' })
+        .split('\n')
+        .slice(3, 7),
+    ).toEqual([
+      'PROCESS  VERSION         RUNS',
+      'a:7400   0.4.0           node 1',
+      'b        too old to say  queue 1, queue 2, queue 3, queue 4 and 1 more',
+      'hosts and workers are not listed: timeout',
+    ])
+  })
+
   test('tells the loss of the quorum, the lack of a leader, and a drill', () => {
     expect(statusProblems([answer(1), answer(2), answer(3)])).toEqual([])
     expect(statusProblems([answer(1), { ...silent, id: 2 }, silent]).at(-1)?.message).toContain(

@@ -1,5 +1,6 @@
 import { open } from 'althing'
 import { expect, onTestFinished, test } from 'vitest'
+import { version } from '../../src/core/base/version.ts'
 import { Child } from '../processes/support/child.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { TestBrowser } from './browser.test-support.ts'
@@ -16,6 +17,9 @@ test('an operator finds an actor with its host and parts, and learns when no pro
   })
   const host = await carts.host()
   await carts.call('eu/李', 'add', '<b>tea</b>', { timeoutMs: 60_000 })
+  await page.goto(`${cluster.consoleOf(1)}#/versions`)
+  for (const hasText of ['node 1', 'actors shop carts'])
+    await page.locator('[data-test=versions] tr', { hasText }).getByText(version, { exact: true }).waitFor()
   await page.goto(`${cluster.consoleOf(1)}#/actors`)
   await page.locator('[data-test=actor-kinds]', { hasText: 'Served' }).getByRole('link').click()
   await page.locator('[data-test=actor-hosts]', { hasText: host.address }).waitFor()

@@ -12,6 +12,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { version } from '../../src/core/base/version.ts'
 import { built, Child, isAlive, killAllChildren } from './support/child.ts'
 import { descendants } from './support/descendants.ts'
 import { eventually } from './support/eventually.ts'
@@ -174,6 +175,8 @@ test('status and doctor know all members', async () => {
   const { code, json } = await run('status', '--json')
   expect(code).toBe(0)
   expect((json as { members: unknown[] }).members).toHaveLength(3)
+  expect(json).toMatchObject({ processes: [{ version }, { version }, { version }] })
+  expect(json).not.toHaveProperty('workersError')
   const { out } = await run('doctor')
   expect(out).toContain('3 of 3 nodes answer')
 })

@@ -2,6 +2,8 @@ import { afterAll, afterEach, describe, expect, test } from 'vitest'
 import { prefixRange } from '../../src/core/base/bytes.ts'
 import { recordIn } from '../../src/core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../src/core/block/range-pages.ts'
+import { version } from '../../src/core/base/version.ts'
+import { workerVersions } from '../../src/server/diagnosis/process-versions.ts'
 import { open } from 'althing'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
@@ -16,8 +18,9 @@ afterEach(killAllChildren)
 afterAll(removeScratchFolders)
 
 const releases = [
-  { version: '0.1', commit: '9de544b' },
-  { version: '0.2', commit: 'e6541b5' },
+  { version: '0.1', commit: '9de544b', compatibility: '0.2' },
+  { version: '0.2', commit: 'e6541b5', compatibility: '0.2' },
+  { version: '0.3', commit: '90648135', compatibility: '' },
 ]
 const engines = [
   { name: 'Redis', unavailable: redisUnavailable(), start: () => RedisServer.start() },
@@ -43,19 +46,21 @@ class Deployment {
   /** Acknowledged requests, by lane. */
   readonly counts = new Map<string, number>()
   readonly #url: string
+  readonly #compatibility: string
   readonly #instances = new Set<Instance>()
   readonly #lanes: Promise<void>[] = []
   #failure: unknown
   #isOver = false
   #turn = 0
 
-  constructor(url: string) {
+  constructor(url: string, compatibility: string) {
+    this.#compatibility = compatibility
     this.#url = url
   }
 
   async start(entry: string, label: string): Promise<Instance> {
     const child = Child.script(fixture('deployed-service'), [entry, this.#url, label], {
-      env: { ALTHING_COMPATIBILITY: '0.2' },
+      env: { ALTHING_COMPATIBILITY: this.#compatibility },
     })
     const instance = { child, port: Number((await child.event({ event: 'ready' }))['port']) }
     this.#instances.add(instance)
@@ -159,7 +164,16 @@ async function checkEffects(service: Deployment, url: string): Promise<string[]>
   return labels
 }
 
-describe.for(releases)('a rolling deploy from $version', ({ commit }) => {
+/** Waits until an operator sees these versions, one for each instance. */
+async function expectVersions(url: string, expected: readonly (string | null)[]): Promise<void> {
+  await using althing = await open(url, { timeout: '30s', compatibility: '0.2' })
+  await waitFor(async () => {
+    const found = (await workerVersions(althing.raw)).map((each) => String(each.version))
+    expect(found.sort()).toEqual(expected.map(String).sort())
+  })
+}
+
+describe.for(releases)('a rolling deploy from $version', ({ commit, compatibility }) => {
   test.for(engines)(
     'on $name loses, doubles and reorders nothing',
     { tags: 'long' },
@@ -169,13 +183,14 @@ describe.for(releases)('a rolling deploy from $version', ({ commit }) => {
       if ('missing' in release) return skip(release.missing)
       const server = await engine.start(release.command)
       onTestFinished(() => server.stop())
-      const service = new Deployment(server.url)
+      const service = new Deployment(server.url, compatibility)
       const old = [await service.start(release.entry, 'old'), await service.start(release.entry, 'old')]
       startLoad(service)
       await service.serve()
       for (const round of [0, 1, 2]) {
         await service.start(built('src/index.js'), 'new')
         await service.serve()
+        if (round === 0) await expectVersions(server.url, [null, null, version])
         // An autoscaler starts one more old instance in the middle of the deploy.
         if (round === 0) old.push(await service.start(release.entry, 'late'))
         if (server instanceof NodeCluster) {
@@ -189,6 +204,7 @@ describe.for(releases)('a rolling deploy from $version', ({ commit }) => {
         await service.serve()
       }
       await service.stopLoad()
+      await expectVersions(server.url, [version, version, version])
       const labels = await checkEffects(service, server.url)
       expect(new Set(labels)).toEqual(new Set(['old', 'late', 'new']))
       const sum = (keys: readonly string[]): number =>

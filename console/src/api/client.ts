@@ -11,6 +11,7 @@ import type {
   NodeStatus,
   ProcessAction,
   ProcessStatus,
+  ProcessVersion,
   Snapshot,
 } from './types.ts'
 import { root } from '../site.ts'
@@ -113,6 +114,7 @@ export const api = {
   signOut: () => call('DELETE', '/login'),
 
   doctor: () => get<{ readonly findings: readonly Finding[] }>('/doctor'),
+  versions: () => get<{ readonly processes: readonly ProcessVersion[] }>('/versions'),
 
   members: () => get<MemberList>('/members'),
   invite: (request: { readonly address?: string; readonly learner?: boolean }) =>

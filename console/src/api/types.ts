@@ -7,6 +7,7 @@ import type { GatewayMetrics } from '../../../src/blocks/gateway/gateway-metrics
 import type { InstanceView } from '../../../src/blocks/gateway/balancing/gateway-policy.ts'
 import type { RouteRecord } from '../../../src/blocks/gateway/requests/recent-routes.ts'
 
+export type { ProcessVersion } from '../../../src/server/diagnosis/process-versions.ts'
 export type { CacheSummary } from '../../../src/blocks/cache/cache-overview.ts'
 export type * from '../../../src/core/contracts/block-admin.ts'
 export type * from '../../../src/core/contracts/shards.ts'

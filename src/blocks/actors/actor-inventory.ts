@@ -3,6 +3,7 @@ import { recordIn } from '../../core/block/key-operations.ts'
 
 export const actorInventory: BlockData = {
   toFree: 'destroy unused actors and drop their dead letters',
+  workers: [{ kind: 'actors', prefix: '/althing/actors/*/live/hosts/' }],
   keys: [
     { prefix: '/althing/actors/', lifetime: 'durable' },
     { prefix: '/althing/actors/*/live/', lifetime: 'process' },

@@ -45,6 +45,7 @@
 //     recent/PARTITION/HOST.WRITE, kept/PARTITION/HASH    replace receipts/ and results/
 //     relay/PARTITION/TYPE/TO/ORDER    a tell to another partition. TYPE is empty within a type
 //     heard/PARTITION/TYPE/FROM        the last tells that were relayed from there
+import type { ProcessRecord } from '../../core/base/version.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { placementKeys } from '../../core/block/actor-placement.ts'
 
@@ -67,12 +68,11 @@ export interface SchemaRecord {
 }
 
 /** A host gets a new id and a new secret with each lease. */
-export interface HostRecord {
+export interface HostRecord extends ProcessRecord {
   /** For callers without peer keys. Usually the same as `tlsAddress`. */
   readonly address: string
   /** Where it accepts its peer key. Absent for hosts of releases 0.1 and 0.2. */
   readonly tlsAddress?: string | undefined
-  readonly program: string
   /** Callers prove that they have read it. */
   readonly secret: string
   /** Callers without peer keys encrypt their frames, which may leave the machine. */

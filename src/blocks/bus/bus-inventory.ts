@@ -2,6 +2,7 @@ import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 
 export const busInventory: BlockData = {
+  workers: [{ kind: 'replier', prefix: '/althing/bus/repliers/' }],
   keys: [
     { prefix: '/althing/bus/', lifetime: 'process' },
     { prefix: '/althing/bus/exchanges/', lifetime: 'durable', decode: recordIn },

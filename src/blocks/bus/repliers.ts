@@ -1,3 +1,4 @@
+import { type ProcessRecord, version } from '../../core/base/version.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -82,7 +83,8 @@ export class Repliers {
 
   async #tell(id: string, pattern: string, told: Deferred<void>, signal: AbortSignal): Promise<void> {
     const { store, world, keeper, program, address } = this.#parts
-    const value = jsonBytes({ pattern, program, address } satisfies ReplierRecord & Omit<Replier, 'id'>)
+    const record = { pattern, program, address, althing: version }
+    const value = jsonBytes(record satisfies ReplierRecord & ProcessRecord & Omit<Replier, 'id'>)
     const lasting = { world, keeper, ttl, retryMs, what: 'the list of bus repliers' }
     await onOwnLease(lasting, signal, async (lease, ended) => {
       try {

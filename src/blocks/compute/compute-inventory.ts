@@ -3,6 +3,7 @@ import { recordIn } from '../../core/block/key-operations.ts'
 
 export const computeInventory: BlockData = {
   toFree: 'start a worker, or run althing compute cancel ID; results are deleted after keepFor',
+  workers: [{ kind: 'compute', prefix: '/althing/compute/live/workers/' }],
   keys: [
     { prefix: '/althing/compute/', lifetime: 'durable' },
     { prefix: '/althing/compute/live/', lifetime: 'durable', decode: recordIn },

@@ -13,6 +13,10 @@ const isIndependent = ({ value }: KeyValue): boolean => headerOf<JobHeader>(valu
 export const queueInventory: BlockData = {
   toFree:
     'start a worker, or run althing queues purge NAME --state dead (or waiting); with BullMQ, call queue.clean()',
+  workers: [
+    { kind: 'queue', prefix: '/althing/queues/*/members/' },
+    { kind: 'queue', prefix: '/althing/queues/*/workers/' },
+  ],
   keys: [
     { prefix: '/althing/queues/', lifetime: 'durable' },
     { prefix: '/althing/queues/*/head', lifetime: 'durable', decode: recordIn },

@@ -8,6 +8,7 @@ export const sessionInventory: BlockData = {
     untilMs: (value) => objectFromBytes<{ untilMs: number }>(value)?.untilMs ?? 0,
   },
   toFree: 'end sessions, or wait until they expire',
+  workers: [{ kind: 'sessions', prefix: '/althing/sessions/owners/*/' }],
   keys: [
     { prefix: '/althing/sessions/', lifetime: 'expiring' },
     { prefix: '/althing/sessions/owners/', lifetime: 'process' },

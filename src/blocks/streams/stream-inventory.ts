@@ -3,6 +3,7 @@ import { recordIn } from '../../core/block/key-operations.ts'
 
 export const streamInventory: BlockData = {
   toFree: 'althing streams remove NAME, or althing streams remove-savepoint NAME',
+  workers: [{ kind: 'stream', prefix: '/althing/streams/jobs/*/members/' }],
   keys: [
     { prefix: '/althing/streams/', lifetime: 'durable' },
     { prefix: '/althing/streams/jobs/', lifetime: 'durable', decode: recordIn },

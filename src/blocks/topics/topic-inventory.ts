@@ -3,6 +3,7 @@ import { recordIn } from '../../core/block/key-operations.ts'
 import { movedPosition } from './feeds/move-feed.ts'
 
 export const topicInventory: BlockData = {
+  workers: [{ kind: 'consumer', prefix: '/althing/topics/*/groups/*/members/' }],
   keys: [
     { prefix: '/althing/topics/', lifetime: 'process' },
     { prefix: '/althing/topics/*/groups/*/offsets/', lifetime: 'durable', decode: recordIn },

@@ -1,3 +1,4 @@
+import type { ProcessRecord } from '../../core/base/version.ts'
 import { type ByteString, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { keySegment } from '../../core/block/names.ts'
 import type { Assignment } from './topic-types.ts'
@@ -18,8 +19,7 @@ export const topicsPrefix = '/althing/topics/'
 export const writersPrefix = `${topicsPrefix}_writers/`
 export const storeIdKey = `${writersPrefix}store`
 
-export interface MemberRecord {
-  readonly program: string
+export interface MemberRecord extends ProcessRecord {
   readonly assignment: Assignment
 }
 

@@ -7,9 +7,11 @@ import { examineStore } from '../../server/diagnosis/examine-store.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { withKnownAges } from '../../server/diagnosis/finding-ages.ts'
-import { type Finding, type Severity, warning } from '../../server/diagnosis/finding.ts'
+import { type Finding, ok, type Severity, warning } from '../../server/diagnosis/finding.ts'
 import { leaderAmong, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 import { withContents } from '../../server/diagnosis/space-findings.ts'
+import { workerVersions } from '../../server/diagnosis/process-versions.ts'
+import { workerFindings } from '../../server/diagnosis/version-findings.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { openedStores } from '../../core/block/opened-store.ts'
 import { loadHomesPlugin } from '../../server/homes/homes-plugin.ts'
@@ -64,8 +66,17 @@ async function examineEngine(world: World, url: string, options: DoctorOptions):
     withStore({ ...options, url }, async (althing) => [
       ...(await examineStore(althing.raw, althing.world)),
       ...(await examineHomes(althing.raw, world)),
+      ...(await examineWorkers(althing.raw)),
     ])
-  return bySeverity(await examineServer(url, world, ofStore))
+  return bySeverity(await examineServer(url, world, ofStore, { isThorough: true }))
+}
+
+function examineWorkers(store: Store): Promise<Finding[]> {
+  // Not a warning: an operator's role may lack read access, and other checks report a store that is down.
+  const unread = (error: unknown) => [
+    ok('version', `hosts and workers were not checked: ${errorText(error)}`),
+  ]
+  return workerVersions(store).then(workerFindings, unread)
 }
 
 /** The state of each home, and whatever is wrong with its server. */
@@ -100,7 +111,9 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
     return { members, nowMs: world.clock.wallMs(), disk, accepted }
   })
   const { members } = examination
-  const findings = withKnownAges(diagnose(examination), await knownFindings(world, members))
+  const ofWorkers = leaderAmong(members) && (await readStore(url, world, examineWorkers))
+  const ofNodes = withKnownAges(diagnose(examination), await knownFindings(world, members))
+  const findings = bySeverity([...ofNodes, ...(ofWorkers ?? [])])
   const space = leaderAmong(members)?.operations?.store
   const quotaBytes = space?.shardQuotaBytes ?? space?.quotaBytes
   if (quotaBytes === undefined) return findings

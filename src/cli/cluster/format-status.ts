@@ -10,6 +10,16 @@ import {
 import { sightAmong, shownSight } from '../../server/diagnosis/member-sight.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { textLines } from '../../core/base/text-lines.ts'
+import { shownVersion } from '../../core/base/version.ts'
+import type { ProcessVersion } from '../../server/diagnosis/process-versions.ts'
+
+export interface Versions {
+  readonly processes: readonly ProcessVersion[]
+  /** Why the hosts and workers are missing. */
+  readonly workersError?: string
+}
+
+const maxRoles = 4
 
 const head = [
   'ID',
@@ -25,8 +35,8 @@ const head = [
   'STATE',
 ] as const
 
-/** The members as a table, and below it their front doors, the protocol and what is wrong. */
-export function formatStatus(answers: readonly MemberAnswer[]): string {
+/** The members as a table, and below it their front doors, the versions, the protocol and what is wrong. */
+export function formatStatus(answers: readonly MemberAnswer[], versions?: Versions): string {
   const newest = Math.max(0, ...answers.map(({ status }) => status?.commitIndex ?? 0))
   const voters = votersAmong(answers)
   const rows = answers.map((answer) =>
@@ -44,7 +54,21 @@ export function formatStatus(answers: readonly MemberAnswer[]): string {
   const isKnown = answers.some(({ status }) => status !== undefined)
   const protocol = isKnown ? [`protocol ${describeProtocol(protocolAmong(answers), voters.length)}`] : []
   const problems = statusProblems(answers).map(({ message }) => `! ${message}`)
-  return formatTable(table) + formatDoors(answers) + textLines([...protocol, ...problems])
+  const tables = [formatDoors(answers), versions && formatVersions(versions)].filter(Boolean)
+  const below = tables.length === 0 ? '' : `\n${tables.join('\n')}\n`
+  return formatTable(table) + below + textLines([...protocol, ...problems])
+}
+
+function formatVersions({ processes, workersError }: Versions): string {
+  const rows = processes.map(({ name, version, roles }) => {
+    const shown = roles.slice(0, maxRoles).map((role) => `${role.kind} ${role.name}`.trim())
+    const more = roles.length > maxRoles ? ` and ${roles.length - maxRoles} more` : ''
+    return [name, shownVersion(version), shown.join(', ') + more]
+  })
+  const table = formatTable([['PROCESS', 'VERSION', 'RUNS'], ...rows])
+  return workersError === undefined
+    ? table
+    : table + textLines([`hosts and workers are not listed: ${workersError}`])
 }
 
 /** Of a member that does not answer, the others know where its doors were. */
@@ -60,7 +84,7 @@ function formatDoors(answers: readonly MemberAnswer[]): string {
       status?.doors?.[i]?.clients ?? '-',
     ])
   })
-  return rows.length === 0 ? '' : `\n${formatTable([['ID', 'DOOR', 'ADDRESS', 'TLS', 'CLIENTS'], ...rows])}\n`
+  return rows.length === 0 ? '' : formatTable([['ID', 'DOOR', 'ADDRESS', 'TLS', 'CLIENTS'], ...rows])
 }
 
 function seenAs(answers: readonly MemberAnswer[], id: number): string {

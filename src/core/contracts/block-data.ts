@@ -64,12 +64,21 @@ export type PlainData = { readonly prefix: string; readonly storePrefix: string 
     }
 )
 
+/** Keys on the leases of hosts or workers. Each holds a `ProcessRecord`. */
+export interface WorkerKeys {
+  readonly kind: 'actors' | 'queue' | 'consumer' | 'stream' | 'compute' | 'cron' | 'replier' | 'sessions'
+  /** `*` stands for one segment of the key, which names what the process runs. */
+  readonly prefix: string
+}
+
 /** What data a block has, and where. Backup, migration, quotas and `doctor` work from this. */
 export interface BlockData {
   /** Keys that hold topic offsets. While any exists, topics cannot move to a log that renumbers them. */
   readonly offsetKeys?: { readonly prefix: string; readonly advice: string }
   /** The last family that matches a key describes it. */
   readonly keys: readonly KeyFamily[]
+  /** Where `status`, `doctor` and the console find the versions of its processes. */
+  readonly workers?: readonly WorkerKeys[]
   /** Prefix of the names of its topics. Of several blocks, the longest prefix wins. */
   readonly topics?: string
   /** Prefix of the keys of its blobs. */

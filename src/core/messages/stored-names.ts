@@ -4,12 +4,17 @@ import { nameOfSegment } from '../block/names.ts'
 
 /** The names in keys of the form `PREFIX/NAME/...`. Each costs one read, however many keys it has. */
 export async function storedNames(store: Store, prefix: ByteString, call: CallOptions): Promise<string[]> {
-  const names: string[] = []
+  return (await storedSegments(store, prefix, call)).map(nameOfSegment)
+}
+
+/** The same names, as they are encoded in the keys. */
+export async function storedSegments(store: Store, prefix: ByteString, call: CallOptions): Promise<string[]> {
+  const segments: string[] = []
   for (let { key, end } = prefixRange(prefix); ; ) {
     const { kvs } = await store.range({ key, end, limit: 1, keysOnly: true }, call)
     const segment = kvs[0]?.key.slice(prefix.length).split('/')[0]
-    if (segment === undefined) return names
-    names.push(nameOfSegment(segment))
+    if (segment === undefined) return segments
+    segments.push(segment)
     key = prefixRange(`${prefix}${segment}/`).end
   }
 }

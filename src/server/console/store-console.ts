@@ -4,6 +4,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { version } from '../../core/base/version.ts'
 import { metricsRoute } from '../http/cluster/system-routes.ts'
+import { versionRoute } from '../http/cluster/version-route.ts'
 import { ConsoleFiles, type ConsoleMode } from '../http/console-files.ts'
 import { blockRoutes, createHttpApp, storeRoutes } from '../http/http-app.ts'
 import type { StoreContext } from '../http/http-context.ts'
@@ -67,6 +68,7 @@ export async function startConsole(opened: OpenedStore, options: StoreConsoleOpt
   const routes = [
     ...consoleRoutes(monitor, guard),
     metricsRoute({ metrics: text }),
+    versionRoute(context),
     ...moreRoutes,
     ...storeRoutes(context),
     ...(await blockRoutes(context, () => guard.visitor.name, { secrets, openLog, openBlobs, openHome })),

@@ -1,6 +1,11 @@
+import { knownVersion, shownVersion } from '../../core/base/version.ts'
 import { peerVersion } from '../../cluster/transport/message-codec.ts'
 import { type Finding, ok, warning } from './finding.ts'
 import { leaderAmong, type MemberAnswer } from './member-answer.ts'
+import type { ProcessVersion } from './process-versions.ts'
+
+const finishUpgrade = 'finish the upgrade: run the same version everywhere (docs/operations/upgrades.md)'
+const maxNamed = 10
 
 /** Whether the members run, and speak, the same version. */
 export function versionFindings(members: readonly MemberAnswer[]): Finding[] {
@@ -14,11 +19,31 @@ function programFinding(members: readonly MemberAnswer[]): Finding[] {
   }
   const [first] = versions.keys()
   if (first === undefined) return []
-  if (versions.size === 1) return [ok('version', `all answering nodes run version ${first}`)]
-  const list = [...versions].map(([version, ids]) => `${version} on ${ids.join(', ')}`).join('; ')
+  if (versions.size === 1) return [ok('version', `all answering nodes run ${versionPhrase(first)}`)]
+  const list = [...versions]
+    .map(([version, ids]) => `${shownVersion(version)} on ${ids.join(', ')}`)
+    .join('; ')
   const message = `the nodes run different versions: ${list}`
-  const advice = 'finish the upgrade: run the same version everywhere (docs/operations/upgrades.md)'
-  return [warning('version', message, advice)]
+  return [warning('version', message, finishUpgrade)]
+}
+
+/** One finding for each version that hosts and workers run. All but the newest are warnings. */
+export function workerFindings(workers: readonly ProcessVersion[]): Finding[] {
+  const versions = [...new Set(workers.map(({ version }) => version))]
+  versions.sort((a, b) => (b ?? '').localeCompare(a ?? '', 'en', { numeric: true }))
+  return versions.map((version, i) => {
+    const names = workers.filter((each) => each.version === version).map(({ name }) => name)
+    const more = names.length > maxNamed ? `; and ${names.length - maxNamed} more` : ''
+    const message = `hosts and workers with ${versionPhrase(version)}: ${names.slice(0, maxNamed).join('; ')}${more}`
+    const about = { subject: `workers ${shownVersion(version)}` }
+    return i === 0 ? ok('version', message, about) : warning('version', message, finishUpgrade, about)
+  })
+}
+
+function versionPhrase(reported: string | null): string {
+  return knownVersion(reported) === null
+    ? 'a version too old to say (0.3.0 or earlier)'
+    : `version ${reported}`
 }
 
 /** Members that greet with an older version of the messages: until they are upgraded the cluster keeps to what they understand. */

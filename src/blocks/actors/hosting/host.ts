@@ -1,3 +1,4 @@
+import { version } from '../../../core/base/version.ts'
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
@@ -228,6 +229,7 @@ export class Host implements ActorHost, LocalHost {
       address: this.#legacyListener?.address ?? this.address,
       tlsAddress: world.network.supportsPeerKeys === true ? this.address : undefined,
       program,
+      althing: version,
       secret: randomId(world, 32),
       isSealed: this.#isSealed,
       acceptsMonitors: true,

@@ -1,6 +1,8 @@
 import { z } from 'zod'
 import type { HttpContext } from '../http-context.ts'
 import { plainRoute, type Route } from '../route.ts'
+import { answersOf, clusterView } from './cluster-view.ts'
+import { versionRoute } from './version-route.ts'
 import { groupRoutes } from './group-routes.ts'
 import { memberRoutes } from './member-routes.ts'
 import * as answers from '../answers.ts'
@@ -18,6 +20,7 @@ export function clusterRoutes(http: HttpContext): Route[] {
       answer: { json: z.object({ findings: z.array(answers.finding) }) },
       handle: async () => ({ findings: await http.health.examine() }),
     }),
+    versionRoute(http, async () => answersOf(await clusterView(http))),
     ...memberRoutes(http),
     ...groupRoutes(http),
   ]

@@ -1,0 +1,43 @@
+import { textsOf } from '../../text/language.ts'
+
+export const t = textsOf(
+  {
+    title: 'Versions',
+    about:
+      'The version of Althing in each node, actor host and worker. Releases up to 0.3.0 are too old to say.',
+    none: 'No actor host or worker is running.',
+    processes: 'Processes',
+    process: 'Process',
+    version: 'Version',
+    runs: 'Runs',
+    tooOld: 'too old to say',
+    node: 'node',
+    actors: 'actors',
+    queue: 'queue',
+    consumer: 'consumer group',
+    stream: 'stream job',
+    compute: 'compute tasks',
+    cron: 'schedules',
+    replier: 'bus replier',
+    sessions: 'sessions',
+  },
+  {
+    title: '版本',
+    about: '每个节点、Actor 宿主和 worker 运行的 Althing 版本。0.3.0 及更早的版本无法报告版本号。',
+    none: '没有正在运行的 Actor 宿主或 worker。',
+    processes: '进程',
+    process: '进程',
+    version: '版本',
+    runs: '运行内容',
+    tooOld: '版本过旧，无法报告',
+    node: '节点',
+    actors: 'Actor',
+    queue: '队列',
+    consumer: '消费组',
+    stream: '流作业',
+    compute: '计算任务',
+    cron: '定时任务',
+    replier: '总线应答方',
+    sessions: '会话',
+  },
+)
