@@ -80,6 +80,11 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
     },
   )
 
+  test('clients that start together do not miss each other', async () => {
+    const visits = await Promise.all(['a:', 'b:'].map((each) => visit({ config: configOf(each) })))
+    expect(visits).toContainEqual([1, expect.stringContaining('has two Althing stores')])
+  })
+
   test('doctor finds a store whose clients do not register, and nobody names a deleted one', async () => {
     await visit({ config: configOf('gone:') })
     await server.command('del', '{gone:althing}:meta')

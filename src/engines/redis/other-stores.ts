@@ -35,17 +35,21 @@ export class SplitWatch {
     const store = this.#store
     try {
       const link = await connection.link()
-      const names = await registered(link)
-      const others = await existing(link, names, store)
+      // Registering comes first, so that two clients that start together cannot both miss each other.
+      if (store !== defaultName) await link.command('hsetnx', [registry, store, '']).catch(this.#failed)
+      const others = await existing(link, await registered(link), store)
       if (others.length > 0) {
         const { message, advice } = splitWarning(store, others)
         this.#logger.log('warn', message, { store, advice })
         this.#isOver = true
       }
-      if (!names.includes(store)) await link.command('hset', [registry, store, ''])
     } catch (error) {
-      this.#isOver ||= isOutOfReach(error)
+      this.#failed(error)
     }
+  }
+
+  readonly #failed = (error: unknown): void => {
+    this.#isOver ||= isOutOfReach(error)
   }
 }
 
