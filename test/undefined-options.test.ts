@@ -80,7 +80,14 @@ import { checkOptions as checkPostgres } from '../src/engines/postgres/options.t
 import { checkOptions as checkRedis } from '../src/engines/redis/options.ts'
 import { checkKafkaOptions } from '../src/blocks/topics/adapters/kafka/kafka-options.ts'
 import { checkNatsOptions } from '../src/engines/nats/nats-options.ts'
+import { createProgram } from '../src/cli/program.ts'
 import { root } from './architecture/source-tree.ts'
+import { packageProgram } from './defaults/package-program.ts'
+import { expectPinnedDefaults } from './defaults/pinned-defaults.ts'
+import { readDefaults } from './defaults/read-defaults.ts'
+
+const entries = entryPoints.map(({ folder }) => path.join(root, folder, 'index.ts'))
+const program = packageProgram([...entries, path.join(root, 'src/cli/main.ts')])
 
 /** The optional fields of every public type of options, by the name of the type. */
 const optionalFields = readOptionalFields()
@@ -667,19 +674,11 @@ test('every public type of options has been tried', () => {
   expect(left.filter((type) => !type.includes('.'))).toEqual([])
 })
 
+test('every public option and flag has its pinned default', async () => {
+  expectPinnedDefaults(readDefaults(program, entries, await createProgram()))
+})
+
 function readOptionalFields(): ReadonlyMap<string, readonly string[]> {
-  const entries = entryPoints.map(({ folder }) => path.join(root, folder, 'index.ts'))
-  const options = {
-    module: ts.ModuleKind.NodeNext,
-    allowImportingTsExtensions: true,
-    noEmit: true,
-    strict: true,
-  }
-  const program = ts.createProgram(entries, {
-    ...options,
-    target: ts.ScriptTarget.ES2023,
-    skipLibCheck: true,
-  })
   const checker = program.getTypeChecker()
   const found = new Map<string, readonly string[]>()
   const add = (name: string, type: ts.Type): void => {

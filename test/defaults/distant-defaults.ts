@@ -1,0 +1,72 @@
+import ts from 'typescript-5'
+import { isOperation, lastName } from './value-flow.ts'
+
+/**
+ * Defaults that apply too far from their option to be followed, such as on a server or after a stored record is read. Each row names the
+ * block, layer or file, and the variable that holds the value there. The value itself still comes from the code.
+ */
+export const distantDefaults: Readonly<Record<string, readonly string[]>> = {
+  'actors beatsMs': ['ActorHostOptions.linger'],
+  'actors callMs': ['ActorCallOptions.timeoutMs'],
+  'actors defaultPartitions': ['ActorsOptions.partitions'],
+  'cache memoryCacheDefaults.entriesMax': ['MemoryOptions.entriesMax'],
+  'cache memoryCacheDefaults.policy': ['MemoryOptions.policy'],
+  'dev-command --port': ['althing dev --port'],
+  'dev-command --http-port': ['althing dev --http-port'],
+  'cluster cacheBytesDefault': [
+    'ClusterNodeOptions.store.cacheBytes',
+    'LocalStoreOptions.cacheBytes',
+    'OpenOptions.cacheBytes',
+  ],
+  'cluster defaultTimeoutMs': ['OpenOptions.timeout'],
+  'cluster diskQuotaBytes': ['ClusterNodeOptions.store.bounds.quotaBytes'],
+  'cluster invitationMsDefault': ['althing member add --valid-for', 'althing member replace --valid-for'],
+  'history-policy keepMs': [
+    'ClusterNodeOptions.store.keepMs',
+    'LocalStoreOptions.keepMs',
+    'PostgresStoreOptions.keepMs',
+  ],
+  'history-policy keepRevisions': [
+    'ClusterNodeOptions.keepRevisions',
+    'LocalStoreOptions.keepRevisions',
+    'PostgresStoreOptions.keepRevisions',
+  ],
+  'cluster minInSyncDefault': ['althing group create --min-in-sync'],
+  'cluster-protocol name': ['ClusterNodeOptions.protocol'],
+  'group-registry protocol': ['althing group create --protocol'],
+  'compute defaultNeeds.memory': ['ResourceOptions.memory'],
+  'compute defaultSettings.localityWaitMs': ['SchedulerOptions.localityWait'],
+  'compute defaultSettings.patienceMs': ['SchedulerOptions.patience'],
+  'compute defaultSettings.placement': ['SchedulerOptions.placement'],
+  'compute defaultSettings.policy': ['SchedulerOptions.policy'],
+  'compute defaultSettings.preempt': ['SchedulerOptions.preempt'],
+  'endpoints usualPorts.etcd': ['althing dev --etcd', 'althing up --etcd'],
+  'endpoints usualPorts.zookeeper': ['althing dev --zookeeper', 'althing up --zookeeper'],
+  'ids #label': ['IdServiceOptions.label'],
+  'ids snowflakeDefaults.clockBackMax': ['SnowflakeTimeOptions.clockBackMax'],
+  'ids snowflakeDefaults.maxAhead': ['SnowflakeTimeOptions.maxAhead'],
+  'ids snowflakeDefaults.reserve': ['SnowflakeTimeOptions.reserve'],
+  'ids snowflakeDefaults.spinMax': ['SnowflakeTimeOptions.spinMax'],
+  'queues lossesMax': ['JobOptions.lossesMax'],
+  'local-cluster protocol': ['althing up --protocol'],
+  'changes priority': ['MessageOptions.priority'],
+  'shrink timeLimitMs': ['ExplainOptions.timeLimitMs'],
+  'streams maxAheadMs': ['SourceOptions.maxAhead'],
+  'transactions stopTimeouts': ['Saga.step(3).stopTimeout'],
+  'cli somePictures': ['althing demo --pictures'],
+  'efforts pauses': ['StepOptions.backoff'],
+}
+
+export const notFound = 'not found'
+
+/** What this node gives to a variable or field, with its name. A call such as `portFor('--port', given, 7400)` is named after its flag. */
+export function namedValue(node: ts.Node): { name?: string; node: ts.Node } | undefined {
+  const at = (target: ts.Node, value?: ts.Node) => value && { name: lastName(target), node: value }
+  if (ts.isVariableDeclaration(node) || ts.isBindingElement(node) || ts.isPropertyAssignment(node))
+    return at(node.name, node.initializer)
+  if (isOperation(node, '=')) return at(node.left, node.right)
+  const [flag, , usual] = ts.isCallExpression(node) ? node.arguments : []
+  return flag && usual && ts.isStringLiteral(flag) && flag.text.startsWith('--')
+    ? { name: flag.text, node: usual }
+    : undefined
+}
