@@ -10,6 +10,14 @@ export const serviceMutations: readonly Mutation[] = [
     test: 'blocks/queues/queue-holds.test.ts',
   },
   {
+    name: 'offer-is-not-passed-on',
+    file: 'blocks/queues/model/claim.ts',
+    find: "queue.isPassedOn ||= idle === 'unlisted'",
+    replace: 'queue.isPassedOn = false',
+    source: 'jobs wait beside idle workers, because the one that was woken has no free slot',
+    test: 'blocks/queues/claims/wakeups.test.ts',
+  },
+  {
     name: 'short-timeouts-go-unnoticed',
     file: 'core/admission/overload-detector.ts',
     find: '(isTimeout ? 1 : 5)',
