@@ -259,9 +259,12 @@ test('the variable is the default of the option, and other values are refused', 
   await expect(open('memory:')).rejects.toThrow(/ALTHING_COMPATIBILITY.*old/)
 })
 
-test('the manual lists every difference', () => {
+test.each([
+  ['0.1', '0.2'],
+  ['0.2', '0.3'],
+])('the manual lists every difference between %s and %s', (older, newer) => {
   const rows = Object.values(differences).flatMap((row) =>
-    '0.1' in row ? `| ${row['0.1']} | ${row['0.2']} |` : [],
+    older in row && newer in row ? `| ${Reflect.get(row, older)} | ${Reflect.get(row, newer)} |` : [],
   )
   expect(readFileSync('docs/operations/upgrades.md', 'utf8')).toContain(rows.join('\n'))
 })

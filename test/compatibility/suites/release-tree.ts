@@ -120,6 +120,7 @@ export class ReleaseTree {
       this.write(file, readFileSync(join(packageFolder, file), 'utf8'))
     for (const chunk of chunks('src-cli-main*'))
       symlinkSync(chunk, join(this.folder, 'dist/chunks', basename(chunk)))
+    symlinkSync(join(packageFolder, 'dist/src/index.cjs'), join(this.folder, 'dist/src/index.cjs'))
     for (const name of bundled) this.write(`dist/bundled/${name}.js`, fromBundle(name))
   }
 
