@@ -5,11 +5,6 @@ type Amendment = readonly [file: string, released: string, current: string]
 
 /** Text for people, which may change. */
 const wording: readonly Amendment[] = [
-  [
-    'saga.test.ts',
-    'the function of a saga has a bug',
-    'a workflow is parked by an error in its code; deploy a fix to resume it',
-  ],
   ['files/files.test.ts', 'but counts 1 and 3', 'but its quota counters say 1 and 3'],
   ['gateway-server.test.ts', 'no rule fits', 'no rule matches'],
   ['gateway-replies.test.ts', 'the head of the reply is over', 'the response headers exceed'],
@@ -45,25 +40,12 @@ const wording: readonly Amendment[] = [
   ['simulate.test.ts', 'took another course', 'behaved differently'],
   ['command-line.test.ts', 'of it .* history', 'including .* of history'],
   ['explain-quorum.test.ts', 'go on with 1 copy down', 'continue with 1 replica down'],
-  ['limits/compute.test-support.ts', "'its result has'", "'step results'"],
 ]
 
-/** The test needs an input that is refused, and its example works now: a small bigint, or a workflow value of up to 2 MiB. */
+/** The test needs an input that is refused, and its example of a small bigint works now. */
 const raisedLimits: readonly Amendment[] = [
-  ['transactions/idempotency.test.ts', '[1n, 1]', '[2n ** 1024n, 1]'],
   ['compute-timing.test.ts', '() => 1n]', '() => 2n ** 1024n]'],
   ['sessions/sessions.test.ts', 'count: 1n', 'count: 2n ** 1024n'],
-  ['sagas/saga.test.ts', "'large', () => 'x'.repeat(70_000)", "'large', () => 'x'.repeat(2 ** 21)"],
-  [
-    'limits/compute.test-support.ts',
-    `saga's input", { max: 64 * KiB }, tooLarge('at most 65536')`,
-    `saga's input", { max: 2 * MiB }, tooLarge('at most 2097152')`,
-  ],
-  [
-    'limits/compute.test-support.ts',
-    `step's result", { max: 64 * KiB }, refused('failed', 'at most 65536')`,
-    `step's result", { max: 2 * MiB }, refused('failed', 'at most 2097152')`,
-  ],
 ]
 
 /** The test's setup depends on a private detail. */
