@@ -2,6 +2,7 @@ import type { CheckServer, ServerCheck } from '../server-checks.ts'
 import { type PostgresClient, type Row, types } from './library.ts'
 import { withPrimary } from './open-postgres-store.ts'
 import { defaultSchema } from './place.ts'
+import { unsharedSyncs } from './schema-features.ts'
 import { asynchronousStandby, mayLoseCommits } from './server-settings.ts'
 import { isDirect } from './timeline.ts'
 
@@ -13,6 +14,7 @@ const factsQuery = `select pg_backend_pid() as pid,
     select from pg_class c, unnest('{select,insert,update,delete}'::text[]) privilege
     where relnamespace = to_regnamespace($1) and relkind = 'r' and relname not like '%migrations' and not has_table_privilege(c.oid, privilege)
   ) as permitted,
+  (select bool_or(proname = 'apply_txn') and not bool_or(proname = 'late_batch') from pg_proc where pronamespace = to_regnamespace($1)) as outdated,
   (select string_agg(name, ', ') from (
     select relnamespace::regnamespace::text as name from pg_class
     where relname in ('meta', 'keys', 'leases', 'marks', 'purge') and relnamespace is distinct from to_regnamespace($1)
@@ -58,6 +60,7 @@ function* risks(facts: Row, client: PostgresClient, schema: string): Generator<S
       message: `this role cannot create or use the tables in ${schema}`,
       advice: `run migratePostgres as the owner, then: grant usage on schema ${schema} to ROLE; grant select, insert, update, delete on all tables in schema ${schema} to ROLE`,
     }
+  if (facts.outdated === true) yield { severity: 'warning', ...unsharedSyncs }
   if (facts.syncs !== true)
     yield warning('a PostgreSQL crash can lose commits', 'set fsync and full_page_writes to on')
   if (facts.vacuums !== true)

@@ -17,7 +17,7 @@ export async function schemaFeatures(client: PostgresClient, { schema }: Place):
 }
 
 export const unsharedSyncs = {
-  message: "the schema lacks an update, so this process's writes wait for each other process's disk sync",
+  message: 'the schema lacks an update, so writes of different processes cannot share disk syncs',
   advice:
-    'run `migratePostgres` as the owner of the schema while no dump is running, then restart the process',
+    'run `migratePostgres` as the owner of the schema while no dump is running, then restart the clients',
 }
