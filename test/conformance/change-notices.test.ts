@@ -1,5 +1,6 @@
 import * as engines from 'althing/engines'
 import fc from 'fast-check'
+import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { KeyRange, Store } from '../../src/core/contracts/store.ts'
 import type { World } from '../../src/core/contracts/world.ts'
@@ -59,8 +60,8 @@ for (const { name, missing, commands, start, open } of setUps)
     })
     afterAll(() => server?.stop())
 
-    async function connect(place: string, release = engines): Promise<Store> {
-      const store = await open(release, server.url, place)
+    async function connect(place: string, release = engines, url = server.url): Promise<Store> {
+      const store = await open(release, url, place)
       onTestFinished(() => store.close())
       return store
     }
@@ -95,6 +96,35 @@ for (const { name, missing, commands, start, open } of setUps)
         }
       }
     })
+
+    if (name === 'Redis')
+      test('a user who may use only the common channels hears and is heard', async () => {
+        const admin = new Redis(server.url)
+        await admin.call(
+          'acl',
+          'setuser',
+          'exact',
+          'on',
+          '>p',
+          '~*',
+          '+@all',
+          '&{acl}:changed',
+          '&{acl}:broadcasts',
+        )
+        admin.disconnect()
+        const clients = [
+          await connect('acl'),
+          await connect('acl', engines, server.url.replace('//', '//exact:p@')),
+        ]
+        for (const [i, client] of clients.entries()) {
+          const [other, heard] = [clients[1 - i]!, [] as number[]]
+          const watch = await watching(client, { key: 'a' })
+          await client.broadcast!.listen((message) => heard.push(...message))
+          expect(await put(other, 'a')).toBe(await watch.next())
+          await other.broadcast!.send(Uint8Array.of(i), { to: client.broadcast!.address })
+          await expect.poll(() => heard).toEqual([i])
+        }
+      })
 
     test('the expiry of a lease is announced', async () => {
       const [writer, watcher] = [await connect('expiry'), await connect('expiry')]

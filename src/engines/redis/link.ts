@@ -132,3 +132,14 @@ export class Link {
     })
   }
 }
+
+/** Resolves with false if the user's ACL forbids the channel. */
+export async function subscribeIfAllowed(link: Link, channel: string): Promise<boolean> {
+  try {
+    await link.command('subscribe', [channel])
+    return true
+  } catch (error) {
+    if (replyCodeOf(error) !== 'NOPERM') throw error
+    return false
+  }
+}

@@ -220,10 +220,13 @@ function broadcastBatches({ broadcasts }: Place): RedisCommands['broadcasts'] {
     bytesOf: ({ bytes }) => bytes.length,
     callOf: (messages) => ({
       script: scripts.broadcast,
-      args: messages.flatMap(({ bytes, to }) => [
-        to === undefined ? broadcasts : `${broadcasts}:${to}`,
-        Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
-      ]),
+      args: [
+        broadcasts,
+        ...messages.flatMap(({ bytes, to }) => [
+          to === undefined ? broadcasts : `${broadcasts}:${to}`,
+          Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
+        ]),
+      ],
     }),
     repliesOf: (answer) => answer as readonly unknown[],
   }

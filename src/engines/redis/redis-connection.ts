@@ -7,7 +7,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { type Attempt, callBackoff } from '../polling/calls.ts'
 import type { ListenerEvents, ServerConnection, Topic } from '../polling/server.ts'
 import type { ClientFactory, RedisArgument } from './library.ts'
-import { Link } from './link.ts'
+import { Link, subscribeIfAllowed } from './link.ts'
 import type { Place } from './place.ts'
 import { hasDoneNothing, redisError, replyCodeOf } from './redis-errors.ts'
 import { type Script, scripts } from './script.ts'
@@ -119,7 +119,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     return this.subscribe(topic === 'changes' ? channel : broadcasts, events)
   }
 
-  subscribe(channel: string, { listening, heard, broken }: ListenerEvents, ...more: string[]): () => void {
+  subscribe(channel: string, { listening, heard, broken }: ListenerEvents, own?: string): () => void {
     const { world, factory, silentMsMax } = this.#options
     const client = factory()
     const link = new Link(world, client, silentMsMax)
@@ -127,7 +127,8 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     client.on('messageBuffer', (_, message) => heard(message as Buffer))
     const start = async (): Promise<void> => {
       await link.connect()
-      await link.command('subscribe', [channel, ...more])
+      await link.command('subscribe', [channel])
+      if (own !== undefined) await subscribeIfAllowed(link, own)
     }
     start().then(() => listening(), broken)
     return () => link.abandon(new Error('the Redis subscription was closed'))

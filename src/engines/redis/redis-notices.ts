@@ -6,9 +6,8 @@ import { type ChangeNotices, FollowedAddresses } from '../polling/change-notices
 import type { ListenerEvents } from '../polling/server.ts'
 import { bufferOf } from './command-args.ts'
 import type { ClientFactory } from './library.ts'
-import { Link } from './link.ts'
+import { Link, subscribeIfAllowed } from './link.ts'
 import type { Place } from './place.ts'
-import { replyCodeOf } from './redis-errors.ts'
 import { keysFollow, maxDepth } from './scripts/announcing.ts'
 
 export interface RedisNoticesOptions {
@@ -43,14 +42,9 @@ export class RedisNotices implements ChangeNotices {
     const start = async (): Promise<void> => {
       await link.connect()
       await link.command('subscribe', [place.channel])
-      if (isCluster) return
-      try {
-        await link.command('subscribe', [`${place.channel}+`])
-        this.#addresses.clear()
-        this.#link = link
-      } catch (error) {
-        if (replyCodeOf(error) !== 'NOPERM') throw error
-      }
+      if (isCluster || !(await subscribeIfAllowed(link, `${place.channel}+`))) return
+      this.#addresses.clear()
+      this.#link = link
     }
     start().then(() => listening(), broken)
     return () => link.abandon(new Error('the Redis subscription was closed'))

@@ -97,13 +97,24 @@ end
 return { epoch, run, lostSince(known), revision, compacted, purged, upTo, cut, events }
 `
 
-/** Passes messages on to who listens. ARGV: store, then a channel and a message each. -> one answer for each */
+/**
+ * Passes messages on to who listens. An ACL may forbid the sender or the addressee its channel; the common one then serves.
+ * ARGV: store, the common channel, then a channel and a message each. -> one answer for each
+ */
 export const broadcastMain = String.raw`
 enter()
-local answer = {}
+local common, answer = take(), {}
+
+local function reaches(channel, message)
+  local count = redis.pcall('PUBLISH', channel, message)
+  if count ~= 0 then return type(count) == 'number' end
+  -- A node of a Cluster counts only its own subscribers.
+  return not string.find(call('INFO', 'cluster'), 'cluster_enabled:0', 1, true)
+end
+
 while at < #ARGV do
-  local channel = take()
-  answer[#answer + 1] = call('PUBLISH', channel, take())
+  local channel, message = take(), take()
+  answer[#answer + 1] = channel ~= common and reaches(channel, message) and 1 or call('PUBLISH', common, message)
 end
 return answer
 `
