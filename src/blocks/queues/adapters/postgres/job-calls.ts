@@ -130,14 +130,7 @@ export class JobCalls {
       },
       repliesOf: (answer, runs) => {
         isInDoubt = false
-        const [answers, claimed, bodies] = this.json.parse(answer as string) as [
-          StepAnswer[],
-          ClaimedJson,
-          string[],
-        ]
-        if (Array.isArray(claimed)) claimed.push(bodies)
-        let at = 0
-        return runs.map((steps) => steps.map((step) => step.replyOf(answers[at++] as StepAnswer, claimed)))
+        return repliesIn(this.json.parse(answer as string), runs)
       },
     }
   }
@@ -149,6 +142,13 @@ function withoutOffers(step: JobStep): JobStep {
     each.type === 'claim' ? { ...each, wantsOffers: undefined } : each,
   )
   return { ...step, commands }
+}
+
+function repliesIn(answer: unknown, runs: readonly (readonly SentStep[])[]): JobStepReply[][] {
+  const [answers, claimed, bodies] = answer as [StepAnswer[], ClaimedJson, string[]]
+  if (Array.isArray(claimed)) claimed.push(bodies)
+  let at = 0
+  return runs.map((steps) => steps.map((step) => step.replyOf(answers[at++] as StepAnswer, claimed)))
 }
 
 function stepsJson(steps: readonly SentStep[], queues: readonly string[]): object[] {
