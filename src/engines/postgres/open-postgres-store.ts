@@ -79,14 +79,14 @@ async function openOn(
     closing.abort()
     return releasePool()
   }
-  const { source, place, timeoutMs, usesNames, history } = checked
+  const { source, place, timeoutMs, usesNames, queuesBursts, history } = checked
   const onPrimary = <T>(work: Work<T>): Promise<T> =>
     untilReady(world, timeoutMs, postgresError, () =>
       closing.signal.aborted ? Promise.reject(closedError()) : withClient(world, pool, checked, work),
     )
   const prepare = preparing(checked, onPrimary)
   try {
-    const connection = new PostgresConnection({ world, pool, place, usesNames, release })
+    const connection = new PostgresConnection({ world, pool, place, usesNames, queuesBursts, release })
     const { capabilities, host, isPooled, ...functions } = await onPrimary(async (client, settings) => {
       const found = capabilitiesOf(settings)
       const features = await prepareSchema(world, client, checked)

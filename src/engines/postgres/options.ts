@@ -46,6 +46,8 @@ export interface CheckedOptions extends CheckedPollingOptions {
   readonly source: { readonly pool: PostgresPool } | PostgresSource
   readonly mayMigrate: boolean
   readonly usesNames: boolean
+  /** A pool that the user has supplied or sized is used as it is. */
+  readonly queuesBursts: boolean
 }
 
 const connectionsMin = 3
@@ -63,6 +65,9 @@ export function checkOptions(options: PostgresStoreOptions, isPooled = false): C
     source: sourceOf(options, url?.connectionStrings, polling.timeoutMs, isPooled),
     mayMigrate: options.migrate ?? true,
     usesNames: (options.prepare ?? true) && !isPooled,
+    queuesBursts:
+      (options.pool ?? options.maxConnections ?? options.connectionsMax ?? options.config?.['max']) ===
+      undefined,
   }
 }
 

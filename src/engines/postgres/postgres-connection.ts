@@ -3,6 +3,7 @@ import type { World } from '../../core/contracts/world.ts'
 import type { Attempt } from '../polling/calls.ts'
 import type { ListenerEvents, ServerConnection, Topic } from '../polling/server.ts'
 import { AbandonedStatements } from './abandoned-statements.ts'
+import { BurstQueue } from './burst-queue.ts'
 import { KeptConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { ListeningConnection } from './listening-connection.ts'
@@ -30,6 +31,8 @@ export interface PostgresConnectionOptions {
   readonly place: Place
   /** Statements are prepared, until a pooler turns out not to know them. */
   readonly usesNames: boolean
+  /** See `BurstQueue`. */
+  readonly queuesBursts?: boolean
   /** Ends the pool, where it is the store's own. */
   readonly release?: () => Promise<void>
 }
@@ -49,6 +52,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
   readonly #options: PostgresConnectionOptions
   readonly #kept: KeptConnections
   readonly #abandoned: AbandonedStatements
+  readonly #bursts: BurstQueue | undefined
   #usesNames: boolean
   #listening: ListeningConnection | undefined
 
@@ -60,6 +64,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     this.#abandoned = new AbandonedStatements(options.world, options.pool, (client) =>
       this.#kept.give(client, new Error('its statement was abandoned')),
     )
+    this.#bursts = options.queuesBursts === true ? new BurstQueue(options.world) : undefined
     this.#usesNames = options.usesNames
   }
 
@@ -78,10 +83,13 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
           : noConnection(this.#options.pool, limitMs),
       )
     })
+    const turn = this.#bursts?.enter(limitMs)
     try {
+      if (turn !== undefined) await turn
       return await this.#runOn(await this.#kept.take(), compose, attempt, progress)
     } finally {
       timer.cancel()
+      this.#bursts?.leave()
     }
   }
 
