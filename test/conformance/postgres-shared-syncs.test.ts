@@ -179,6 +179,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
           store.update('count', (count = 0) => Number(count) + 1),
           raw.grantLease({ ttlMs: 60_000 }).then(({ lease }) => raw.keepLeaseAlive(lease)),
           raw.range({ key: 'a', end: 'z' }),
+          raw.txn({ then: [{ op: 'delete', key: 'x', end: 'y' }] }),
           topics.topic('t').publish(n),
           topics.events('e', { types }).append(`s${id}`, paid(n), { expectedVersion: n }),
           queues.open('q').add(n),

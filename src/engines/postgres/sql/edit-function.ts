@@ -49,6 +49,9 @@ begin
   if pg_get_userbyid(v_owner) <> current_user then perform set_config('role', pg_get_userbyid(v_owner), true); end if;
   v_before := array(select oid from pg_proc where pronamespace = '${schema}'::regnamespace);
   ${sql}
+  -- Calls that wait for the patch's locks have plans with old row types. A change of operators resets all cached plans.
+  create operator === (function = int4eq, leftarg = int, rightarg = int);
+  drop operator === (int, int);
   for v_added in select oid from pg_proc where pronamespace = '${schema}'::regnamespace and proowner = v_owner and oid <> all(v_before) loop
     execute format('grant execute on routine %s to public', v_added);
   end loop;
