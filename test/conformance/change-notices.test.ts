@@ -126,6 +126,19 @@ for (const { name, missing, commands, start, open } of setUps)
         }
       })
 
+    test('both branches of a transaction are announced', async () => {
+      const [writer, watcher] = [await connect('branches'), await connect('branches')]
+      const watch = await watching(watcher, { key: 'a' })
+      for (let i = 0; i < 4; i++) {
+        const { revision } = await writer.txn({
+          compare: [{ target: 'modRevision', key: 'a', op: '=', value: 0 }],
+          then: [{ op: 'put', key: 'a', value: Buffer.from('v') }],
+          else: [{ op: 'delete', key: 'a' }],
+        })
+        expect(await watch.next()).toBe(revision)
+      }
+    })
+
     test('the expiry of a lease is announced', async () => {
       const [writer, watcher] = [await connect('expiry'), await connect('expiry')]
       const watch = await watching(watcher, { key: '', end: null })

@@ -3,7 +3,7 @@ import { editFunction, hasFunction, patchOnce } from './edit-function.ts'
 import { flushingViews, flushMarks, lateWrite } from './flush-marks.ts'
 import { flushedReads } from './flushed-reads.ts'
 import { plainTxnFunction, plainTxnTypes } from './plain-txn.ts'
-import { hasCommonListener, spanTtlMs, watchedSpans } from './watched-spans.ts'
+import { hasCommonListener, notifyWatchers, spanTtlMs, watchedSpans } from './watched-spans.ts'
 
 /** A SQL condition: the schema has this patch. */
 export const hasSharedSyncs = (schema: string): string => hasFunction(schema, 'begin_late_write')
@@ -52,12 +52,23 @@ export const endLateWrite = (schema: string): string => `
 /** An edit for a function that a late write calls. */
 export const quietWhenLate = (schema: string) => ['pg_notify(', `${schema}.notify_unless_late(`] as const
 
+const byIndexHere = `set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true)`
+
+/** Waiters for a row lock all wake at each commit. The advisory lock lets them come one by one. */
+const takeTurn = (schema: string): string =>
+  `v_void text := concat(set_config(${lateWrite}, 'store', true), ${byIndexHere}, pg_advisory_xact_lock(hashtextextended('${schema}_write', 0)));`
+
+/** An edit that takes revisions from the table itself, which is cheaper than its view. */
+const pastView = (schema: string, count: string, where = '') =>
+  [
+    `.meta set revision = revision + ${count}${where}`,
+    `.store_head set revision = revision + ${count}, era = greatest(era, revision / 64)
+    where era >= (select era from ${schema}.store_head order by era desc limit 1)`,
+  ] as const
+
 const lateWrites = (schema: string): string => `
-  -- Waiters for a row lock all wake at each commit. The advisory lock lets them come one by one.
   create function begin_late_write() returns bigint language plpgsql as $$
-  declare
-    v_void text := concat(set_config(${lateWrite}, 'store', true), set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true),
-      pg_advisory_xact_lock(hashtextextended('${schema}_write', 0)));
+  declare ${takeTurn(schema)}
   begin return (select revision from ${schema}.store_head order by era desc limit 1); end $$;
 
   create function end_late_write() returns bigint language plpgsql as $$
@@ -67,25 +78,54 @@ const lateWrites = (schema: string): string => `
     if v_era < v_revision / 64 then update ${schema}.store_head set era = v_revision / 64 where era = v_era; end if;
     return v_revision;
   end $$;
-  ${editFunction('apply_puts', quietWhenLate(schema))}
-  ${editFunction(plainTxnFunction, quietWhenLate(schema))}
+  ${editFunction('apply_puts', quietWhenLate(schema), pastView(schema, 'cardinality(p_keys)'))}
+  ${editFunction(plainTxnFunction, quietWhenLate(schema), pastView(schema, '1', ' where id = 1'), ['.leases', '.store_leases'])}
   if ${hasFunction(schema, 'apply_commands')} then ${editFunction('apply_commands', quietWhenLate(schema))}
   else ${editFunction('apply_batch', quietWhenLate(schema))}
   end if;
-  ${lateProcedure(schema, 'puts', 'bytea[], bytea[]')}
-  ${lateProcedure(schema, 'batch', 'jsonb, bigint')}
-  ${lateProcedure(schema, 'plain_txn', plainTxnTypes)}`
+${lateProcedures(schema)}`
 
-/** `late_NAME` runs `apply_NAME`. `p_retired` is a former id of the client, whose session is no longer needed. */
-function lateProcedure(schema: string, name: string, ownTypes: string): string {
-  const types = `uuid, bigint, ${ownTypes}`
-  const parameters = types.split(',').map((_, i) => `$${i + 1}`)
+/**
+ * `late_NAME` runs `apply_NAME`. `p_retired` is a former id of the client, whose session is no longer needed.
+ * The common writes know their keys and revisions, and so need fewer statements than `endLateWrite`.
+ */
+function lateProcedures(schema: string): string {
+  const retire = `if p_retired is not null then delete from ${schema}.sessions where client = p_retired; end if;`
+  const commit = `${retire}
+    v_void := set_config('synchronous_commit', 'off', true);
+    commit;`
+  const announce = (keys: string): string => `
+    v_void := concat(${byIndexHere}, set_config('enable_bitmapscan', 'off', true), set_config('plan_cache_mode', 'force_generic_plan', true));
+    ${notifyWatchers(schema, `select unnest(${keys}) as key`)}
+    if found then v_void := set_config('synchronous_commit', 'off', true); commit; end if;`
   return `
-  create procedure late_${name}(${types}, p_retired uuid, inout reply text) language plpgsql as $$
+  create procedure late_batch(uuid, bigint, jsonb, bigint, p_retired uuid, inout reply text) language plpgsql as $$
   declare v_from bigint := ${schema}.begin_late_write(); v_to bigint; v_done boolean;
   begin
-    reply := ${schema}.apply_${name}(${parameters.join(', ')});
-    if p_retired is not null then delete from ${schema}.sessions where client = p_retired; end if;${endLateWrite(schema)}
+    reply := ${schema}.apply_batch($1, $2, $3, $4)::text;
+    ${retire}${endLateWrite(schema)}
+  end $$;
+
+  create procedure late_puts(uuid, bigint, bytea[], bytea[], p_retired uuid, inout reply text) language plpgsql as $$
+  declare ${takeTurn(schema)} v_done boolean;
+  begin
+    reply := ${schema}.apply_puts($1, $2, $3, $4)::text;
+    ${commit}${announce('$3')}
+    v_done := ${schema}.mark_flushed(reply::bigint + cardinality($3) - 1);
+  end $$;
+
+  create procedure late_plain_txn(uuid, bigint, ${plainTxnTypes}, p_retired uuid, inout reply text) language plpgsql as $$
+  declare ${takeTurn(schema)} v_done boolean;
+    v_reply jsonb := ${schema}.apply_plain_txn($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11);
+    v_to bigint := (v_reply->0->'revision')::bigint;
+  begin
+    reply := v_reply::text;
+    ${commit}
+    if v_reply->0->'succeeded' = 'true' then ${announce('$7')}
+    elsif v_to is null then v_to := ${schema}.newest_revision();
+    elsif $11 is not null and ${schema}.announce(v_to - 1, v_to) then commit;
+    end if;
+    v_done := ${schema}.mark_flushed(v_to);
   end $$;`
 }
 

@@ -12,6 +12,11 @@ export const addressed = 'addressed'
 export const hasCommonListener = (schema: string, channel: string, marginMs = 0): string =>
   `exists (select from ${schema}.watched_spans where channel = '${channel}' and until > now() + interval '${marginMs} milliseconds')`
 
+/** A PL/pgSQL statement that notifies the watchers of a query's keys, and sets `found`. */
+export const notifyWatchers = (schema: string, keys: string): string =>
+  `perform pg_notify(w.channel, '${addressed}') from (${keys}) h,
+      lateral (select channel from ${schema}.watched_spans where span @> substr(h.key, 1, ${maxBoundBytes}) and until > now() offset 0) w;`
+
 /**
  * Which client watches which keys. Any `NOTIFY` wakes every listening backend of the database, so a write that nobody
  * watches sends none. Clients state their spans again after they reconnect, so the table needs no WAL.
@@ -35,9 +40,7 @@ export const watchedSpans = (schema: string): string => `
   -- Returns whether it has notified anyone. The caller must then commit before it waits for the flush.
   create function announce(p_from bigint, p_to bigint) returns boolean language plpgsql ${cachedPlans} as $$
   begin
-    perform pg_notify(w.channel, '${addressed}') from (
-      select key from ${schema}.history where revision > p_from and revision <= p_to order by revision offset 0
-    ) h, lateral (select channel from ${schema}.watched_spans where span @> substr(h.key, 1, ${maxBoundBytes}) and until > now() offset 0) w;
+    ${notifyWatchers(schema, `select key from ${schema}.history where revision > p_from and revision <= p_to order by revision offset 0`)}
     if not found then return false; end if;
     return set_config('synchronous_commit', 'off', true) is not null;
   end $$;
