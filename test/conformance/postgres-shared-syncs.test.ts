@@ -213,6 +213,19 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     )
   })
 
+  test('a fleet that learns of holds from its claims respects one on a key', async () => {
+    const client = async () => (await connect('held')).queues.open<string>('q')
+    const queues = await Promise.all([client(), client(), client()])
+    const ran: string[] = []
+    for (const queue of queues) queue.process(({ data }) => void ran.push(data))
+    await expect.poll(() => numberOf('select cardinality(idle) from held.job_queues')).toBeGreaterThan(1)
+    await (await queues[0].add('before', { key: 'a' })).result()
+    await queues[0].hold('1h', { key: 'a' })
+    await queues[1].add('held', { key: 'a' })
+    await expect.poll(() => numberOf('select count(*) from held.jobs where at_ms > held.now_ms()')).toBe(1)
+    expect(ran).toEqual(['before'])
+  })
+
   test('a long snapshot does not multiply the cost of a call', async () => {
     const { store, topics } = await connect('snapshot')
     await server.set('fsync', 'off')

@@ -51,6 +51,13 @@ export class QueueHolds {
     return (job.key !== '' && this.#nowMs - this.#readAtMs > freshMs) || this.#knownEnd(job) !== undefined
   }
 
+  /** Records that a request sent at this time has found no holds. */
+  foundNone(sentMs: number): void {
+    if (sentMs <= this.#readAtMs) return
+    this.#readAtMs = sentMs
+    this.#ends.clear()
+  }
+
   /**
    * Returns when the hold (temporary pause) that applies to a fetched job ends, or `undefined` if none
    * applies. Never rejects.

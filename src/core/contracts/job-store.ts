@@ -200,6 +200,8 @@ export interface ClaimReply {
    * offers now, for example because an older release writes to the queue.
    */
   readonly idle?: 'unlisted' | 'listed' | 'newest' | undefined
+  /** True if the engine knows that the queue had no metadata at the claim. It saves a worker of keyed jobs a read. */
+  readonly hasNoMeta?: true | undefined
 }
 
 /** Job fields to set. Omitted fields are unchanged, or 0 or empty for a new job. */

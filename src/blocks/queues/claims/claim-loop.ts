@@ -63,6 +63,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   #wakeups: Wakeups | undefined
   #concurrency: number
   #asked = 0
+  #askedAtMs = 0
   #mayFindJobs = true
   #isBackingOff = false
   /** A call failed, so the store may have jobs under this worker's name that it does not know. */
@@ -138,12 +139,14 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     const { prefetch } = this.#options
     const share = prefetch > wholePrefetchMax ? Math.ceil(prefetch / 2) : prefetch
     this.#asked = Math.min(room, this.#concurrency + share, claimMax)
+    this.#askedAtMs = this.link.world.clock.monotonicMs()
     const claim = { queue: this.link.queue, type: 'claim', worker: member.name, most: this.#asked } as const
     return this.#wakeups?.wantsOffers === true ? { ...claim, wantsOffers: true } : claim
   }
 
   /** Receives the jobs that the queue has assigned to this worker. */
   claimed(reply: ClaimReply): void {
+    if (reply.hasNoMeta) this.link.holds.foundNone(this.#askedAtMs)
     this.#keepSetsYoung(reply.jobs.length)
     for (const job of reply.jobs) {
       if (job.worker === this.#member?.name) this.#ready.push(new Claim(this, job, reply.isRated))

@@ -224,11 +224,12 @@ function replyOf(
     }
   }
   if (type === 'claim') {
-    const [token, isRated, afterMs, place = 0] = (answer ?? [0, false, null]) as [
+    const [token, isRated, afterMs, place = 0, hasNoMeta] = (answer ?? [0, false, null]) as [
       number,
       boolean,
       number | null,
       number?,
+      boolean?,
     ]
     const stored = Array.isArray(claimed)
       ? jobsOfColumns(claimed, command.worker)
@@ -241,6 +242,7 @@ function replyOf(
       jobs,
       isRated,
       idle: command.wantsOffers && idlePlaces[place],
+      hasNoMeta: (command.wantsOffers && hasNoMeta && jobs.some(({ key }) => key !== '')) || undefined,
       retryAfterMs: afterMs === null || jobs.length >= command.most ? undefined : Math.max(0, afterMs),
     }
   }

@@ -87,7 +87,7 @@ const claims = [
   end if;
   reply := json_build_array(`,
     ],
-    [`${never})) - p_now);`, `${never})) - p_now, idle_place(q.idle, p_claim->>'worker'));`],
+    [`${never})) - p_now);`, `${never})) - p_now, idle_place(q.idle, p_claim->>'worker'), q.meta = '{}');`],
   ),
   editFunction(
     'apply_steps',
@@ -96,7 +96,7 @@ const claims = [
       `if p_steps#>'{-1,commands,0}' ? 'wantsOffers' then q := set_idle(q, v_worker, p_steps#>'{-1,commands,0,most}' > '1'); end if;
     queues[1] := record_events(`,
     ],
-    [`${never}) - p_now),`, `${never}) - p_now, idle_place(q.idle, v_worker)),`],
+    [`${never}) - p_now),`, `${never}) - p_now, idle_place(q.idle, v_worker), q.meta = '{}'),`],
   ),
   editFunction(
     'apply_plain_call',
