@@ -50,7 +50,11 @@ async function versionsOf(world: World, url: string, answers: readonly MemberAns
   if (leaderAmong(answers) === undefined) return { processes: nodes, workersError: 'there is no leader' }
   try {
     const { store } = await openCluster(url, { world, timeout: '2s' }, {})
-    return { processes: [...nodes, ...(await workerVersions(store).finally(() => store.close()))] }
+    try {
+      return { processes: [...nodes, ...(await workerVersions(store))] }
+    } finally {
+      await store.close()
+    }
   } catch (error) {
     return { processes: nodes, workersError: errorText(error) }
   }

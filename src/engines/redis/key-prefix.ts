@@ -11,7 +11,7 @@ import { isOutOfReach } from './other-stores.ts'
 import { redisError } from './redis-errors.ts'
 
 /** `ioredis` remembers the last `SELECT` here. */
-type SelectingClient = RedisClient & { readonly condition?: { readonly select?: number } | null }
+type SelectingClient = RedisClient & { readonly condition?: { readonly select?: number | string } | null }
 
 type Presence = 'present' | 'absent' | 'forbidden'
 
