@@ -148,8 +148,10 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable())('an abandoned Pos
     leaving.abort()
     await writes
     expect(await run(read)).toEqual([{ one: 1 }])
-    await expect(run(write, { timeoutMs: 200 })).rejects.toThrow()
+    for (const later of [write, { text: 'select "althing".mark_and_compact(1, 1)' }])
+      await expect(run(later, { timeoutMs: 200 })).rejects.toThrow()
     expect(await waitingFor('SyncRep')).toHaveLength(4)
+    expect(await run({ text: `select * from "althing".flushed_gets('{a}')` })).toHaveLength(1)
   })
 
   test("is cancelled after the pool's own query_timeout", { tags: 'long' }, async () => {

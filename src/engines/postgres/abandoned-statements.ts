@@ -12,6 +12,14 @@ const recheckMs = 1_000
  */
 const firstUnknownMs = 30_000
 
+/**
+ * Statements that wait for no standby: the store's reads, renewals, notifications, and reads of topics. Others may commit
+ * even if they mostly read, as sweeps and the reads of queues do.
+ */
+const neverStalls =
+  /\.(flushed_\w+|keep_alive|watch_spans|poll_queues|log_(read|poll|state|offset_at))\(|pg_notify\(/
+const callsFunction = /"\.(?!read_history|read_txn)\w+\(|"\.leases/
+
 interface Sent {
   readonly text: string
   readonly commitsMidway?: unknown
@@ -61,8 +69,13 @@ export class AbandonedStatements {
 
   /** Whether this statement would stall too. Holding it back leaves connections for reads, renewals and the application. */
   wouldStall({ text, commitsMidway }: Sent): boolean {
+    if (this.#held.size === 0) return false
+    // Beyond half of the pool, the rest is kept for the statements that are sure to end.
+    const isScarce = 2 * this.#held.size >= (this.#pool.options?.max ?? Infinity)
+    const mayCommit =
+      Boolean(commitsMidway) || (isScarce && callsFunction.test(text) && !neverStalls.test(text))
     for (const { state, statement } of this.#held.values()) {
-      if (state === 'stalled' && Boolean(commitsMidway)) return true
+      if (state === 'stalled' && mayCommit) return true
       if ((state === 'stalled' || state === 'overdue') && statement.text === text) return true
     }
     return false
