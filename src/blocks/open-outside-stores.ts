@@ -59,6 +59,7 @@ export async function migratePostgres(world: World, options: PostgresStoreOption
       postgresLog: withTables(adapters.postgresLog?.bind(adapters)),
       postgresBlobs: withTables(adapters.postgresBlobs?.bind(adapters)),
     },
+    true,
   )
   try {
     await store.openJobs?.()

@@ -1,4 +1,5 @@
 import * as current from 'althing'
+import { migratePostgres } from 'althing/engines'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { all } from '../../src/blocks/topics/changed-log.test-support.ts'
@@ -211,6 +212,25 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     expect(await numberOf('select dumped.flushed_revision()')).toBe(
       (await late.raw.range({ key: 'a' })).revision,
     )
+  })
+
+  test('a published schema gets new tables only from migratePostgres', async ({ skip }) => {
+    const use = ({ queues, topics }: current.Althing) =>
+      Promise.all([queues.open('q').add(1), topics.topic('t').publish(1)])
+    const columns = () =>
+      numberOf(`select count(*) from information_schema.columns where table_schema = 'published'`)
+    await use(await connect('published', await importOf03({ skip })))
+    await server.query('create publication everything for all tables')
+    onTestFinished(async () => void (await server.query('drop publication everything')))
+    const before = await columns()
+    const althing = await connect('published')
+    await use(althing)
+    expect(await columns()).toBe(before)
+    await migratePostgres(althing.world, { url: server.url, schema: 'published' })
+    await use(althing)
+    expect(await numberOf('select published.flushed_revision()')).toBeGreaterThan(0)
+    await use(await connect('born_published'))
+    expect(await numberOf('select born_published.flushed_revision()')).toBeGreaterThan(0)
   })
 
   test('a fleet that learns of holds from its claims respects one on a key', async () => {

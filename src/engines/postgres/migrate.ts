@@ -20,29 +20,32 @@ export async function migrate(
   place: Place,
   series: MigrationSeries,
   mayMigrate: boolean,
+  isExplicit = false,
 ): Promise<void> {
-  await applyMissing(client, place, series, mayMigrate)
+  const isNew = (await applyMissing(client, place, series, mayMigrate)) === 0
+  const leave = isNew || isExplicit ? `select set_config('althing.may_add_tables', 'on', true);` : ''
   const patch = mayMigrate ? series.patch?.(place.schema, place.channel) : undefined
   for (let attempt = 0; patch !== undefined && attempt < patchAttempts; attempt++) {
-    const state = await run(client, patch).catch(({ code }: { readonly code?: string }) => code)
+    const state = await run(client, leave + patch).catch(({ code }: { readonly code?: string }) => code)
     if (!lockFailures.includes(state)) return
   }
 }
 
+/** Resolves with the version that it found. */
 async function applyMissing(
   client: PostgresClient,
   place: Place,
   { table, migrations, oldestUsable = migrations.length }: MigrationSeries,
   mayMigrate: boolean,
-): Promise<void> {
+): Promise<number> {
   const newest = migrations.length
   const applied = `${place.schema}.${table}`
   if (await isForeign(client, applied))
     throw nameTaken(place, `the table ${table} belongs to another program`)
   const before = await versionOf(client, applied)
-  if (before === newest) return
+  if (before === newest) return before
   if (before > newest) throw tooNew(place, table, before, newest)
-  if (!mayMigrate && before >= oldestUsable) return
+  if (!mayMigrate && before >= oldestUsable) return before
   if (!mayMigrate) throw tooOld(place, table, before, newest)
   await run(client, 'begin isolation level read committed')
   try {
@@ -74,6 +77,7 @@ async function applyMissing(
     if (duplicates.includes(code)) throw nameTaken(place, message)
     if (before < oldestUsable || code !== insufficientPrivilege) throw error
   }
+  return before
 }
 
 const releaseMark = (table: string): string =>

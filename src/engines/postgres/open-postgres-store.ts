@@ -62,8 +62,9 @@ export async function connectPostgres(
   world: World,
   options: PostgresStoreOptions,
   adapters: EngineAdapters,
+  isMigration = false,
 ): Promise<PostgresStore> {
-  const store = await pastPooler(options, (checked) => openOn(world, checked, adapters))
+  const store = await pastPooler(options, (checked) => openOn(world, { ...checked, isMigration }, adapters))
   warnOfSettings(world.logger, options)
   return store
 }
@@ -162,9 +163,9 @@ function warnOfStandby({ logger }: World): void {
 async function prepareSchema(
   world: World,
   client: PostgresClient,
-  { place, mayMigrate }: CheckedOptions,
+  { place, mayMigrate, isMigration }: CheckedOptions,
 ): Promise<SchemaFeatures> {
-  await migrate(client, place, storeSchema, mayMigrate)
+  await migrate(client, place, storeSchema, mayMigrate, isMigration)
   if (await adoptEarlierSchema(client, place, mayMigrate))
     warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')
   const features = await schemaFeatures(client, place)

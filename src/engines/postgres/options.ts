@@ -45,6 +45,8 @@ export interface CheckedOptions extends CheckedPollingOptions {
   readonly place: Place
   readonly source: { readonly pool: PostgresPool } | PostgresSource
   readonly mayMigrate: boolean
+  /** The caller is `migratePostgres`. */
+  readonly isMigration?: boolean
   readonly usesNames: boolean
   /** A pool that the user has supplied or sized is used as it is. */
   readonly queuesBursts: boolean

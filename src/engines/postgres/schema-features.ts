@@ -19,5 +19,5 @@ export async function schemaFeatures(client: PostgresClient, { schema }: Place):
 export const unsharedSyncs = {
   message: 'the schema lacks an update, so writes of different processes cannot share disk syncs',
   advice:
-    'run `migratePostgres` as the owner of the schema while no dump is running, then restart the clients',
+    'run `migratePostgres` as the owner of the schema while no dump is running, then restart the clients; logical replication subscribers need the new tables too',
 }

@@ -41,7 +41,8 @@ declare
   v_before oid[];
   v_added regprocedure;
 begin
-  if ${hasFunction(schema, mark)} or not (pg_has_role(v_owner, 'usage') and ${needs}) then return; end if;
+  if ${hasFunction(schema, mark)} then return; end if;
+  if (pg_has_role(v_owner, 'usage') and ${needs}) is not true then return; end if;
   perform pg_advisory_xact_lock(hashtextextended('${schema}_patch', 0));
   if ${hasFunction(schema, mark)} then return; end if;
   -- Other clients queue behind a request for a table lock, so it must not wait for a dump or a long transaction.

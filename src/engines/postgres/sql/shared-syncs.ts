@@ -8,6 +8,10 @@ import { hasCommonListener, notifyWatchers, spanTtlMs, watchedSpans } from './wa
 /** A SQL condition: the schema has this patch. */
 export const hasSharedSyncs = (schema: string): string => hasFunction(schema, 'begin_late_write')
 
+/** A new table stops a logical subscriber that lacks it, and with it the replication of the application's own tables. */
+const isPublished = (schema: string): string =>
+  `exists (select from pg_publication_tables where schemaname = '${schema.slice(1, -1)}' and tablename = 'meta')`
+
 /**
  * Lets processes share syncs. A late write commits without waiting, which frees the store's lock. It then notifies its
  * watchers, and waits for the flush by committing a mark. See `docs/decisions/0107-postgres-reads-at-a-flush-mark.md`.
@@ -21,6 +25,7 @@ export const sharedSyncs = (schema: string, channel: string): string =>
   ${[renameTables, watchedSpans, flushMarks, flushingViews, flushedReads, lateWrites].map((part) => part(schema)).join('')}
   ${lateSweeps(schema, channel)}
   ${grantLikeKeys('meta, leases, flushed, watched_spans')}`,
+    `(current_setting('althing.may_add_tables', true) = 'on' or not ${isPublished(schema)})`,
   )
 
 /**
