@@ -233,6 +233,31 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     expect(await numberOf('select born_published.flushed_revision()')).toBeGreaterThan(0)
   })
 
+  test('no query is compiled while an older transaction keeps the new indexes unusable', async ({ skip }) => {
+    let version = 0
+    const use = async ({ store, queues, topics }: current.Althing) => {
+      await Promise.all([
+        store.put('a', 1),
+        store.get('a'),
+        queues.open('q').add(1),
+        topics.topic('t').publish(1),
+      ])
+      await topics.events('e', { types }).append('a', paid(1), { expectedVersion: version++ })
+    }
+    const old = await connect('compiled', await importOf03({ skip }))
+    await use(old)
+    await session('begin; select txid_current()')
+    await use(old)
+    await server.set('pg_stat_statements.track', 'all')
+    onTestFinished(() => server.set('pg_stat_statements.track', 'top'))
+    const althing = await connect('compiled')
+    await use(althing)
+    await server.query('select pg_stat_statements_reset()')
+    for (const client of [althing, old, althing]) await use(client)
+    expect(await numberOf('select count(*) from pg_index where indcheckxmin')).toBeGreaterThan(0)
+    expect(await server.query('select query from pg_stat_statements where jit_functions > 0')).toEqual([])
+  })
+
   test('a fleet that learns of holds from its claims respects one on a key', async () => {
     const client = async () => (await connect('held')).queues.open<string>('q')
     const queues = await Promise.all([client(), client(), client()])

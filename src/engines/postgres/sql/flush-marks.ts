@@ -5,9 +5,14 @@ import { editFunction } from './edit-function.ts'
 export const lateWrite = `'althing.late_write'`
 export const isLate = `coalesce(current_setting(${lateWrite}, true), '') <> ''`
 
-/** These functions run in every call, and each setting costs time. */
-export const byIndex = 'set enable_seqscan = off'
-export const cachedPlans = `${byIndex} set enable_bitmapscan = off set plan_cache_mode = force_generic_plan set jit = off`
+/**
+ * A new index may be unusable until older transactions end. The scan that replaces it then looks so costly that PostgreSQL
+ * would compile the query in every call.
+ */
+export const byIndex = 'set enable_seqscan = off set jit = off'
+/** The same for the rest of a transaction, as a list of expressions. */
+export const byIndexHere = `set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true)`
+export const cachedPlans = `${byIndex} set enable_bitmapscan = off set plan_cache_mode = force_generic_plan`
 export const asOwner = 'security definer set search_path from current'
 
 /**

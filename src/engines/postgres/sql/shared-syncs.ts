@@ -1,6 +1,6 @@
 import { grantLikeKeys } from './block-terms.ts'
 import { editFunction, hasFunction, patchOnce } from './edit-function.ts'
-import { flushingViews, flushMarks, lateWrite } from './flush-marks.ts'
+import { byIndexHere, flushingViews, flushMarks, lateWrite } from './flush-marks.ts'
 import { flushedReads } from './flushed-reads.ts'
 import { plainTxnFunction, plainTxnTypes } from './plain-txn.ts'
 import { hasCommonListener, notifyWatchers, spanTtlMs, watchedSpans } from './watched-spans.ts'
@@ -56,8 +56,6 @@ export const endLateWrite = (schema: string): string => `
 
 /** An edit for a function that a late write calls. */
 export const quietWhenLate = (schema: string) => ['pg_notify(', `${schema}.notify_unless_late(`] as const
-
-const byIndexHere = `set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true)`
 
 /** Waiters for a row lock all wake at each commit. The advisory lock lets them come one by one. */
 const takeTurn = (schema: string): string =>

@@ -1,5 +1,5 @@
 import { locksStore } from './block-terms.ts'
-import { asOwner, cachedPlans, isLate } from './flush-marks.ts'
+import { asOwner, byIndex, cachedPlans, isLate } from './flush-marks.ts'
 
 /** How long a client's spans stay unless it states them again. */
 export const spanTtlMs = 120_000
@@ -29,7 +29,7 @@ export const watchedSpans = (schema: string): string => `
 
   -- Null for p_dropped drops all others.
   create function watch_spans(p_channel text, p_added key_span[], p_dropped key_span[]) returns void
-  language plpgsql ${asOwner} set enable_seqscan = off as $$
+  language plpgsql ${asOwner} ${byIndex} as $$
   begin
     if current_setting('transaction_read_only') = 'on' then return; end if;
     perform set_config('synchronous_commit', 'off', true);

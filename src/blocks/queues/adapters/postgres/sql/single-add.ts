@@ -1,4 +1,5 @@
 import { commitDurably, entrySettings, nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
+import { byIndexHere } from '../../../../../engines/postgres/sql/flush-marks.ts'
 import { eventBytesCleared, eventBytesKept } from './bookkeeping.ts'
 import { isSession, nextSequence, nextWrite, sequenceEra, stagedIn } from './hot-rows.ts'
 import { notifyAll } from './offers.ts'
@@ -6,7 +7,7 @@ import { is } from './tables.ts'
 
 const waiting = `counts[${is.waiting}]`
 const isFirst = `${waiting} = 0 or head_rank[${is.waiting}] > 0`
-const byIndex = `set_config('enable_seqscan', 'off', true), set_config('plan_cache_mode', 'force_generic_plan', true)`
+const byIndex = `${byIndexHere}, set_config('plan_cache_mode', 'force_generic_plan', true)`
 const isStoreAhead = (
   schema: string,
 ): string => `(select revision from ${schema}.store_head order by era desc limit 1)

@@ -1,5 +1,5 @@
 import { editFunction, patchOnce } from '../../../../../engines/postgres/sql/edit-function.ts'
-import { asOwner, isLate, lateWrite } from '../../../../../engines/postgres/sql/flush-marks.ts'
+import { asOwner, byIndexHere, isLate, lateWrite } from '../../../../../engines/postgres/sql/flush-marks.ts'
 import {
   endLateWrite,
   hasSharedSyncs,
@@ -94,6 +94,7 @@ const reads = (schema: string): string => `
 const writes = (schema: string): string => `
   ${editFunction('log_hold', ['p.time_ms := greatest(', `perform set_config(${lateWrite}, '', true); p.time_ms := greatest(`])}
   ${editFunction('log_events', quietWhenLate(schema))}
+  alter function log_events set jit = off;
 
   create procedure log_late_events(p_appends jsonb, inout reply text) language plpgsql as $$
   declare v_from bigint := ${schema}.begin_late_write(); v_to bigint; v_done boolean;
@@ -108,7 +109,7 @@ const writes = (schema: string): string => `
   begin
     reply := ${schema}.log_append($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11);
     if reply is null or not ${isLate} then return; end if;
-    v_void := set_config('synchronous_commit', 'off', true) || set_config('enable_seqscan', 'off', true);
+    v_void := concat(set_config('synchronous_commit', 'off', true), ${byIndexHere});
     select id, high into v_id, v_high from ${schema}.log_partitions where topic = $1 and number = $2 order by high desc limit 1;
     commit;
     v_void := concat(${schema}.mark_flushed(v_high, v_id), ${schema}.mark_store_flushed());
