@@ -288,7 +288,7 @@ test.each([
     await starter.workflows.drain()
     // Releases 0.2 and 0.3 leave this field out.
     if (!isMarked)
-      await althing.store.update(recordKey, (record) => ({ ...(record as object), rules: undefined }))
+      await althing.store.update(recordKey, (record) => ({ ...(record as object), release: undefined }))
     const order = deploy(under(second, althing))
     await order.signal('7', 'go')
     await settle(althing)

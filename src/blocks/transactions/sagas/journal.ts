@@ -240,7 +240,17 @@ export class Journal {
     const { parts, path, record, mailbox } = this
     const { kind, atMs, deadlineMs, keepMs, queue, parent, shared } = record
     const run = { number: (record.run?.number ?? 1) + 1, atMs: parts.world.clock.wallMs() }
-    const kept = { kind, atMs, deadlineMs, keepMs, queue, parent, shared, rules: record.rules }
+    const kept = {
+      kind,
+      atMs,
+      deadlineMs,
+      keepMs,
+      queue,
+      parent,
+      shared,
+      rules: record.rules,
+      release: record.release,
+    }
     const nonce = randomId(parts.world, 16)
     const next: SagaRecord = { ...kept, nonce, input, run, checkedFrom: 0, state: 'running', steps: [] }
     await this.#inTurn(async () => {

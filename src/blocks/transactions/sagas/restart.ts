@@ -102,6 +102,7 @@ function restarted({ world }: SagaParts, record: SagaRecord, count: number): Sag
     ...(hasEnded(record) ? {} : { parent, locks, takenSignals, timer, timerMs }),
     nonce: randomId(world, 16),
     rules: record.rules,
+    release: record.release,
     seed: record.seed ?? stepNonceOf(record),
     deadlineMs: deadlineMs === undefined ? undefined : world.clock.wallMs() + deadlineMs - atMs,
     state: 'running',

@@ -69,7 +69,7 @@ export class SagaContext implements Saga {
   nextInput: string | undefined
   readonly #pass: Pass
   readonly #replay: Replay
-  readonly #rules: { readonly compatibility: SagaRecord['rules'] }
+  readonly #rules: { readonly compatibility: SagaRecord['release'] }
   #state: string | undefined
 
   constructor(pass: Pass, replay: Replay, parkAfter: number) {
@@ -80,7 +80,7 @@ export class SagaContext implements Saga {
     this.children = new Children(pass, this.efforts)
     this.#pass = pass
     this.#replay = replay
-    this.#rules = { compatibility: pass.record.rules ?? '0.3' }
+    this.#rules = { compatibility: pass.record.rules ?? pass.record.release ?? '0.3' }
   }
 
   /** `isBranch`: it calls a party of a commit, which is told to abort even after a no. */

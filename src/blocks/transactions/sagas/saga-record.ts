@@ -182,10 +182,15 @@ export interface SagaRecord {
   readonly steps: StepRecord[]
   pages?: number
   /**
-   * The release whose behaviour the saga keeps until it ends, whichever process runs it. Releases 0.2 and 0.3
-   * did not record their own, so their sagas follow the worker's `compatibility`.
+   * Set if the saga was started by Althing 0.1.0, or with `compatibility: '0.1'`. It then keeps that
+   * version's behaviour until it ends, whichever process runs it.
    */
-  rules?: Compatibility | undefined
+  rules?: '0.1' | undefined
+  /**
+   * Without `rules`, the release whose behaviour the saga keeps. Releases 0.2 and 0.3 did not record their own,
+   * so their sagas follow the worker's `compatibility`.
+   */
+  release?: Compatibility | undefined
   /**
    * The index of the first recorded step that the workflow's code must reach again when it is replayed.
    * Absent until a worker newer than 0.1.0 has run the saga.
@@ -293,6 +298,6 @@ export function newEffort(): Effort {
 }
 
 /** Like `keeps`, for the differences that a saga carries with it. */
-export function sagaKeeps({ rules }: SagaRecord, difference: Difference): boolean {
-  return expectsOlder(rules, difference)
+export function sagaKeeps({ rules, release }: SagaRecord, difference: Difference): boolean {
+  return expectsOlder(rules ?? release, difference)
 }

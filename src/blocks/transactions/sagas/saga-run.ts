@@ -41,7 +41,7 @@ export class SagaRun {
   constructor(journal: Journal, definition: SagaDefinition) {
     const { record } = journal
     if (record.checkedFrom === undefined) upgrade(record, journal.parts.world)
-    record.rules ??= adoptedRules(record, journal.parts.world)
+    record.release ??= record.rules ?? adoptedRules(record, journal.parts.world)
     if (sagaKeeps(record, 'saga-replay')) record.checkedFrom = record.steps.length
     this.journal = journal
     this.#record = record
@@ -234,7 +234,7 @@ export class SagaRun {
 }
 
 /** A saga with steps but no rules is from 0.2 or 0.3. It stays unmarked until the setting says that it is from 0.2. */
-function adoptedRules({ steps }: SagaRecord, world: World): SagaRecord['rules'] {
+function adoptedRules({ steps }: SagaRecord, world: World): SagaRecord['release'] {
   if (keeps(world, 'saga-limits')) return '0.2'
   return steps.length === 0 ? '0.3' : undefined
 }

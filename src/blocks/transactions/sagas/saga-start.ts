@@ -1,5 +1,5 @@
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
-import { chosenCompatibility } from '../../../core/contracts/compatibility.ts'
+import { chosenCompatibility, keeps } from '../../../core/contracts/compatibility.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { deleteKey, isAbsent, isPresent, putJson } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
@@ -46,7 +46,8 @@ export function newRecord(
     keepMs: durationArgument('keepFor', keepFor, 1_000),
     state: 'running',
     steps: [],
-    rules: chosenCompatibility(world.compatibility),
+    rules: keeps(world, 'compensation-key') ? '0.1' : undefined,
+    release: chosenCompatibility(world.compatibility),
   }
 }
 
