@@ -98,13 +98,13 @@ describe.skipIf(postgresUnavailable() !== undefined)('a PostgreSQL that speaks G
     try {
       const put = { then: [{ op: 'put', key: 'a', value: new Uint8Array(1) }] } as const
       await store.txn(put)
-      await server.query('alter table althing.meta rename to gone')
+      await server.query('alter table althing.keys rename to gone')
       await expect(store.txn(put)).rejects.toMatchObject({
         code: 'not-found',
         outcome: 'none',
         message: expect.stringContaining('existiert nicht') as string,
       })
-      await server.query('alter table althing.gone rename to meta')
+      await server.query('alter table althing.gone rename to keys')
       expect((await store.txn(put)).revision).toBe(3)
     } finally {
       await store.close()
