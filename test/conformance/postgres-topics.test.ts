@@ -401,6 +401,19 @@ grant select, insert, update, delete on all tables in schema ${schema} to app`)
     await expectFilled(await openStore(url, 0))
   })
 
+  test('a stored dump with flush marks still opens', async () => {
+    const url = await newDatabase('marked')
+    const dump = readFileSync(
+      new URL('../compatibility/testdata/postgres-flush-marks.sql.gz', import.meta.url),
+    )
+    await query(url, gunzipSync(dump).toString())
+    const althing = await openStore(url, 0)
+    await expectFilled(althing)
+    const queue = althing.queues.open('q')
+    queue.process(({ data }) => data)
+    expect(await queue.result('j')).toBe(7)
+  })
+
   test('compaction drops a tombstone after a day, together with its value', async () => {
     const log = (await (await openStore()).raw.openLog?.()) as Log
     const at = { topic: 't', partition: 0 }
