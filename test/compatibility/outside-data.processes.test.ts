@@ -1,6 +1,7 @@
 // Rows, keys, messages and objects that earlier releases have written, loaded into fresh servers.
 import { open } from 'althing'
 import { afterAll, describe, test } from 'vitest'
+import { testTimeoutMs } from '../levels/level.ts'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
 import { recordedSetUps, setUps, withServers } from './outside-servers.ts'
@@ -13,7 +14,8 @@ describe.concurrent.each(releasesWithWork)('the data of %s', (release) => {
   // PostgreSQL has had its own topics and files since the third of them, 0.3.0.
   test.for(Object.entries(releasesWithWork.indexOf(release) < 2 ? setUps : recordedSetUps))(
     'opens whole on %s, and its work resumes',
-    newestInCi(release),
+    // The five cases share one thread.
+    { ...newestInCi(release), timeout: 2 * testTimeoutMs },
     async ([engine, setUp], { skip }) => {
       for (const { missing } of Object.values(setUp)) if (missing !== undefined) skip(missing)
       const name = `${release}/${engine}`
