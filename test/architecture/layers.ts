@@ -43,7 +43,9 @@ export const entriesOfSource = [
   'index.ts',
 ]
 
-const blockOf = (file: string): string | undefined => /^src\/blocks\/(?!exports)([^/]+)\//.exec(file)?.[1]
+/** Workflows and transactions share one service and one key prefix: a commit is a workflow, and a step can be a transaction. */
+const blockOf = (file: string): string | undefined =>
+  /^src\/blocks\/(?!exports)([^/]+)\//.exec(file)?.[1]?.replace('workflows', 'transactions')
 const rowOf = (block: string): number => blockRows.findIndex((row) => row.includes(block))
 
 function layerOf(file: string): string {

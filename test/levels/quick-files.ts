@@ -29,7 +29,7 @@ export const quickFiles: readonly string[] = [
   'src/blocks/shards/adapters/sharded-store.test.ts',
   'src/blocks/streams/streams.test.ts',
   'src/blocks/gateway/{balancing/gateway-policy,gateway}.test.ts',
-  'src/blocks/transactions/{sagas/saga,transactions}.test.ts',
+  'src/blocks/{workflows/saga,transactions/transactions}.test.ts',
   // Where blocks meet each other, frameworks, and other products' interfaces.
   'src/compat/bullmq/bullmq.test.ts',
   'src/frameworks/{idempotency/idempotency,middleware,nest/nest-module}.test.ts',

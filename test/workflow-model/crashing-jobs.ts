@@ -1,4 +1,4 @@
-import type { SagaJob, SagaJobs, Wake, Write } from '../../src/blocks/transactions/sagas/saga-jobs.ts'
+import type { SagaJob, SagaJobs, Wake, Write } from '../../src/blocks/workflows/saga-jobs.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { Random } from '../../src/core/contracts/world.ts'
 import type { VirtualLoop } from './virtual-loop.ts'

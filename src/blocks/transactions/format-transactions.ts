@@ -3,10 +3,10 @@ import { formatDurationMs } from '../../core/base/duration.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { textLines } from '../../core/base/text-lines.ts'
-import type { SagaStatus } from './sagas/saga-status.ts'
-import type { SagaPage } from './sagas/search.ts'
-import type { SagaHistory } from './sagas/timeline.ts'
-import type { Unfinished } from './sagas/unfinished.ts'
+import type { SagaStatus } from '../workflows/saga-status.ts'
+import type { SagaPage } from '../workflows/search.ts'
+import type { SagaHistory } from '../workflows/timeline.ts'
+import type { Unfinished } from '../workflows/unfinished.ts'
 
 const valueCharsMax = 60
 

@@ -13,7 +13,7 @@ export type { BranchWork } from './commit/ledger-participant.ts'
 export type { Branch, Participant } from './commit/participant.ts'
 export type { StoreChanges } from './commit/store-ledger.ts'
 export type { OnceOptions } from './idempotency.ts'
-export type { ChoreographedStep, StepResults } from './sagas/choreography.ts'
+export type { ChoreographedStep, StepResults } from '../workflows/choreography.ts'
 export type {
   ChildOptions,
   CompensationContext,
@@ -24,16 +24,16 @@ export type {
   TransactionOptions,
   Update,
   Winner,
-} from './sagas/saga.ts'
-export type { SagaOptions } from './sagas/saga-driver.ts'
-export type { TypedSaga, TypedSagaHandle } from './sagas/typed-signals.ts'
-export type { SagaHandle, SignalOptions, StartOptions } from './sagas/saga-handle.ts'
-export type { SignalOutcome } from './sagas/signals.ts'
-export type { UnresolvedEffect } from './sagas/saga-record.ts'
-export type { SagaStatus, StepStatus } from './sagas/saga-status.ts'
-export type { SagaPage, SagaQuery } from './sagas/search.ts'
-export type { SagaHistory, StepHistory } from './sagas/timeline.ts'
-export type { Unfinished } from './sagas/unfinished.ts'
+} from '../workflows/saga.ts'
+export type { SagaOptions } from '../workflows/saga-driver.ts'
+export type { TypedSaga, TypedSagaHandle } from '../workflows/typed-signals.ts'
+export type { SagaHandle, SignalOptions, StartOptions } from '../workflows/saga-handle.ts'
+export type { SignalOutcome } from '../workflows/signals.ts'
+export type { UnresolvedEffect } from '../workflows/saga-record.ts'
+export type { SagaStatus, StepStatus } from '../workflows/saga-status.ts'
+export type { SagaPage, SagaQuery } from '../workflows/search.ts'
+export type { SagaHistory, StepHistory } from '../workflows/timeline.ts'
+export type { Unfinished } from '../workflows/unfinished.ts'
 export type { Inbox, InboxOptions } from './sql/inbox.ts'
 export type { SqlTransaction } from '../../core/contracts/sql-transaction.ts'
 export type { IsolationLevel } from './sql/transaction-options.ts'

@@ -1,6 +1,6 @@
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
-import { movedSaga } from './sagas/move-saga.ts'
+import { movedSaga } from '../workflows/move-saga.ts'
 
 export const transactionInventory: BlockData = {
   toFree:

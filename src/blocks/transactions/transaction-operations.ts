@@ -16,11 +16,11 @@ import {
   moreText,
   stateText,
 } from './format-transactions.ts'
-import type { SagaHandle } from './sagas/saga-handle.ts'
-import { sagaKinds, sagaStates, stepKinds, unresolvedReasons } from './sagas/saga-record.ts'
-import { sagaActions, type SagaStatus, stepStates } from './sagas/saga-status.ts'
-import { searchStates } from './sagas/search.ts'
-import type { SagaHistory } from './sagas/timeline.ts'
+import type { SagaHandle } from '../workflows/saga-handle.ts'
+import { sagaKinds, sagaStates, stepKinds, unresolvedReasons } from '../workflows/saga-record.ts'
+import { sagaActions, type SagaStatus, stepStates } from '../workflows/saga-status.ts'
+import { searchStates } from '../workflows/search.ts'
+import type { SagaHistory } from '../workflows/timeline.ts'
 import { TransactionService } from './transaction-service.ts'
 
 export const about = 'find, inspect and repair sagas and transactions'

@@ -30,12 +30,12 @@ import type { Participant } from './commit/participant.ts'
 import { standIn } from './commit/stand-in.ts'
 import { decidedBranches, type StoreChanges, StoreLedger } from './commit/store-ledger.ts'
 import { IdempotentCall, type OnceOptions, type OnceWork, storedAnswers } from './idempotency.ts'
-import { checkOrder, choreographed, type OwnStep, type StepResults } from './sagas/choreography.ts'
-import { endedHistories } from './sagas/history.ts'
-import type { Saga } from './sagas/saga.ts'
-import { SagaDriver, type SagaOptions, type SagaPlace } from './sagas/saga-driver.ts'
-import { type HandleParts, SagaHandle } from './sagas/saga-handle.ts'
-import { QueuedSagaJobs, type SagaJobs } from './sagas/saga-jobs.ts'
+import { checkOrder, choreographed, type OwnStep, type StepResults } from '../workflows/choreography.ts'
+import { endedHistories } from '../workflows/history.ts'
+import type { Saga } from '../workflows/saga.ts'
+import { SagaDriver, type SagaOptions, type SagaPlace } from '../workflows/saga-driver.ts'
+import { type HandleParts, SagaHandle } from '../workflows/saga-handle.ts'
+import { QueuedSagaJobs, type SagaJobs } from '../workflows/saga-jobs.ts'
 import {
   endedSagas,
   keys,
@@ -45,12 +45,12 @@ import {
   sentSignals,
   transactionsPrefix,
   updateReplies,
-} from './sagas/saga-record.ts'
-import type { SagaDefinition } from './sagas/saga-run.ts'
-import { type SagaPage, type SagaQuery, searchSagas } from './sagas/search.ts'
-import { indexUpkeep } from './sagas/state-index.ts'
-import type { TypedSaga, TypedSagaHandle } from './sagas/typed-signals.ts'
-import { readUnfinished, type Unfinished } from './sagas/unfinished.ts'
+} from '../workflows/saga-record.ts'
+import type { SagaDefinition } from '../workflows/saga-run.ts'
+import { type SagaPage, type SagaQuery, searchSagas } from '../workflows/search.ts'
+import { indexUpkeep } from '../workflows/state-index.ts'
+import type { TypedSaga, TypedSagaHandle } from '../workflows/typed-signals.ts'
+import { readUnfinished, type Unfinished } from '../workflows/unfinished.ts'
 import type { Inbox, InboxOptions } from './sql/inbox.ts'
 import type { Outbox, Running } from './sql/outbox.ts'
 import type { OutboxSink } from './sql/relay.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { SagaHistory } from '../../../../src/blocks/transactions/sagas/timeline.ts'
+import type { SagaHistory } from '../../../../src/blocks/workflows/timeline.ts'
 import { blocks } from '../../api/blocks.ts'
 import { Dialog } from '../../parts/dialog.tsx'
 import { Field } from '../../parts/field.tsx'

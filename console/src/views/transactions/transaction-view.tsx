@@ -1,6 +1,6 @@
 import { useCallback, useState } from 'preact/hooks'
-import type { SagaStatus } from '../../../../src/blocks/transactions/sagas/saga-status.ts'
-import type { SagaHistory, StepHistory } from '../../../../src/blocks/transactions/sagas/timeline.ts'
+import type { SagaStatus } from '../../../../src/blocks/workflows/saga-status.ts'
+import type { SagaHistory, StepHistory } from '../../../../src/blocks/workflows/timeline.ts'
 import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Badge } from '../../parts/badge.tsx'

@@ -1,5 +1,5 @@
 import { useCallback, useState } from 'preact/hooks'
-import type { SagaStatus } from '../../../../src/blocks/transactions/sagas/saga-status.ts'
+import type { SagaStatus } from '../../../../src/blocks/workflows/saga-status.ts'
 import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { ListPanel } from '../../parts/list-panel.tsx'

@@ -4,8 +4,8 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { wishOf } from '../../queues/job-errors.ts'
 import type { BranchCall } from '../../../protocols/commit/branch-rules.ts'
 import { type Ballot, ballotStep } from '../../../protocols/commit/decision.ts'
-import type { StepContext } from '../sagas/saga.ts'
-import type { SagaContext } from '../sagas/saga-context.ts'
+import type { StepContext } from '../../workflows/saga.ts'
+import type { SagaContext } from '../../workflows/saga-context.ts'
 import type { Participant } from './participant.ts'
 
 export const commitProtocols = ['2pc', '3pc', 'tcc', 'saga'] as const

@@ -11,7 +11,7 @@ import { withTurn } from '../../../core/block/with-turn.ts'
 import { plainCodec } from '../../../core/store/codecs.ts'
 import { keyFrom } from '../../../core/store/keys.ts'
 import { endTxn, type EndWrites } from '../../../core/store/user-txn.ts'
-import { transactionsPrefix } from '../sagas/saga-record.ts'
+import { transactionsPrefix } from '../../workflows/saga-record.ts'
 import { fenceKeptMs, isDecided, type Ledger, type LedgerEntry, undecidedMax } from './ledger-participant.ts'
 import type { Branch } from './participant.ts'
 

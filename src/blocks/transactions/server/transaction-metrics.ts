@@ -1,6 +1,6 @@
 import { byField } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
-import { readUnfinished } from '../sagas/unfinished.ts'
+import { readUnfinished } from '../../workflows/unfinished.ts'
 
 export const plugin = blockMetrics({
   read: async ({ store, timeoutMs }) => (await readUnfinished(store, 0, { timeoutMs })).counts,

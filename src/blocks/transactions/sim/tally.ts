@@ -1,4 +1,4 @@
-import type { SagaHandle } from '../sagas/saga-handle.ts'
+import type { SagaHandle } from '../../workflows/saga-handle.ts'
 import type { TransactionService } from '../transaction-service.ts'
 
 export const creditsPrefix = '/credits/'

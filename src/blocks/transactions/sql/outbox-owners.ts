@@ -6,7 +6,7 @@ import { isPermanent, reportFailure } from '../../../core/contracts/background-f
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { digestOf } from '../digest.ts'
-import { transactionsPrefix } from '../sagas/saga-record.ts'
+import { transactionsPrefix } from '../../workflows/saga-record.ts'
 
 const start = '{"id":"'
 const tagPattern = /^outbox:[0-9a-f]{16}$/

@@ -1,0 +1,42 @@
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { wishOf } from '../queues/job-errors.ts'
+import { sagaKeeps, type SagaRecord } from './saga-record.ts'
+
+/** Where a saga's function is when it throws. `replaying`: an earlier pass got further with the same results. */
+export type Stage = 'before-steps' | 'first-pass' | 'replaying' | 'resumed'
+
+/** By name: errors of another realm count, and a user's named subclasses do not. */
+const languageErrors: readonly unknown[] = [
+  'TypeError',
+  'ReferenceError',
+  'RangeError',
+  'SyntaxError',
+  'URIError',
+]
+
+/** Whether an error of a saga's function is a programming error. Any other is a decision to undo the saga. */
+export function isBug(error: unknown, stage: Stage, record: SagaRecord): boolean {
+  if (sagaKeeps(record, 'saga-errors')) return false
+  if (stage === 'before-steps' || wishOf(error).reason === 'rejected') return false
+  if (stage === 'replaying') return true
+  if (isAlthingError(error, 'invalid-argument') && stage === 'resumed') return true
+  if (isAlthingError(error) && sagaKeeps(record, 'saga-limits')) return false
+  // The function has awaited the loser of a race.
+  if (isAlthingError(error, 'aborted') && error.details?.['step'] !== undefined) return true
+  // Althing has refused a call. Failed steps have other codes.
+  if (isAlthingError(error))
+    return error.outcome === 'none' && ['invalid-argument', 'too-large'].includes(error.code)
+  return languageErrors.includes((error as Partial<Error> | undefined)?.name)
+}
+
+const limitErrors = new WeakSet<object>()
+
+/** Marks an error inside a step as a limit or misuse of Althing. It parks the saga where another would fail the step. */
+export function limitError(error: unknown): Error {
+  limitErrors.add(error as Error)
+  return error as Error
+}
+
+export function isLimitError(error: unknown): boolean {
+  return limitErrors.has(error as object)
+}

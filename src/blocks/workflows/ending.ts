@@ -1,0 +1,60 @@
+import { deleteKey, isPresent, readKeys, recordIn } from '../../core/block/key-operations.ts'
+import type { CallOptions, Compare, Operation } from '../../core/contracts/store.ts'
+import { expireHistory } from './history.ts'
+import { deleteMailbox, jobOfMail, packMail, putMail } from './mailbox.ts'
+import type { Wake, Write } from './saga-jobs.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { endedSagas, keys, type SagaRecord } from './saga-record.ts'
+
+export interface Commit extends Write {
+  readonly wake?: Wake | undefined
+}
+
+/** The deletions of the locks that this saga holds. */
+export async function lockReleases(
+  { store }: SagaParts,
+  path: string,
+  { locks }: SagaRecord,
+  options?: CallOptions,
+): Promise<Operation[]> {
+  const found = locks === undefined ? [] : await readKeys(store, locks, options)
+  return found.flatMap((kv) => (kv !== undefined && recordIn(kv) === path ? [deleteKey(kv.key)] : []))
+}
+
+/** Reads what the end of a saga needs. The function that it returns takes the record as it is to be stored. */
+export async function prepareEnd(
+  parts: SagaParts,
+  path: string,
+  record: SagaRecord,
+  result: string | undefined,
+  options?: CallOptions,
+): Promise<(ended: SagaRecord, hasMailbox: boolean) => Commit> {
+  const { parent } = record
+  const releases = await lockReleases(parts, path, record, options)
+  const [parentKv] = parent === undefined ? [] : await parts.reads.read([keys.open + parent.path])
+  const success = parent && parentKv && (await packMail(parts, parent.path, { value: result }))
+  return (ended, hasMailbox) => {
+    const untilMs = parts.world.clock.wallMs() + ended.keepMs
+    const compare: Compare[] = []
+    const then = [
+      deleteKey(keys.open + path),
+      ...(ended.state === 'completed' ? [] : [deleteKey(keys.cancels + path)]),
+      ...(hasMailbox ? deleteMailbox(path) : []),
+      ...releases,
+      ...endedSagas.put(path, ended, untilMs),
+      ...expireHistory(ended, untilMs),
+    ]
+    if (parent === undefined || parentKv === undefined || success === undefined) return { compare, then }
+    const mail = ended.state === 'completed' ? success.mail : { error: endText(ended), cause: ended.cause }
+    const id = jobOfMail(parent.mail, parts.jobs.newId())
+    return {
+      compare: [isPresent(parentKv.key), ...success.compare],
+      then: [...then, ...putMail(parent.path, parent.mail, mail)],
+      wake: { queue: recordIn<SagaRecord>(parentKv).queue, path: parent.path, id },
+    }
+  }
+}
+
+export function endText({ state, error }: SagaRecord): string {
+  return `was ${state === 'terminated' ? 'terminated' : 'rolled back'}: ${error}`
+}

@@ -1,0 +1,33 @@
+// Inputs and results can be larger than a value of the store, so they are stored in parts.
+import { putJson, recordIn } from '../../core/block/key-operations.ts'
+import type { KeyValue, Operation } from '../../core/contracts/store.ts'
+import { valueBytesMax } from './saga-record.ts'
+
+/** At most 288 KiB once it is encoded. */
+const partChars = 96 * 1024
+
+/** Smaller values keep the form that earlier versions read. */
+export function isLarge(text: string): boolean {
+  return 3 * text.length > valueBytesMax && Buffer.byteLength(text) > valueBytesMax
+}
+
+export function putParts(text: string, keyOf: (part: number) => string): Operation[] {
+  return Array.from({ length: Math.ceil(text.length / partChars) }, (_, part) =>
+    putJson(keyOf(part), { text: text.slice(part * partChars, (part + 1) * partChars) }),
+  )
+}
+
+export function joinParts(kvs: readonly KeyValue[]): string {
+  return kvs.map((kv) => recordIn<{ text: string }>(kv).text).join('')
+}
+
+/** Stands for a value in these pages of the history. It is not JSON, so no version can mistake it for the value. */
+export function referenceTo(from: number, end: number): string {
+  return `@${from}-${end}`
+}
+
+export function referencedPages(text: string | undefined): readonly [from: number, end: number] | undefined {
+  return text?.startsWith('@') === true
+    ? (text.slice(1).split('-').map(Number) as [number, number])
+    : undefined
+}

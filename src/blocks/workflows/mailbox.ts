@@ -1,0 +1,186 @@
+import { prefixRange } from '../../core/base/bytes.ts'
+import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../core/block/key-operations.ts'
+import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
+import type { CallOptions, Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import { isLarge, joinParts, putParts } from './large-values.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, type SagaRecord, signalsIn } from './saga-record.ts'
+import type { StoredError } from './stored-error.ts'
+
+/** A signal, or the end of a child. */
+export interface Mail {
+  readonly signal?: string
+  /** JSON text. */
+  readonly value?: string
+  /** The child did not complete. */
+  readonly error?: string
+  readonly cause?: StoredError | undefined
+  /** Of `signalWithStart`: the run to start if the current one ends without reading this. */
+  readonly start?: SagaRecord | undefined
+  /** This signal has started the current run. */
+  readonly hasStarted?: boolean
+  /** The id under which the whole of a large mail is stored. */
+  readonly attachment?: string
+}
+
+/** Begins the signal name of an update. Earlier versions leave such mail alone. */
+export const updatePrefix = '\u0001'
+
+/** Leaves room in the transaction of the next commit. */
+const takenMax = 32
+
+export const mailKey = (path: string, id: string): string => `${keys.mail}${path}/${id}`
+
+export const mailRange = (path: string): { key: string; end: string } => prefixRange(mailKey(path, ''))
+
+export function putMail(path: string, id: string, mail: Mail): Operation[] {
+  return [putJson(mailKey(path, id), mail), putJson(keys.mailboxes + path, 0)]
+}
+
+const attachmentRange = (path: string, id: string): { key: string; end: string } =>
+  prefixRange(`${keys.attachments}${path}/${id}/`)
+
+/** Stores a large mail in parts. Returns the mail to send, and the condition that the recipient's end has not deleted them. */
+export async function packMail(
+  { store, jobs }: SagaParts,
+  path: string,
+  mail: Mail,
+  options?: CallOptions,
+): Promise<{ readonly mail: Mail; readonly compare: readonly Compare[] }> {
+  const { signal, value = '', start } = mail
+  if (!isLarge(signal === undefined ? value : (start?.input ?? ''))) return { mail, compare: [] }
+  const attachment = jobs.newId()
+  const keyOf = (part: number): string =>
+    attachmentRange(path, attachment).key + String(part).padStart(4, '0')
+  const compare = [isPresent(keyOf(0))]
+  for (const [part, put] of putParts(JSON.stringify(mail), keyOf).entries()) {
+    const guards = [isPresent(keys.open + path), ...(part === 0 ? [] : compare)]
+    if (
+      (await store.txn({ compare: guards, then: [put, putJson(keys.mailboxes + path, 0)] }, options))
+        .succeeded
+    )
+      continue
+    compare.push(isPresent(put.key))
+    break
+  }
+  // An earlier version cannot parse this value, so it leaves the job to another worker.
+  return { mail: { signal, value: signal === undefined ? '@' : value, attachment }, compare }
+}
+
+export function deleteMailbox(path: string): Operation[] {
+  return [
+    deleteKey(keys.signals + path),
+    deleteKey(keys.mailboxes + path),
+    { op: 'delete', ...mailRange(path) },
+    { op: 'delete', ...prefixRange(`${keys.attachments}${path}/`) },
+  ]
+}
+
+/** The job that comes with a mail is named after it, and has nothing to do once the mail is gone. */
+export const jobOfMail = (mail: string, unique: string): string => `${unique}.${mail}`
+
+export const mailOfJob = (job: string): string | undefined => /^[\da-f-]{36}\.(.+)$/.exec(job)?.[1]
+
+/** The mail of one saga, oldest first, as its worker last read it. A mail leaves the store with the commit of the step that took it. */
+export class Mailbox {
+  /** Deletions for the next commit. */
+  readonly taken: Operation[] = []
+  readonly #parts: SagaParts
+  readonly #path: string
+  readonly #record: Pick<SagaRecord, 'takenSignals'>
+  /** A read that began before their deletion still has them. */
+  readonly #takenIds = new Set<string>()
+  #mails = new Map<string, Mail>()
+  #oldSignals = new Map<string, string>()
+  #seenRevision = 0
+  #readRevision = 0
+  #oldRevision = 0
+
+  constructor(parts: SagaParts, path: string, record: Pick<SagaRecord, 'takenSignals'>) {
+    this.#parts = parts
+    this.#path = path
+    this.#record = record
+  }
+
+  get exists(): boolean {
+    return this.#seenRevision + this.#oldRevision > 0
+  }
+
+  get hasUnseenMail(): boolean {
+    return this.#seenRevision !== this.#readRevision
+  }
+
+  get hasOldSignals(): boolean {
+    return this.#oldSignals.size > 0
+  }
+
+  /** No more can be taken before the next commit. */
+  get isFull(): boolean {
+    return this.taken.length >= takenMax
+  }
+
+  /** No mail has come since it was last seen. */
+  get isUnchanged(): Compare[] {
+    const path = this.#path
+    return [
+      writtenAt(keys.mailboxes + path, this.#seenRevision),
+      writtenAt(keys.signals + path, this.#oldRevision),
+    ]
+  }
+
+  see(mailbox: KeyValue | undefined): void {
+    this.#seenRevision = mailbox?.modRevision ?? 0
+  }
+
+  /** One at a time. */
+  async read(): Promise<void> {
+    const { reads, store } = this.#parts
+    const path = this.#path
+    const [mailbox, signals] = await reads.read([keys.mailboxes + path, keys.signals + path])
+    const revision = mailbox?.modRevision ?? 0
+    if (revision !== this.#readRevision) {
+      const range = mailRange(path)
+      const { kvs } = await readWholeRange(store, range)
+      const mails: (readonly [string, Mail])[] = []
+      for (const kv of byCreation(kvs)) {
+        const id = kv.key.slice(range.key.length)
+        if (!this.#takenIds.has(id))
+          mails.push([id, this.#mails.get(id) ?? (await this.#unpack(recordIn(kv)))])
+      }
+      this.#mails = new Map(mails.filter(([id]) => !this.#takenIds.has(id)))
+    }
+    this.#oldSignals = signalsIn(signals)
+    this.#oldRevision = signals?.modRevision ?? 0
+    this.#readRevision = this.#seenRevision = revision
+  }
+
+  /** Each with its id. That of an old signal is empty. */
+  *[Symbol.iterator](): Generator<readonly [string, Mail]> {
+    for (const [signal, value] of this.#oldSignals)
+      if (this.#record.takenSignals?.includes(signal) !== true) yield ['', { signal, value }]
+    yield* this.#mails
+  }
+
+  hasSignal(name: string): boolean {
+    for (const [, { signal }] of this) if (signal === name) return true
+    return false
+  }
+
+  take(id: string, { signal = '', attachment }: Mail): void {
+    if (id === '') this.#record.takenSignals = [...(this.#record.takenSignals ?? []), signal]
+    else {
+      this.#mails.delete(id)
+      this.#takenIds.add(id)
+      this.taken.push(deleteKey(mailKey(this.#path, id)))
+      if (attachment !== undefined)
+        this.taken.push({ op: 'delete', ...attachmentRange(this.#path, attachment) })
+    }
+  }
+
+  async #unpack(mail: Mail): Promise<Mail> {
+    const { attachment } = mail
+    if (attachment === undefined) return mail
+    const { kvs } = await readWholeRange(this.#parts.store, attachmentRange(this.#path, attachment))
+    return { ...(JSON.parse(joinParts(kvs)) as Mail), attachment }
+  }
+}

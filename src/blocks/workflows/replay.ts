@@ -1,0 +1,113 @@
+import { checkedName } from '../../core/block/names.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { History } from './history.ts'
+import type { StepRecord } from './saga-record.ts'
+
+export const stepsMax = 20_000
+const patchesMax = 100
+
+/** Matches the calls of a saga's function with its history. New work is held back until the function has reached every recorded step. */
+export class Replay {
+  /** Why the function does not fit, if a single call has shown it. */
+  #misfit: string | undefined
+  readonly #history: History
+  readonly #reached = new Set<string>()
+  readonly #uses = new Map<string, number>()
+  readonly #missing: Set<StepRecord>
+  readonly #newest: StepRecord | undefined
+  readonly #wasParkedByPastTime: boolean
+  readonly #unpatched = new Set<string>()
+  readonly #held: { readonly name: string; begin(): void }[] = []
+
+  /** `isChecked` is false where one function has only a part of the steps. */
+  constructor(history: History, isChecked: boolean) {
+    const { steps, checkedFrom = 0, bug } = history.record
+    this.#wasParkedByPastTime = /^(duration|timeout|waitTimeout) is -/.test(bug?.text ?? '')
+    this.#history = history
+    this.#missing = new Set(isChecked ? steps.slice(checkedFrom) : [])
+    this.#newest = steps.at(-1)
+  }
+
+  get isOver(): boolean {
+    return this.#missing.size === 0
+  }
+
+  /** There were no steps before. */
+  get isFirst(): boolean {
+    return this.#newest === undefined
+  }
+
+  /** An earlier pass got further than the function is now. */
+  get isBehind(): boolean {
+    return this.#newest !== undefined && !this.#reached.has(this.#newest.name)
+  }
+
+  /** Ask when the function has come to rest. `undefined`: it fits. */
+  get mismatch(): string | undefined {
+    const [missing] = this.#missing
+    if (missing === undefined) return undefined
+    const added = this.#held.find(({ name }) => this.#history.get(name) === undefined)
+    const instead = added === undefined ? 'does not reach it' : `asks for "${added.name}" instead`
+    const what = this.#misfit ?? `the history has step "${missing.name}", but the code ${instead}`
+    return `${what}. Restore the code, or guard the change with saga.patched`
+  }
+
+  /** The unique name of a call. Throws `invalid-argument` or `too-large`. */
+  reach(name: string): string {
+    const [unique, uses] = this.#nextName(name)
+    if (this.#reached.size === stepsMax)
+      throw refusal(
+        'too-large',
+        `a saga may have at most ${stepsMax} steps; use continueAsNew or child sagas`,
+      )
+    this.#uses.set(name, uses)
+    this.#reached.add(unique)
+    return unique
+  }
+
+  /** Whether version 0.2 refused this wait (it was in the past, or had lost a race), and the function caught the error and went on. */
+  wasPassedOver(name: string): boolean {
+    if (this.#wasParkedByPastTime) return false
+    return !this.isOver && this.#history.get(this.#nextName(name)[0]) === undefined
+  }
+
+  #nextName(name: string): readonly [unique: string, uses: number] {
+    let uses = this.#uses.get(checkedName('step', name)) ?? 0
+    let unique: string
+    do unique = ++uses === 1 ? name : `${name}#${uses}`
+    while (this.#reached.has(unique))
+    return [unique, uses]
+  }
+
+  /** False: the history has something else under this name. */
+  fits(step: StepRecord, kind: StepRecord['kind']): boolean {
+    if (!this.#missing.has(step)) return true
+    if (step.kind !== kind) {
+      this.#misfit ??= `the history has "${step.name}" as a ${step.kind}, but the code makes it a ${kind}`
+      return false
+    }
+    this.#missing.delete(step)
+    if (this.isOver) for (const { begin } of this.#held.splice(0)) begin()
+    return true
+  }
+
+  hold(name: string, begin: () => void): void {
+    this.#held.push({ name, begin })
+  }
+
+  patched(name: string): boolean {
+    const { record } = this.#history
+    const { patches = [] } = record
+    checkedName('patch', name)
+    if (patches.some(([each]) => each === name)) return true
+    if (this.isBehind || record.state !== 'running') this.#unpatched.add(name)
+    if (this.#unpatched.has(name)) return false
+    if (patches.length === patchesMax)
+      throw refusal(
+        'too-large',
+        `a saga may have at most ${patchesMax} patches (code changes marked with saga.patched)`,
+      )
+    record.patches = [...patches, [name, record.steps.length]]
+    return true
+  }
+}

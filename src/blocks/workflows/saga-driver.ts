@@ -1,0 +1,244 @@
+// How a saga moves. Its state is one record and the pages behind it, and a job only says "look at this record".
+//
+//   SagaHandle --- record or mail, and a job ---> queue ---> SagaDriver ---> SagaRun     runs the function, then the compensations
+//   start, signal, cancel                           ^                        Calls       finds its steps in the history, or adds them
+//                                                   |                        Branches    gives it one outcome at a time
+//                                                   +----- delayed job ----- Journal     writes the record, if nobody else has
+//
+// The queue gives out one job of a saga at a time, and gives it out again if its process dies.
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+import { keySegment } from '../../core/block/names.ts'
+import { SharedReads } from '../../core/block/shared-reads.ts'
+import { SharedWrites } from '../../core/block/shared-writes.ts'
+import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import type { Timer } from '../../core/contracts/world.ts'
+import { History, lostPages } from './history.ts'
+import { type Found, Journal } from './journal.ts'
+import { isLarge } from './large-values.ts'
+import { mailKey, mailOfJob } from './mailbox.ts'
+import { startNextRun } from './next-run.ts'
+import type { SagaJob, SagaJobs } from './saga-jobs.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, mayBeCancelled, queueOf, type SagaRecord, placeOf } from './saga-record.ts'
+import { type SagaDefinition, SagaRun } from './saga-run.ts'
+import { recordWrite, startWrite } from './saga-start.ts'
+import { storeStagedStart } from './staged-start.ts'
+
+/** Options for a saga's worker. */
+export interface SagaOptions {
+  /**
+   * The maximum number of sagas that this process runs at once. Sleeping and waiting sagas do not count.
+   * Default 100.
+   */
+  readonly concurrency?: number
+  /**
+   * How often a compensation, or a step past the point of no return, may fail before the saga is parked
+   * (paused for an operator). Default 25, which takes about seven minutes.
+   */
+  readonly parkAfter?: number
+}
+
+export interface SagaPlace {
+  readonly name: string
+  /** In a choreography. */
+  readonly step?: string
+}
+
+/** A saga that this process has just started, and will probably drive. That needs no read, and its result no watch. */
+interface Fresh {
+  readonly record: SagaRecord
+  readonly head: Found['head']
+  /** `undefined`: it did not end in its first pass here. */
+  readonly end: Deferred<SagaRecord | undefined>
+  isOver: boolean
+  patience?: Timer
+}
+
+const freshMs = 100
+/** Runs with a long history stay in memory for a moment after a pass, so that a quick loop of waits replays nothing. */
+const warm = { stepsMin: 50, runsMax: 32, forMs: 60_000 }
+
+/** This process's workers on the queues whose jobs drive sagas. */
+export class SagaDriver {
+  readonly parts: SagaParts
+  readonly #queues = new Set<string>()
+  /** By job, and by path. */
+  readonly #fresh = new Map<string, Fresh>()
+  readonly #firstPasses = new Map<string, Fresh>()
+  readonly #warm = new Map<string, { readonly run: SagaRun; readonly expiry: Timer }>()
+
+  constructor({ store, world }: Pick<SagaParts, 'store' | 'world'>, jobs: SagaJobs) {
+    this.parts = {
+      store,
+      world,
+      jobs,
+      awaited: new Map(),
+      reads: new SharedReads(store, world),
+      writes: new SharedWrites(store, () => false),
+    }
+  }
+
+  drive(
+    { name, step }: SagaPlace,
+    { body, isChecked }: Omit<SagaDefinition, 'parkAfter'>,
+    { concurrency = 100, parkAfter = 25 }: SagaOptions,
+  ): void {
+    const queue = queueOf(name, step)
+    const ownPaths = `${keySegment('name', name)}/`
+    if (typeof body !== 'function') throw invalidArgument('body', body, 'an async function')
+    if (this.#queues.has(queue))
+      throw refusal(
+        'conflict',
+        `the workflow "${name}" is already defined in this process; define it once at startup, and omit the function to get another handle`,
+      )
+    const definition = {
+      body,
+      isChecked,
+      parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
+    }
+    const handle = async (job: SagaJob): Promise<void> => {
+      // The saga `a/b` shares its queue with the step `b` of the choreography `a`.
+      if (!job.data.startsWith(ownPaths))
+        throw new Error(
+          'the job belongs to another saga whose name maps to the same queue, so this worker cannot run it',
+        )
+      const fresh = this.#fresh.get(job.id)
+      if (fresh === undefined) await this.#resume(job, queue, definition)
+      else await this.#begin(job, fresh, definition)
+    }
+    this.parts.jobs.work(queue, concurrency, handle, (start) => storeStagedStart(this.parts, start))
+    this.#queues.add(queue)
+  }
+
+  /** False: its id is known. */
+  async start(path: string, record: SagaRecord): Promise<boolean> {
+    const { jobs, world } = this.parts
+    const write = startWrite(path, await recordWrite(this.parts, path, record))
+    const wake = { queue: record.queue, path, id: jobs.newId(), isNewWork: true }
+    const [put] = write.then
+    if (!this.#queues.has(record.queue) || put?.op !== 'put' || isLarge(record.input))
+      return await jobs.write(write, wake)
+    const fresh: Fresh = { record, head: { value: put.value }, end: createDeferred(), isOver: false }
+    this.#fresh.set(wake.id, fresh)
+    let isNew = false
+    try {
+      return (isNew = await jobs.write(write, wake))
+    } finally {
+      if (isNew && !fresh.isOver) this.#firstPasses.set(path, fresh)
+      const giveUp = (): void => this.#endFresh(wake.id, path, fresh, undefined)
+      if (!isNew) giveUp()
+      else if (this.#fresh.has(wake.id)) fresh.patience = world.timers.after(freshMs, giveUp)
+    }
+  }
+
+  /** Of a saga that this process has just started. Resolves with its end, or with `undefined` if the store must be asked. */
+  firstPass(path: string): Promise<SagaRecord | undefined> | undefined {
+    return this.#firstPasses.get(path)?.end.promise
+  }
+
+  /** Wraps a caller's wait for the end of a saga, or for the reply under `replyKey`. */
+  async awaiting<End>(path: string, end: Promise<End>, replyKey?: string): Promise<End> {
+    const { awaited, jobs } = this.parts
+    awaited.set(path, (awaited.get(path) ?? 0) + 1)
+    try {
+      return await (jobs.awaiting?.(path, end, replyKey) ?? end)
+    } finally {
+      const callers = (awaited.get(path) ?? 1) - 1
+      if (callers === 0) awaited.delete(path)
+      else awaited.set(path, callers)
+    }
+  }
+
+  drain(): Promise<void> {
+    return this.parts.jobs.drain()
+  }
+
+  [drainWithin](budget: ShutdownBudget): Promise<void> {
+    return budget.wait(this.drain(), () =>
+      [...new Set(this.parts.jobs.running?.())]
+        .map(placeOf)
+        .map(({ name, id }) => ({ block: 'workflows', name, ids: [id] })),
+    )
+  }
+
+  async close(): Promise<void> {
+    await this.parts.jobs.close()
+    for (const { patience } of this.#fresh.values()) patience?.cancel()
+    for (const path of this.#warm.keys()) this.#takeWarm(path)
+  }
+
+  async #begin(job: SagaJob, fresh: Fresh, definition: SagaDefinition): Promise<void> {
+    const journal = new Journal(this.parts, job.data, new History(fresh.record))
+    this.#fresh.delete(job.id)
+    fresh.patience?.cancel()
+    try {
+      journal.attach(job, fresh)
+      await this.#pass(new SagaRun(journal, definition))
+    } finally {
+      job.mustCount = !journal.hasWritten
+      this.#endFresh(job.id, job.data, fresh, journal.ended)
+    }
+  }
+
+  #endFresh(job: string, path: string, fresh: Fresh, ended: SagaRecord | undefined): void {
+    this.#fresh.delete(job)
+    if (this.#firstPasses.get(path) === fresh) this.#firstPasses.delete(path)
+    fresh.isOver = true
+    fresh.end.resolve(ended)
+  }
+
+  async #resume(job: SagaJob, queue: string, definition: SagaDefinition): Promise<void> {
+    const path = job.data
+    const mail = mailOfJob(job.id)
+    const wanted = [keys.open + path, keys.cancels + path, keys.mailboxes + path]
+    const [head, cancel, mailbox, sent] = await this.parts.reads.read(
+      mail === undefined ? wanted : [...wanted, mailKey(path, mail)],
+    )
+    if (head === undefined && mailbox !== undefined) return await startNextRun(this.parts, path)
+    if (head === undefined || (mail !== undefined && sent === undefined && isAtRest(head))) return
+    const run = this.#takeWarm(path)
+    const isWarm = run?.journal.written !== undefined && Buffer.compare(run.journal.written, head.value) === 0
+    const journal = isWarm ? run.journal : await this.#read(path, head)
+    journal.attach(job, { head, cancel, mailbox })
+    const { record } = journal
+    // A parked saga still times out. If the job is early, the pass sets the timer again.
+    const mayTimeOut = record.deadlineMs !== undefined && mayBeCancelled(record)
+    if (record.queue === queue && (record.parked === undefined || mayTimeOut))
+      await this.#pass(isWarm ? run : new SagaRun(journal, definition))
+  }
+
+  async #read(path: string, head: KeyValue): Promise<Journal> {
+    const history = await History.read(this.parts.store, head)
+    if (history === undefined) throw lostPages(path)
+    return new Journal(this.parts, path, history)
+  }
+
+  async #pass(run: SagaRun): Promise<void> {
+    const { path, record } = run.journal
+    await run.drive()
+    if (record.steps.length < warm.stepsMin || !run.mayResume) return
+    this.#takeWarm(path)
+    const [oldest] = this.#warm.keys()
+    if (oldest !== undefined && this.#warm.size === warm.runsMax) this.#takeWarm(oldest)
+    this.#warm.set(path, {
+      run,
+      expiry: this.parts.world.timers.after(warm.forMs, () => this.#takeWarm(path)),
+    })
+  }
+
+  #takeWarm(path: string): SagaRun | undefined {
+    const kept = this.#warm.get(path)
+    kept?.expiry.cancel()
+    this.#warm.delete(path)
+    return kept?.run
+  }
+}
+
+/** Otherwise a pass was interrupted, perhaps the one of this very job. */
+function isAtRest(head: KeyValue): boolean {
+  return recordIn<SagaRecord>(head).job === undefined
+}

@@ -1,0 +1,380 @@
+import type { Duration } from '../../core/base/duration.ts'
+import { readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { checkedName, shortText } from '../../core/block/names.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { checkLoss } from '../../core/contracts/check-loss.ts'
+import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { assertKnownOptions, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
+import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
+import { abortedError } from '../../core/contracts/waiting.ts'
+import { checkedKey } from '../transactions/idempotency-key.ts'
+import { inputText } from '../transactions/json-text.ts'
+import { endText } from './ending.ts'
+import { readResult, readSaga } from './history.ts'
+import { restart } from './restart.ts'
+import { keys, pathOf, type SagaRecord, unknownSaga, valueBytesMax, valueIn } from './saga-record.ts'
+import { newRecord, type SagaForm, sagaForms } from './saga-start.ts'
+import { type SagaStatus, statusOf } from './saga-status.ts'
+import { sendSignal, type Signal, type SignalOutcome } from './signals.ts'
+import { takeStagedStart } from './staged-start.ts'
+import { cancel, retry, skip, terminate } from './steering.ts'
+import { revivedError } from './stored-error.ts'
+import { historyOf, type SagaHistory } from './timeline.ts'
+import { sendUpdate, type UpdateParts } from './updates.ts'
+
+/** Options for starting a saga. */
+export interface StartOptions {
+  /**
+   * The saga's id. Starting again with the same id does nothing while that saga is stored. Default: a
+   * generated id.
+   */
+  readonly id?: string
+  /**
+   * Rolls the saga back unless it has ended or passed its point of no return within this time. Default: no
+   * limit.
+   */
+  readonly timeout?: Duration
+  /** How long the saga's status and result are kept after it ends. Default `'1d'`. */
+  readonly keepFor?: Duration
+  /** Cancels the wait of `run`. The saga itself continues. */
+  readonly signal?: AbortSignal
+}
+
+/** Options for sending a signal or an update. */
+export interface SignalOptions extends CallOptions {
+  /** An idempotency key. Further signals with the same name and key are dropped for the saga's `keepFor`. */
+  readonly key?: string
+}
+
+export interface HandleParts extends UpdateParts {
+  assertOpen(): void
+  /** False: its id is known. */
+  start(path: string, record: SagaRecord): Promise<boolean>
+  /** The record once it has ended; `undefined` if there is none. */
+  ended(path: string, signal: AbortSignal | undefined): Promise<SagaRecord | undefined>
+}
+
+const callOptionNames = ['signal', 'timeoutMs', 'fence']
+
+/**
+ * Starts, queries and controls the workflows (sagas) or transactions of one name, from any process. Calls
+ * with an unknown id reject with `not-found`.
+ */
+export class SagaHandle<Input = unknown, Result = unknown> {
+  /** The name that the saga or coordinator was defined with. */
+  readonly name: string
+  readonly #parts: HandleParts
+  readonly #form: SagaForm
+
+  constructor(parts: HandleParts, name: string, form: SagaForm) {
+    this.name = checkedName('name', name)
+    this.#parts = parts
+    this.#form = form
+    sagaForms.set(this, form)
+  }
+
+  /**
+   * Starts a saga if your open SQL transaction commits, and the id does not exist by then. The store must be
+   * on the same PostgreSQL database. The result has no `isNew`, since that is decided after the commit.
+   * @throws `invalid-argument` for a pool, or another engine or database; `too-large` if the input does not
+   * fit in a job.
+   */
+  start(
+    input: Input,
+    options: StartOptions & { readonly transaction: SqlTransaction },
+  ): Promise<{ readonly id: string }>
+  /**
+   * Starts a saga without waiting for its result. Once this resolves, the saga is stored and survives a
+   * crash. `isNew` is false if the id already exists.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.workflows.saga<{ sku: string }>('order')
+   * await orders.start({ sku: 'book' }, { id: 'order-42' })
+   * ```
+   */
+  start(input: Input, options?: StartOptions): Promise<{ readonly id: string; readonly isNew: boolean }>
+  async start(
+    input: Input,
+    options: StartOptions & { readonly transaction?: SqlTransaction } = {},
+  ): Promise<{ readonly id: string; readonly isNew?: boolean }> {
+    assertKnownOptions(options, ['id', 'timeout', 'keepFor', 'signal', 'transaction'])
+    const { signal, transaction } = options
+    this.#parts.assertOpen()
+    if (signal?.aborted === true) throw abortedError(signal)
+    const record = newRecord(this.#parts.world, this.#form, input, options)
+    const { id = record.nonce } = options
+    const [path, { jobs }] = [this.#pathOf(id), this.#parts]
+    if (transaction === undefined) return { id, isNew: await this.#parts.start(path, record) }
+    if (jobs.stage === undefined || (await jobs.canStage?.(record.queue)) !== true)
+      throw refusal(
+        'invalid-argument',
+        'a workflow can start in an SQL transaction only if the store is on PostgreSQL; use an outbox',
+        { field: 'transaction' },
+      )
+    await jobs.stage(transaction, { path, record }, { signal })
+    return { id }
+  }
+
+  /**
+   * Starts a saga and waits for its result.
+   * @throws `failed` if the saga is rolled back or terminated. Its `cause` is a copy of the original error.
+   *
+   * @example
+   * ```ts
+   * const orders = althing.workflows.saga<{ sku: string }, string>('order')
+   * console.log(await orders.run({ sku: 'book' }))
+   * ```
+   */
+  async run(input: Input, options: StartOptions = {}): Promise<Result> {
+    if ((options as { readonly transaction?: unknown } | null)?.transaction !== undefined)
+      throw refusal(
+        'invalid-argument',
+        'run cannot join a transaction; call start in it, and result after the commit',
+        { field: 'transaction' },
+      )
+    return await this.result((await this.start(input, options)).id, options)
+  }
+
+  /**
+   * Waits for a saga to end, and returns its result. It keeps waiting while the saga is parked for an
+   * operator.
+   * @throws `failed` if the saga was rolled back or terminated. Its `cause` is a copy of the original error.
+   */
+  async result(id: string, { signal }: Pick<CallOptions, 'signal'> = {}): Promise<Result> {
+    const path = this.#pathOf(id)
+    const record = await this.#find(id, { signal }, () => this.#parts.ended(path, signal))
+    if (record.state === 'completed')
+      return valueIn(await readResult(this.#parts.store, path, record, { signal })) as Result
+    throw new AlthingError('failed', `${this.name} ${id} ${endText(record)}`, {
+      cause: record.cause && revivedError(record.cause),
+      details: { id, reason: record.error },
+    })
+  }
+
+  /** Returns the current state of a saga and its steps. */
+  async status(id: string, options?: CallOptions): Promise<SagaStatus> {
+    return statusOf(this.#pathOf(id), await this.#read(id, options))
+  }
+
+  /**
+   * Returns the status with timestamps, input, results and stack traces, as JSON. You can pass it to
+   * `replaySaga`.
+   */
+  async history(id: string, options?: CallOptions): Promise<SagaHistory> {
+    return historyOf(this.#pathOf(id), await this.#read(id, options))
+  }
+
+  /**
+   * Returns the value that the saga last passed to `setState`. This needs no worker, and also works after the
+   * saga ends.
+   */
+  async state<State = unknown>(id: string, options?: CallOptions): Promise<State | undefined> {
+    const kv = await this.#find(id, options, async (path) => {
+      const [open, ended] = await readKeys(this.#parts.store, [keys.open + path, keys.ended + path], options)
+      return ended ?? open
+    })
+    return valueIn(recordIn<SagaRecord>(kv).shared) as State | undefined
+  }
+
+  /**
+   * Sends a signal, which is stored until the saga calls `waitFor(name)`. Returns false if the saga has ended
+   * or is rolling back, or if `key` was already used. {@link sendSignal} tells these apart.
+   *
+   * @example
+   * ```ts
+   * await althing.workflows.saga('order').signal('order-42', 'approved', { by: 'ada' })
+   * ```
+   */
+  async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
+    warnOfUnknownOptions(options, ['key', ...callOptionNames])
+    const signal = signalOf(this.#parts, this.#form, name, value, options.key)
+    return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'accepted'
+  }
+
+  /**
+   * Sends a signal like {@link signal}, but returns `accepted`, `duplicate` or `ended`. Use it in a webhook
+   * handler, to tell a redelivery from an event that came too late.
+   *
+   * @example
+   * ```ts
+   * const outcome = await althing.workflows.saga('order').sendSignal('order-42', 'paid', 30, { key: 'event-7' })
+   * if (outcome === 'ended') console.log('refund the payment')
+   * ```
+   */
+  async sendSignal(
+    id: string,
+    name: string,
+    value?: unknown,
+    options: SignalOptions = {},
+  ): Promise<SignalOutcome> {
+    assertKnownOptions(options, ['key', ...callOptionNames])
+    const signal = signalOf(this.#parts, this.#form, name, value, options.key)
+    return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) as SignalOutcome
+  }
+
+  /**
+   * Sends a signal. If no saga with this id is running, it atomically starts one with `input`, replacing any
+   * that has ended. If the running saga ends without reading the signal, the signal starts the next run.
+   * @throws `conflict` while the saga is rolling back. You can retry the call.
+   */
+  async signalWithStart(
+    id: string,
+    name: string,
+    value: unknown,
+    options: SignalOptions & Pick<StartOptions, 'timeout' | 'keepFor'> & { readonly input?: Input } = {},
+  ): Promise<{ readonly id: string; readonly isNew: boolean }> {
+    assertKnownOptions(options, ['input', 'key', 'timeout', 'keepFor', ...callOptionNames])
+    const start = newRecord(this.#parts.world, this.#form, options.input, options)
+    const signal = { ...signalOf(this.#parts, this.#form, name, value, options.key), start }
+    return {
+      id,
+      isNew: (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'started',
+    }
+  }
+
+  /**
+   * Sends an update, and waits for the saga to reply. The saga receives it with `waitForUpdate(name)`. Calls
+   * with the same `key` send one update, and all get its reply. `timeoutMs` defaults to 30 seconds.
+   * @throws `failed` if the saga rejects the update, `conflict` if it ends without a reply, or `timeout`.
+   * After a timeout the update stays queued.
+   *
+   * @example
+   * ```ts
+   * const bookings = althing.workflows.saga('booking')
+   * console.log(await bookings.update<number>('booking-42', 'add nights', 2, { key: 'request-17' }))
+   * ```
+   */
+  async update<Reply = unknown>(
+    id: string,
+    name: string,
+    value?: unknown,
+    options: SignalOptions = {},
+  ): Promise<Reply> {
+    assertKnownOptions(options, ['key', ...callOptionNames])
+    return (await sendUpdate(
+      this.#parts,
+      this.#pathOf(id),
+      signalOf(this.#parts, this.#form, name, value, options.key),
+      callOf(options),
+    )) as Reply
+  }
+
+  /**
+   * Rolls a saga back once its running steps have ended. Returns false if it has ended, is already rolling
+   * back, or is past its point of no return. `force` ignores the point of no return.
+   *
+   * @example
+   * ```ts
+   * await althing.workflows.saga('order').cancel('order-42')
+   * ```
+   */
+  async cancel(id: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<boolean> {
+    warnOfUnknownOptions(options, ['force', ...callOptionNames])
+    return await this.#withSaga(id, options, (path) =>
+      cancel(this.#parts, path, options.force === true, callOf(options)),
+    )
+  }
+
+  /**
+   * Retries a parked or failing step now, or restarts a wait whose timeout parked the saga. Returns false if
+   * there is nothing to retry.
+   */
+  async retry(id: string, options?: CallOptions): Promise<boolean> {
+    return await this.#withSaga(id, options, (path) => retry(this.#parts, path, options))
+  }
+
+  /**
+   * Marks the parked step or compensation as done by hand. With `step`, it marks that unfinished step, which
+   * then returns `result`. If the code no longer matches the history, the saga continues without the missing
+   * steps. Returns false if there is nothing to skip.
+   */
+  async skip(
+    id: string,
+    options: CallOptions & { readonly step?: string; readonly result?: unknown } = {},
+  ): Promise<boolean> {
+    warnOfUnknownOptions(options, ['step', 'result', ...callOptionNames])
+    const what = {
+      name: options.step,
+      result: inputText('result', checkLoss(this.#parts.world, 'result', options.result), valueBytesMax),
+    }
+    return await this.#withSaga(id, options, (path) => skip(this.#parts, path, what, callOf(options)))
+  }
+
+  /**
+   * Runs a saga again from `step`, or from its start, whatever its state. The repeated steps get new
+   * idempotency keys, and their earlier effects are not undone.
+   */
+  async restart(id: string, options: CallOptions & { readonly step?: string } = {}): Promise<void> {
+    assertKnownOptions(options, ['step', ...callOptionNames])
+    await this.#withSaga(id, options, (path) => restart(this.#parts, path, options.step, callOf(options)))
+  }
+
+  /**
+   * Stops a saga and its children immediately and releases their locks, without compensation. Returns false
+   * if it has already ended.
+   */
+  async terminate(id: string, options: CallOptions & { readonly reason?: string } = {}): Promise<boolean> {
+    assertKnownOptions(options, ['reason', ...callOptionNames])
+    const reason = shortText('reason', options.reason, 300) ?? 'an operator ended it'
+    return await this.#withSaga(id, options, (path) => terminate(this.#parts, path, reason, callOf(options)))
+  }
+
+  async #read(id: string, options: CallOptions | undefined): Promise<SagaRecord> {
+    return (await this.#find(id, options, (path) => readSaga(this.#parts.store, path, options))).history
+      .record
+  }
+
+  #find<T>(
+    id: string,
+    options: CallOptions | undefined,
+    read: (path: string) => Promise<T | undefined>,
+  ): Promise<T> {
+    return this.#withSaga(id, options, async (path) => {
+      const found = await read(path)
+      if (found === undefined) throw unknownSaga(path)
+      return found
+    })
+  }
+
+  /** Also reaches a saga that a SQL transaction has started, and that no worker has seen yet. */
+  async #withSaga<T>(
+    id: string,
+    options: CallOptions | undefined,
+    call: (path: string) => Promise<T>,
+  ): Promise<T> {
+    const path = this.#pathOf(id)
+    try {
+      return await call(path)
+    } catch (error) {
+      if (!isAlthingError(error, 'not-found')) throw error
+      if (!(await takeStagedStart(this.#parts, this.#form.queue, path, options))) throw error
+      return await call(path)
+    }
+  }
+
+  #pathOf(id: string): string {
+    this.#parts.assertOpen()
+    return pathOf(this.name, id)
+  }
+}
+
+function signalOf(
+  { world }: { readonly world: World },
+  { queue }: SagaForm,
+  name: string,
+  value: unknown,
+  key: string | undefined,
+): Signal {
+  return {
+    queue,
+    name: checkedName('signal', name),
+    value: inputText('value', checkLoss(world, 'value', value), valueBytesMax),
+    key: key === undefined ? undefined : checkedKey('key', key),
+  }
+}
+
+function callOf({ signal, timeoutMs, fence }: WriteOptions): WriteOptions {
+  return { signal, timeoutMs, fence }
+}

@@ -1,0 +1,311 @@
+import { detached } from '../../core/base/async-context.ts'
+import { Batcher } from '../../core/base/batcher.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
+import { isStoreFull } from '../../core/contracts/store-reserve.ts'
+import {
+  type CallOptions,
+  type Compare,
+  type Fence,
+  limitsOf,
+  type Operation,
+  type WriteOptions,
+} from '../../core/contracts/store.ts'
+import { Uuids } from '../ids/uuids.ts'
+import { inboxWrites } from '../queues/inbox.ts'
+import { type Addition, additionOf } from '../queues/job-addition.ts'
+import { retryAfter } from '../queues/job-errors.ts'
+import { JobIntake } from '../queues/job-intake.ts'
+import { headerFrom } from '../queues/job-options.ts'
+import { assertFits, dataTextIn, jobBody } from '../queues/job-record.ts'
+import type { Queue } from '../queues/queue.ts'
+import type { QueueLink } from '../queues/queue-link.ts'
+import { QueueService, type QueueServiceOptions } from '../queues/queue-service.ts'
+import type { JobWorker } from '../queues/worker.ts'
+import { digestOf } from '../transactions/digest.ts'
+import { keys, type SagaRecord } from './saga-record.ts'
+
+/** A job that tells a worker to advance a saga. Only one job per saga is active at a time. */
+export interface SagaJob {
+  readonly id: string
+  /** The path of the saga's record. */
+  readonly data: string
+  readonly attempt: number
+  readonly fence: Fence
+  readonly signal: AbortSignal
+  /**
+   * Set if running the saga failed before anything was stored. The job's next delivery must then have a
+   * higher `attempt`, so that the failure is counted.
+   */
+  mustCount?: boolean
+}
+
+/** The data of a job that starts a saga. It is not a string, so workers of version 0.2 put the job back. */
+export interface StagedStart {
+  readonly path: string
+  readonly record: SagaRecord
+}
+
+export const stagedJobOf = (path: string): string => `start-${digestOf(path)}`
+
+export interface Wake {
+  readonly queue: string
+  readonly path: string
+  readonly id: string
+  readonly delayMs?: number
+  /** True if the job starts a saga. A full store refuses such jobs. */
+  readonly isNewWork?: boolean
+}
+
+export interface Write {
+  readonly compare: readonly Compare[]
+  readonly then: readonly Operation[]
+}
+
+/** The queue operations that sagas use. The test kit provides an implementation that skips time. */
+export interface SagaJobs {
+  /** Generates an id that sorts after all earlier ones. */
+  newId(): string
+  /** Commits the write atomically with a wake-up job. Returns false if a condition fails. */
+  write(write: Write, wake: Wake, options?: WriteOptions): Promise<boolean>
+  /** Whether a saga can start in a SQL transaction on this engine. */
+  canStage?(queue: string): Promise<boolean>
+  /** Adds the job that starts a saga, using only the connection of the user's transaction. */
+  stage?(transaction: SqlTransaction, start: StagedStart, options: CallOptions): Promise<void>
+  /** Reads such a job, if it has committed and no worker has finished it. */
+  staged?(queue: string, path: string, options: CallOptions): Promise<StagedStart | undefined>
+  /** Removes a job that has not begun. */
+  remove(queue: string, id: string): Promise<unknown>
+  /** Interrupts an active job, which is redelivered shortly afterwards. */
+  interrupt(queue: string, id: string): Promise<unknown>
+  /** Starts a worker. A job is redelivered if its handler rejects. */
+  work(
+    queue: string,
+    concurrency: number,
+    handle: (job: SagaJob) => Promise<void>,
+    start?: (staged: StagedStart) => Promise<void>,
+  ): void
+  /** Whether this process's worker for the queue has stopped taking jobs. */
+  isDraining?(queue: string): boolean
+  /** The paths of the sagas that this process is running. */
+  running?(): string[]
+  /**
+   * A hook around a caller's wait for a saga's result, or for the update reply under `replyKey`. The test kit
+   * uses it to advance its fake clock.
+   */
+  awaiting?<End>(path: string, end: Promise<End>, replyKey?: string): Promise<End>
+  /** A hook around each write of a saga's history. The test kit uses it to simulate crashes. */
+  committing?<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome>
+  /** Stops taking new jobs and waits for the running ones to finish. */
+  drain(): Promise<void>
+  /** Closes this handle and releases its resources. */
+  close(): Promise<void>
+}
+
+interface Due extends Write {
+  readonly addition: Addition
+  resolve(isWritten: boolean): void
+  reject(error: unknown): void
+}
+
+const sagaQueue = {
+  perKey: { concurrency: 1 },
+  attempts: 1_000,
+  backoff: { first: 100, most: 5_000 },
+  results: { most: 0 },
+}
+const againMs = 500
+
+export class QueuedSagaJobs implements SagaJobs {
+  readonly #queues: QueueService
+  readonly #options: QueueServiceOptions
+  readonly #ids: Uuids
+  readonly #opened = new Map<string, Queue<string>>()
+  readonly #batchers = new WeakMap<QueueLink, Batcher<Due>>()
+  readonly #workers = new Map<string, JobWorker<string>>()
+  readonly #draining = new Set<string>()
+  readonly #running = new Set<SagaJob>()
+
+  constructor(options: QueueServiceOptions) {
+    this.#options = options
+    this.#queues = new QueueService(options)
+    this.#ids = new Uuids(options.world)
+  }
+
+  /** The settings count only where this service works on the queue. */
+  queue(name: string): Queue<string> {
+    this.#link(name).excludesOldWorkers = true
+    const queue = this.#opened.get(name) ?? this.#queues.open<string>(name, sagaQueue)
+    this.#opened.set(name, queue)
+    return queue
+  }
+
+  newId(): string {
+    return this.#ids.v7()
+  }
+
+  async write(write: Write, wake: Wake, options: WriteOptions = {}): Promise<boolean> {
+    const { store } = this.#options
+    const link = this.#link(wake.queue)
+    link.excludesOldWorkers = true
+    JobIntake.of(link).interop.used()
+    const addition = jobOf(link, wake, JSON.stringify(wake.path))
+    try {
+      if ((options.signal ?? options.timeoutMs ?? options.fence) !== undefined)
+        return await commit(link, [{ ...write, addition }], options)
+      return await new Promise((resolve, reject) =>
+        this.#batcher(link).add({ ...write, addition, resolve, reject }),
+      )
+    } catch (error) {
+      if (wake.isNewWork === true || !isStoreFull(error)) throw error
+    }
+    // A full store adds no job, but its reserve takes an inbox key behind the write of a running saga.
+    const then = [...write.then, ...(await inboxWrites(link, addition)).then]
+    return (await store.txn({ compare: write.compare, then }, options)).succeeded
+  }
+
+  async canStage(queue: string): Promise<boolean> {
+    return (await this.#link(queue).jobs.sql.isSupported?.()) !== false
+  }
+
+  async stage(transaction: SqlTransaction, start: StagedStart, options: CallOptions): Promise<void> {
+    const { path, record } = start
+    const link = this.#link(record.queue)
+    const data = JSON.stringify(start)
+    assertFits('data', Buffer.byteLength(data), limitsOf(link.store.capabilities))
+    link.excludesOldWorkers = true
+    await JobIntake.of(link).addIn(transaction, [jobOf(link, { path, id: stagedJobOf(path) }, data)], options)
+  }
+
+  async staged(queue: string, path: string, options: CallOptions): Promise<StagedStart | undefined> {
+    const job = await this.#link(queue).get(stagedJobOf(path), options)
+    return job?.body ? (JSON.parse(dataTextIn(job.body)) as StagedStart) : undefined
+  }
+
+  remove(queue: string, id: string): Promise<unknown> {
+    return this.#link(queue).batcher.change({ id, ifState: ['delayed', 'waiting'], state: 'removed' })
+  }
+
+  interrupt(queue: string, id: string): Promise<unknown> {
+    return this.#link(queue).batcher.change({ id, ifState: ['active'], state: 'delayed', delayMs: againMs })
+  }
+
+  work(
+    queue: string,
+    concurrency: number,
+    handle: (job: SagaJob) => Promise<void>,
+    start: (staged: StagedStart) => Promise<void>,
+  ): void {
+    const { world } = this.#options
+    const handler = (job: SagaJob): Promise<void> => {
+      const data = job.data as string | StagedStart
+      if (typeof data === 'string') this.#running.add(job)
+      return (typeof data === 'string' ? handle(job) : start(data))
+        .finally(() => this.#running.delete(job))
+        .catch((error: unknown) => {
+          // The job must come again however long this lasts.
+          reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
+          throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
+        })
+    }
+    this.#workers.set(queue, this.queue(queue).process(handler, { concurrency }))
+  }
+
+  running(): string[] {
+    return [...this.#running].map(({ data }) => data)
+  }
+
+  isDraining(queue: string): boolean {
+    return this.#draining.has(queue)
+  }
+
+  async drain(): Promise<void> {
+    for (const queue of this.#workers.keys()) this.#draining.add(queue)
+    await Promise.all([...this.#workers.values()].map((worker) => worker.drain()))
+  }
+
+  close(): Promise<void> {
+    return this.#queues.close()
+  }
+
+  #link(queue: string): QueueLink {
+    return QueueService.worksOf(this.#queues).links.to(queue)
+  }
+
+  /** Writes that are due together share one atomic step, which costs an engine far less than one each. */
+  #batcher(link: QueueLink): Batcher<Due> {
+    const batcher =
+      this.#batchers.get(link) ??
+      new Batcher<Due>({
+        lanes: 3,
+        bytesMax: 256 * 1024,
+        bytesOf: ({ then }) =>
+          then.reduce((sum, each) => sum + (each.op === 'put' ? each.value.length : 0), 0),
+        countMax: (due) => groupLength(link, due),
+        defer: (start) => detached(() => queueMicrotask(start)),
+        run: (group) => send(link, group),
+      })
+    this.#batchers.set(link, batcher)
+    return batcher
+  }
+}
+
+function jobOf(link: QueueLink, { id, path, delayMs }: Omit<Wake, 'queue'>, data: string): Addition {
+  const atMs = link.world.clock.wallMs()
+  const key = path.length > 256 ? digestOf(path) : path
+  const header = headerFrom({ key, delay: delayMs || undefined }, atMs)
+  return additionOf(link.keys, id, jobBody(header, data), atMs, true, header)
+}
+
+/** None of a group writes a key that another reads or writes. Mails to one saga may share the write of its mailbox. */
+function groupLength(link: QueueLink, due: readonly Due[]): number {
+  const operationsMax = limitsOf(link.store.capabilities).txnOperationsMax - 8
+  const [read, written] = [new Set<string>(), new Set<string>()]
+  let [count, compares, operations] = [0, 0, 0]
+  for (const { compare, then } of due) {
+    compares += compare.length
+    operations += then.length
+    const collides =
+      compare.some(({ key }) => written.has(key)) ||
+      then.some(
+        (each) => 'end' in each || read.has(each.key) || (written.has(each.key) && !ringsMailbox(each)),
+      )
+    if (collides || count === link.stepJobsMax || Math.max(compares, operations) > operationsMax) break
+    for (const { key } of compare) read.add(key)
+    for (const { key } of then) written.add(key)
+    count += 1
+  }
+  return Math.max(1, count)
+}
+
+function ringsMailbox({ op, key }: Operation): boolean {
+  return op === 'put' && key.startsWith(keys.mailboxes)
+}
+
+/** Where the group is refused, each of it tries alone. */
+async function send(link: QueueLink, group: readonly Due[]): Promise<void> {
+  try {
+    const isWritten = await commit(link, group)
+    if (isWritten || group.length === 1) return group.forEach((due) => due.resolve(isWritten))
+  } catch (error) {
+    const isRefused = isAlthingError(error) && error.outcome === 'none' && !error.retryable
+    if (!isRefused || group.length === 1) return group.forEach((due) => due.reject(error))
+  }
+  await Promise.all(group.map((due) => send(link, [due])))
+}
+
+async function commit(
+  link: QueueLink,
+  group: readonly (Write & Pick<Due, 'addition'>)[],
+  options?: WriteOptions,
+): Promise<boolean> {
+  const then = [...new Map(group.flatMap((due) => due.then).map((each) => [each.key, each])).values()]
+  const jobs = group.map(({ addition }) => addition.job)
+  const step = {
+    commands: [{ queue: link.queue, type: 'add', jobs } as const],
+    txn: { compare: group.flatMap((due) => due.compare), then },
+  }
+  return (await link.run(step, options)).refused === undefined
+}

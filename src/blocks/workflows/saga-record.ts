@@ -1,0 +1,303 @@
+import { type Difference, expectsOlder } from '../../core/contracts/compatibility.ts'
+import { parseExactJson } from '../../core/base/exact-json.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
+import type { Compatibility } from '../../core/contracts/world.ts'
+import { Expiry } from '../../core/block/expiry.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+import { keySegment, nameOfSegment } from '../../core/block/names.ts'
+import type { StoredError } from './stored-error.ts'
+
+export const transactionsPrefix = '/althing/transactions/'
+
+/** Prefixes. Unless they say otherwise, they are followed by a saga's path. */
+export const keys = {
+  open: `${transactionsPrefix}open/`,
+  ended: `${transactionsPrefix}ended/`,
+  /** One signal for each name, as version 0.1.0 sends and reads them. */
+  signals: `${transactionsPrefix}signals/`,
+  /** Then `/ID`: a queued signal, or the end of a child. */
+  mail: `${transactionsPrefix}mail/`,
+  /** Written with each mail, so that one revision stands for the whole mailbox. */
+  mailboxes: `${transactionsPrefix}mailboxes/`,
+  /** Followed by the digest of a signal's key. */
+  sent: `${transactionsPrefix}sent/keys/`,
+  /** Followed by `NONCE/PAGE`. */
+  history: `${transactionsPrefix}history/`,
+  /** Then `/ID/PART`: the content of a large mail. */
+  attachments: `${transactionsPrefix}attachments/`,
+  /** Followed by the digest of an update's key. */
+  replies: `${transactionsPrefix}replies/keys/`,
+  /** Followed by `STATE/PATH`. */
+  index: `${transactionsPrefix}index/`,
+  cancels: `${transactionsPrefix}cancels/`,
+  /** Followed by its name. The value is the path of the saga that holds it. */
+  locks: `${transactionsPrefix}locks/`,
+} as const
+
+export const endedSagas = new Expiry(keys.ended, `${transactionsPrefix}expiry/`)
+export const sentSignals = new Expiry(keys.sent, `${transactionsPrefix}sent/expiry/`)
+export const updateReplies = new Expiry(keys.replies, `${transactionsPrefix}replies/expiry/`)
+
+/** Of a signal, an update, a reply, the published state and a heartbeat. */
+export const valueBytesMax = 64 * 1024
+/** Of an input or a result. */
+export const payloadBytesMax = 2 * 1024 * 1024
+
+export const unresolvedReasons = [
+  'no-compensation',
+  'failed',
+  'lost-race',
+  'unfinished',
+  'terminated',
+  'unread-signal',
+] as const
+
+/** A step or child that may have taken effect, but is neither part of the workflow's result nor safely compensated. */
+export interface UnresolvedEffect {
+  /** The name of the step, child or signal. */
+  readonly name: string
+  /**
+   * - `no-compensation`: the workflow was rolled back, and this step has no `compensate`.
+   * - `failed`: the step failed, and the workflow caught the error and completed.
+   * - `lost-race`: it lost a `race`, and the workflow completed.
+   * - `unfinished`: it may still have been running when it was compensated, or when the workflow completed.
+   * - `terminated`: the workflow was terminated, which compensates nothing.
+   * - `unread-signal`: a signal with this name was accepted, but the workflow ended without reading it.
+   */
+  readonly reason: (typeof unresolvedReasons)[number]
+}
+
+/** `NAME/ID`. Throws `invalid-argument`. */
+export function pathOf(name: string, id: string): string {
+  return `${keySegment('name', name)}/${keySegment('id', id)}`
+}
+
+export function placeOf(path: string): { readonly name: string; readonly id: string } {
+  const [name = '', id = ''] = path.split('/').map(nameOfSegment)
+  return { name, id }
+}
+
+export function unknownSaga(path: string): Error {
+  const { name, id } = placeOf(path)
+  return refusal('not-found', `there is no ${name} ${id}: it was never started, or ended too long ago`)
+}
+
+export function queueOf(name: string, step?: string): string {
+  return step === undefined ? `transactions/${name}` : `transactions/${name}/${step}`
+}
+
+/**
+ * The retry state of a saga step or of its compensation: the attempts made, the last error and when the next
+ * is due.
+ */
+export interface Effort {
+  state: 'open' | 'done' | 'failed'
+  attempts: number
+  failures: number
+  /** How many of the failures were thrown with `counts: false`. */
+  uncounted?: number
+  /** How many values the saga had drawn when it got this outcome. Present only if a step may have drawn some. */
+  draws?: { readonly random: number; readonly uuid: number }
+  /** The number of consecutive attempts that were interrupted. */
+  unended?: number
+  error?: string
+  stack?: string
+  /** JSON text of the last heartbeat. */
+  progress?: string
+  /** Wall time of the next attempt, or of the end of a sleep or wait. */
+  dueMs?: number
+}
+
+export const stepKinds = ['step', 'sleep', 'wait', 'child'] as const
+
+export interface StepRecord extends Effort {
+  /** The step's name, unique within its saga. Repeated names get the suffixes `#2`, `#3` and so on. */
+  readonly name: string
+  readonly kind: (typeof stepKinds)[number]
+  /** The step's position in start order. */
+  index: number
+  /** The step's position in completion order, which a replay follows. */
+  order?: number
+  atMs: number
+  endMs?: number
+  /** True if the step was cancelled because another member of a `saga.race()` finished first. */
+  isLost?: boolean
+  /** True if the step succeeded, but another member won its `race`. */
+  isUnused?: boolean
+  /** For a step that is not done: whether an attempt may have taken effect. */
+  isUncertain?: boolean
+  /**
+   * For a child saga: true once any deployed version of the workflow's code has given it a `compensate`
+   * function.
+   */
+  hasCompensation?: boolean
+  /** True if the saga stopped waiting for an attempt of this step, which may therefore still be running. */
+  isAbandoned?: boolean
+  /** True if Althing added this step to record the reply to an update. It runs no application code. */
+  isInternal?: boolean
+  /** The error with which the step failed for good. */
+  cause?: StoredError
+  /** True if the step calls a participant of a distributed transaction. */
+  isBranch?: boolean
+  /** The step's idempotency key, if it ran before a restart. */
+  key?: string
+  child?: {
+    readonly path: string
+    readonly mail: string
+    state: 'new' | 'started' | 'cancelled' | 'ended'
+    /** True if the child never started, or is certain not to complete. */
+    rollsBack?: boolean
+  }
+  /** The step's result, serialized as JSON so that the saga's code cannot mutate it. */
+  result?: string
+  /** The attempts to compensate the step, if it has a compensation. */
+  undo?: Effort
+  /** In a choreography, the queue of the service that ran the step. */
+  readonly queue?: string
+}
+
+export const sagaKinds = ['saga', 'choreography', '2pc', '3pc', 'tcc'] as const
+export const sagaStates = ['running', 'compensating', 'completed', 'aborted', 'terminated'] as const
+
+/** The stored record of a saga or transaction. Older steps and large inputs are stored in separate pages. */
+export interface SagaRecord {
+  readonly kind: (typeof sagaKinds)[number]
+  /** Distinguishes this saga from earlier ones with the same id. Idempotency keys start with it. */
+  nonce: string
+  /**
+   * The original `nonce`, from which the steps' idempotency keys derive. It is set when `nonce` is changed to
+   * give the compensations different keys.
+   */
+  stepNonce?: string
+  /** The input, as JSON text. */
+  input: string
+  /** The start time, in Unix milliseconds. */
+  readonly atMs: number
+  /** The end time, in Unix milliseconds. */
+  endMs?: number
+  readonly deadlineMs?: number
+  readonly keepMs: number
+  /** The steps, in start order. */
+  readonly steps: StepRecord[]
+  pages?: number
+  /**
+   * Set if the saga was started by Althing 0.1.0, or with `compatibility: '0.1'`. It then keeps that
+   * version's behaviour until it ends, whichever process runs it.
+   */
+  rules?: '0.1' | undefined
+  /**
+   * Without `rules`, the release whose behaviour the saga keeps. Releases 0.2 and 0.3 did not record their own,
+   * so their sagas follow the worker's `compatibility`.
+   */
+  release?: Compatibility | undefined
+  /**
+   * The index of the first recorded step that the workflow's code must reach again when it is replayed.
+   * Absent until a worker newer than 0.1.0 has run the saga.
+   */
+  checkedFrom?: number
+  /**
+   * The code changes that the saga has passed with `saga.patched()`, each with the number of steps before it.
+   */
+  patches?: readonly (readonly [name: string, steps: number])[]
+  /** The value last passed to `setState`, as JSON text. */
+  shared?: string
+  /** True if a step may have set that value, so a replay must not replace it with an older one. */
+  isSharedByStep?: boolean
+  /** The seed of the saga's random values. Set after a restart. */
+  readonly seed?: string
+  /** The run's number and start time. Present only after `continueAsNew`. */
+  readonly run?: { readonly number: number; readonly atMs: number }
+  /** The parent saga, and the id of the message that it gets when this saga ends. */
+  readonly parent?: { readonly path: string; readonly mail: string }
+  /** The signals that the saga has already received. */
+  takenSignals?: readonly string[]
+  /**
+   * The saga's state. `compensating` means that it is rolling back, and `aborted` that it has rolled back.
+   */
+  state: (typeof sagaStates)[number]
+  /** True once the saga has passed its point of no return. */
+  isFinal?: boolean
+  /** The number of steps before the point of no return. */
+  finalAt?: number
+  /** The reason for the rollback. */
+  error?: string
+  /** The stack trace of the error that the saga's function threw. */
+  stack?: string
+  /** The error that caused the rollback. */
+  cause?: StoredError
+  /**
+   * Items that may need a manual check and are not in `steps`: uncompensated steps of earlier runs, and
+   * unread signals.
+   */
+  unresolved?: readonly UnresolvedEffect[]
+  /**
+   * True if the saga ended with steps that may have taken effect without being compensated, so an operator
+   * should check them.
+   */
+  hasUnresolved?: boolean
+  /** The reason why the saga is parked (paused for an operator). */
+  parked?: string
+  /** Set while a programming error suspends the saga. It is retried automatically. */
+  bug?: {
+    readonly text: string
+    readonly passes: number
+    readonly stack?: string
+    readonly isMismatch?: boolean
+  }
+  result?: string
+  /** The keys of the locks that the saga has requested. */
+  locks?: readonly string[]
+  /** The queue whose jobs run this saga. */
+  queue: string
+  /** The id of the delayed job that will resume the saga. */
+  timer?: string
+  timerMs?: number
+  /** The queue job whose worker last wrote this record. Absent if that worker then suspended the saga. */
+  job?: string
+}
+
+/** The signals that a saga was sent: their values as JSON text, by name. */
+export function signalsIn(kv: KeyValue | undefined): Map<string, string> {
+  return new Map(kv && recordIn<[string, string][]>(kv))
+}
+
+export function valueIn(text: string | undefined): unknown {
+  return text === undefined || text === '' ? undefined : parseExactJson(text)
+}
+
+export function mayBeCancelled({ state, isFinal }: SagaRecord): boolean {
+  return state === 'running' && isFinal !== true
+}
+
+/** Whether its steps call the participants of a commit protocol. */
+export function isCommit({ steps }: SagaRecord): boolean {
+  return steps[0]?.isBranch === true
+}
+
+export function hasEnded({ state }: SagaRecord): boolean {
+  return state !== 'running' && state !== 'compensating'
+}
+
+/** It names the run, and stays when the compensations get their own. */
+export function stepNonceOf({ stepNonce, nonce }: SagaRecord): string {
+  return stepNonce ?? nonce
+}
+
+/** Actors know these keys by their shape, and remember them for a day. */
+export function keyOf(nonce: string, { name }: Pick<StepRecord, 'name'>): string {
+  return `${nonce}.${encodeURIComponent(name)}`
+}
+
+export function stepKeyOf(record: SagaRecord, step: StepRecord): string {
+  return step.key ?? keyOf(stepNonceOf(record), step)
+}
+
+export function newEffort(): Effort {
+  return { state: 'open', attempts: 0, failures: 0 }
+}
+
+/** Like `keeps`, for the differences that a saga carries with it. */
+export function sagaKeeps({ rules, release }: SagaRecord, difference: Difference): boolean {
+  return expectsOlder(rules ?? release, difference)
+}

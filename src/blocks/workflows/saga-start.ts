@@ -1,0 +1,83 @@
+import { checkLoss } from '../../core/contracts/check-loss.ts'
+import { chosenCompatibility, keeps } from '../../core/contracts/compatibility.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { deleteKey, isAbsent, isPresent, putJson } from '../../core/block/key-operations.ts'
+import { randomId } from '../../core/block/names.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { inputText } from '../transactions/json-text.ts'
+import { expireHistory, History } from './history.ts'
+import { isLarge } from './large-values.ts'
+import type { Write } from './saga-jobs.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, payloadBytesMax, type SagaRecord } from './saga-record.ts'
+
+export interface SagaForm {
+  readonly kind: SagaRecord['kind']
+  /** Where it starts. */
+  readonly queue: string
+  /** Throws `invalid-argument`. */
+  check?(input: unknown): void
+}
+
+/** Of each handle. A parent starts its child by it. */
+export const sagaForms = new WeakMap<object, SagaForm>()
+
+/** Throws `invalid-argument` or `too-large`. */
+export function newRecord(
+  world: World,
+  form: SagaForm,
+  input: unknown,
+  {
+    timeout,
+    keepFor = '1d',
+  }: { readonly timeout?: Duration | undefined; readonly keepFor?: Duration | undefined },
+): SagaRecord {
+  form.check?.(input)
+  const atMs = world.clock.wallMs()
+  return {
+    kind: form.kind,
+    nonce: randomId(world, 16),
+    queue: form.queue,
+    atMs,
+    input: inputText('input', checkLoss(world, 'input', input), payloadBytesMax),
+    deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
+    keepMs: durationArgument('keepFor', keepFor, 1_000),
+    state: 'running',
+    steps: [],
+    rules: keeps(world, 'compensation-key') ? '0.1' : undefined,
+    release: chosenCompatibility(world.compatibility),
+  }
+}
+
+const unusedPagesMs = 3_600_000
+
+/** The write of a new record. A large input is stored first, in pages that expire unless this write commits. */
+export async function recordWrite(
+  { store, world }: SagaParts,
+  path: string,
+  record: SagaRecord,
+): Promise<Write> {
+  if (!isLarge(record.input)) return { compare: [], then: [putJson(keys.open + path, record)] }
+  // Each try has its own nonce, or the expiry of a failed one would delete the pages of the next.
+  const history = new History({ ...record, nonce: randomId(world, 16), checkedFrom: 0 })
+  const head = history.head()
+  const expiry = expireHistory(head, world.clock.wallMs() + unusedPagesMs)
+  const compare = expiry.map(({ key }) => isPresent(key))
+  await store.txn({ then: expiry })
+  for (const page of history.unwritten)
+    if (!(await store.txn({ compare, then: [page] })).succeeded)
+      throw refusal('timeout', 'storing the input of the workflow took more than an hour')
+  return { compare, then: [putJson(keys.open + path, head), ...expiry.map(({ key }) => deleteKey(key))] }
+}
+
+/** Stores the record unless its id is known. */
+export function startWrite(path: string, { compare, then }: Write): Write {
+  return { compare: [isAbsent(keys.open + path), isAbsent(keys.ended + path), ...compare], then }
+}
+
+/** Stores the record unless its id is running. */
+export function replacing(path: string, { compare, then }: Write): Write {
+  return { compare: [isAbsent(keys.open + path), ...compare], then: [...then, deleteKey(keys.ended + path)] }
+}

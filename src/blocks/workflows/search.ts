@@ -1,0 +1,136 @@
+import { prefixRange } from '../../core/base/bytes.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { keySegment } from '../../core/block/names.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { checkOneOf } from '../../core/contracts/log-arguments.ts'
+import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { inChunks } from '../../core/messages/in-chunks.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, type SagaRecord, sagaStates } from './saga-record.ts'
+import { type SagaStatus, statusOf } from './saga-status.ts'
+import { indexedStatesOf, isIndexBuilt, isIndexed } from './state-index.ts'
+
+/**
+ * The states that you can search for. `open` matches all unfinished sagas. `parked` includes those suspended
+ * by a programming error. `unresolved` matches ended sagas with effects that may need a manual check.
+ */
+export const searchStates = ['open', 'failing', 'parked', ...sagaStates, 'unresolved'] as const
+
+/** Filters for `transactions.search`. */
+export interface SagaQuery extends CallOptions {
+  /** Matches only sagas with this name. */
+  readonly name?: string
+  /** Matches only sagas in this state. */
+  readonly state?: (typeof searchStates)[number]
+  /** Matches only sagas that started more than this long ago. */
+  readonly olderThan?: Duration
+  /** Matches only sagas that started less than this long ago. */
+  readonly newerThan?: Duration
+  /** The page size. Default 100, at most 1,000. */
+  readonly limit?: number
+  /** The `cursor` of the previous page. */
+  readonly cursor?: string
+}
+
+/** One page of search results. */
+export interface SagaPage {
+  /**
+   * The matches: unfinished ones first, then by name and id. For long histories, `steps` has only the newest
+   * and the running steps.
+   */
+  readonly transactions: readonly SagaStatus[]
+  /** Pass this to fetch the next page. More results may follow even if this page is empty. */
+  readonly cursor?: string
+}
+
+/** So many of the largest records fit one reply. */
+const recordsPerReply = 12
+const pageSize = 500
+/** Of one call. */
+const readsMax = 40
+const endedStates: readonly unknown[] = ['completed', 'aborted', 'terminated', 'unresolved']
+const places = { open: keys.open, ended: keys.ended }
+
+export async function searchSagas({ store, world }: SagaParts, query: SagaQuery): Promise<SagaPage> {
+  assertKnownOptions(query, [
+    'name',
+    'state',
+    'olderThan',
+    'newerThan',
+    'limit',
+    'cursor',
+    'signal',
+    'timeoutMs',
+  ])
+  const { name, state, cursor, signal, timeoutMs } = query
+  const limit = wholeNumber('limit', query.limit ?? 100, 1, 1_000)
+  const matches = filterOf(query, world.clock.wallMs())
+  const own = name === undefined ? '' : `${keySegment('name', name)}/`
+  const [, after, afterPath] = /^(open|ended)\/([!-~]+)$/.exec(cursor ?? '') ?? []
+  if (cursor !== undefined && after === undefined)
+    throw invalidArgument('cursor', cursor, 'the cursor of an earlier page')
+  const transactions: SagaStatus[] = []
+  const call = { signal, timeoutMs }
+  const index = isIndexed(state) && (await isIndexBuilt(store, call)) ? `${keys.index}${state}/` : undefined
+  let reads = 0
+  for (const [place, records] of Object.entries(places)) {
+    const prefix = index ?? records
+    const isWanted = state === undefined || endedStates.includes(state) === (place === 'ended')
+    if (!isWanted || (after === 'ended' && place === 'open')) continue
+    const range = prefixRange(prefix + own)
+    const resumed = after === place ? `${prefix}${afterPath}\0` : ''
+    for (let key = resumed > range.key ? resumed : range.key, more = key < range.end; more; ) {
+      const page = await store.range(
+        { key, end: range.end, limit: index === undefined ? pageSize : Math.min(pageSize, limit + 16) },
+        call,
+      )
+      const paths = page.kvs.map((kv) => kv.key.slice(prefix.length))
+      const found =
+        index === undefined
+          ? page.kvs
+          : await readRecords(
+              store,
+              paths.map((path) => records + path),
+              call,
+            )
+      reads += 1
+      for (const [i, kv] of page.kvs.entries()) {
+        const [path, stored] = [paths[i] as string, found[i]]
+        const record = stored && recordIn<SagaRecord>(stored)
+        if (record !== undefined && matches(record)) transactions.push(statusOf(path, record))
+        if (transactions.length === limit || (reads >= readsMax && kv === page.kvs.at(-1)))
+          return { transactions, cursor: `${place}/${path}` }
+        key = `${kv.key}\0`
+      }
+      more = page.more && page.kvs.length > 0
+    }
+  }
+  return { transactions }
+}
+
+async function readRecords(
+  store: Store,
+  wanted: readonly string[],
+  call: CallOptions,
+): Promise<(KeyValue | undefined)[]> {
+  const groups = [...inChunks(wanted, () => 1, { bytesMax: recordsPerReply })]
+  return (await Promise.all(groups.map((group) => readKeys(store, group, call)))).flat()
+}
+
+function filterOf(
+  { state, olderThan, newerThan }: SagaQuery,
+  nowMs: number,
+): (record: SagaRecord) => boolean {
+  if (state !== undefined) checkOneOf('state', state, searchStates)
+  const beforeMs = olderThan === undefined ? Infinity : nowMs - durationArgument('olderThan', olderThan)
+  const afterMs = newerThan === undefined ? -Infinity : nowMs - durationArgument('newerThan', newerThan)
+  return (record) => {
+    if (record.atMs > beforeMs || record.atMs < afterMs) return false
+    if (isIndexed(state)) return indexedStatesOf(record).includes(state)
+    return state === undefined || state === 'open' || record.state === state
+  }
+}

@@ -1,0 +1,167 @@
+import { keeps } from '../../core/contracts/compatibility.ts'
+import { prefixRange } from '../../core/base/bytes.ts'
+import { isAbsent, putJson, readKeys, recordIn, writtenAt } from '../../core/block/key-operations.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions, KeyValue } from '../../core/contracts/store.ts'
+import { digestOf } from '../transactions/digest.ts'
+import { History } from './history.ts'
+import { jobOfMail, mailKey, packMail, putMail } from './mailbox.ts'
+import type { Write } from './saga-jobs.ts'
+import type { SagaParts } from './saga-parts.ts'
+import {
+  keys,
+  placeOf,
+  sagaKeeps,
+  type SagaRecord,
+  sentSignals,
+  signalsIn,
+  unknownSaga,
+} from './saga-record.ts'
+import { recordWrite, replacing } from './saga-start.ts'
+import { takeStagedStart } from './staged-start.ts'
+
+export interface Signal {
+  /** The queue in which the saga starts. */
+  readonly queue: string
+  readonly name: string
+  /** JSON text. */
+  readonly value: string
+  readonly key?: string | undefined
+  /** Stored with the signal if the saga is not running. */
+  readonly start?: SagaRecord
+}
+
+const waitingMax = 1_000
+/** Writes of the mailbox before its signals are counted. One write may bring dozens. */
+const countedFrom = 16
+const oldBytesMax = 256 * 1024
+
+/**
+ * The outcome of `sendSignal`.
+ *
+ * - `accepted`: the signal is stored for the workflow.
+ * - `duplicate`: an earlier signal with this name and `key` was accepted, even if the workflow has ended since.
+ * - `ended`: the workflow has ended or is rolling back, so the signal was dropped.
+ */
+export type SignalOutcome = 'accepted' | 'duplicate' | 'ended'
+
+export async function sendSignal(
+  parts: SagaParts,
+  path: string,
+  signal: Signal,
+  options?: CallOptions,
+): Promise<SignalOutcome | 'started'> {
+  const { store, jobs, world } = parts
+  const { name, key, start } = signal
+  const sentId = key === undefined ? undefined : sentIdOf(path, name, key)
+  const isOncePerName = (key ?? start) === undefined && keeps(world, 'repeated-signal')
+  const wanted = [keys.open, keys.ended, keys.signals, keys.mailboxes].map((prefix) => prefix + path)
+  if (sentId !== undefined) wanted.push(keys.sent + sentId)
+  for (let isFirst = true; ; isFirst = false) {
+    const [open, ended, old, mailbox, sent] = await readKeys(store, wanted, options)
+    const record = open === undefined ? start : recordIn<SagaRecord>(open)
+    if (sent !== undefined) return 'duplicate'
+    if (
+      (open ?? ended) === undefined &&
+      isFirst &&
+      (await takeStagedStart(parts, signal.queue, path, options))
+    )
+      continue
+    if (record === undefined && ended === undefined) throw unknownSaga(path)
+    if (record === undefined) return 'ended'
+    if (record.state !== 'running') {
+      if (start === undefined) return 'ended'
+      const { name: saga, id } = placeOf(path)
+      throw new AlthingError('conflict', `${saga} ${id} is being rolled back`, {
+        outcome: 'none',
+        retryable: true,
+      })
+    }
+    const id = jobs.newId()
+    const wake = { queue: record.queue, path, id, isNewWork: open === undefined }
+    if (isOncePerName && open !== undefined) {
+      const step = (await History.read(store, open, options))?.get(name)
+      if (signalsIn(old).has(name) || (step !== undefined && step.state !== 'open')) return 'duplicate'
+    }
+    const mayBeOld = isOncePerName || (mailbox ?? key ?? start ?? record.checkedFrom) === undefined
+    const oldForm = open !== undefined && mayBeOld && oldWrite(path, open, old, signal)
+    if (oldForm) {
+      if (await jobs.write(oldForm, wake, options)) return 'accepted'
+      continue
+    }
+    if ((mailbox?.version ?? 0) >= countedFrom) await assertRoom(parts, path, options)
+    const mail = `signal-${id}`
+    const content = asMailed(parts, record, signal)
+    const { compare, then } = await mailWrite(parts, path, mail, content, open ?? record)
+    const write = {
+      compare: sentId === undefined ? compare : [...compare, isAbsent(keys.sent + sentId)],
+      then: [
+        ...then,
+        ...(sentId === undefined ? [] : sentSignals.put(sentId, {}, world.clock.wallMs() + record.keepMs)),
+      ],
+    }
+    if (await jobs.write(write, open === undefined ? wake : { ...wake, id: jobOfMail(mail, id) }, options))
+      return open === undefined ? 'started' : 'accepted'
+  }
+}
+
+/** If the sender or the running saga follows 0.2, a signal that stays unread starts no further run. */
+function asMailed({ world }: SagaParts, record: SagaRecord, signal: Signal): Signal {
+  if (signal.start === undefined) return signal
+  const dropsStart = sagaKeeps(record, 'unread-start') || keeps(world, 'unread-start')
+  return dropsStart ? { ...signal, start: undefined } : signal
+}
+
+export function sentIdOf(path: string, name: string, key: string): string {
+  return digestOf([path, name, key])
+}
+
+/** `target` is the stored record of a running saga, or the record to start. */
+async function mailWrite(
+  parts: SagaParts,
+  path: string,
+  id: string,
+  { name: signal, value, start }: Signal,
+  target: KeyValue | SagaRecord,
+): Promise<Write> {
+  if ('nonce' in target) {
+    const { compare, then } = replacing(path, await recordWrite(parts, path, target))
+    return { compare, then: [...then, ...putMail(path, id, { signal, value, hasStarted: true })] }
+  }
+  const { mail, compare } = await packMail(parts, path, {
+    signal,
+    value,
+    start,
+  })
+  // Its steps may go on meanwhile: a busy saga must not starve its senders.
+  const isOpen = { target: 'createRevision', key: target.key, op: '=', value: target.createRevision } as const
+  return { compare: [isOpen, ...compare], then: putMail(path, id, mail) }
+}
+
+/** Until a newer worker has driven the saga, one of version 0.1.0 may do so. It reads only this form, with one signal for each name. */
+function oldWrite(
+  path: string,
+  open: KeyValue,
+  old: KeyValue | undefined,
+  signal: Signal,
+): Write | undefined {
+  const { name, value } = signal
+  const signals = signalsIn(old)
+  const fits = (old?.value.length ?? 0) + value.length < oldBytesMax && !signals.has(name)
+  if (!fits) return undefined
+  return {
+    compare: [writtenAt(open.key, open.modRevision), writtenAt(keys.signals + path, old?.modRevision ?? 0)],
+    then: [putJson(keys.signals + path, [...signals.set(name, value)])],
+  }
+}
+
+async function assertRoom(
+  { store }: SagaParts,
+  path: string,
+  options: CallOptions | undefined,
+): Promise<void> {
+  const { count } = await store.range({ ...prefixRange(mailKey(path, 'signal-')), countOnly: true }, options)
+  const { name, id } = placeOf(path)
+  if (count >= waitingMax)
+    throw refusal('overloaded', `${name} ${id} already has ${waitingMax} unread signals; retry later`)
+}

@@ -1,0 +1,49 @@
+// A user's SQL transaction can add a job, but cannot write the store. So the job carries the saga's record, and
+// a worker stores it after the commit. A caller that needs the saga sooner does that itself.
+import { isAbsent } from '../../core/block/key-operations.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { digestOf } from '../transactions/digest.ts'
+import { stagedJobOf, type StagedStart } from './saga-jobs.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, sentSignals } from './saga-record.ts'
+import { recordWrite, startWrite } from './saga-start.ts'
+
+const dayMs = 86_400_000
+
+/** Does nothing if the id is known. A receipt keeps a redelivered job from starting a saga that has already expired. */
+export async function storeStagedStart(
+  parts: SagaParts,
+  { path, record }: StagedStart,
+  options?: CallOptions,
+): Promise<void> {
+  const { jobs, world } = parts
+  const receipt = digestOf([path, record.nonce])
+  const { compare, then } = startWrite(path, await recordWrite(parts, path, record))
+  const write = {
+    compare: [...compare, isAbsent(keys.sent + receipt)],
+    then: [...then, ...sentSignals.put(receipt, {}, world.clock.wallMs() + record.keepMs + dayMs)],
+  }
+  await jobs.write(write, { queue: record.queue, path, id: jobs.newId(), isNewWork: true }, options)
+}
+
+/** For a saga that was not found. True: look again, even if there was no job, since a worker may just have finished it. */
+export async function takeStagedStart(
+  parts: SagaParts,
+  queue: string,
+  path: string,
+  { signal, timeoutMs }: CallOptions = {},
+): Promise<boolean> {
+  const { jobs } = parts
+  try {
+    if (jobs.staged === undefined || (await jobs.canStage?.(queue)) !== true) return false
+    const start = await jobs.staged(queue, path, { signal, timeoutMs })
+    if (start === undefined) return true
+    await storeStagedStart(parts, start, { signal, timeoutMs })
+    await jobs.remove(queue, stagedJobOf(path))
+  } catch (error) {
+    // A read-only role has to wait for a worker.
+    if (!isAlthingError(error, 'permission-denied')) throw error
+  }
+  return true
+}

@@ -1,0 +1,130 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { jsonText } from '../transactions/json-text.ts'
+import {
+  type Effort,
+  placeOf,
+  type SagaRecord,
+  type StepRecord,
+  stepNonceOf,
+  valueIn,
+} from './saga-record.ts'
+import { type SagaStatus, statusOf, type StepStatus } from './saga-status.ts'
+
+/** One step, wait or child in a saga's history. */
+export interface StepHistory extends StepStatus {
+  readonly kind: StepRecord['kind']
+  /** The start time, in Unix milliseconds. */
+  readonly atMs: number
+  /** The end time, in Unix milliseconds. */
+  readonly endMs?: number
+  /**
+   * How the step ended; `lost` means that it lost a race. Unlike `state`, this does not change on
+   * compensation.
+   */
+  readonly outcome?: 'done' | 'failed' | 'lost'
+  /** The step's position in completion order. */
+  readonly order?: number
+  readonly result?: unknown
+  /** The error of the last failed attempt, even if a later one succeeded. */
+  readonly failure?: string
+  /** The name, message, code and cause of the error with which the step failed for good. */
+  readonly cause?: Readonly<Record<string, unknown>>
+  /** The stack trace of the last failure of the step or its compensation. */
+  readonly stack?: string
+  /** The value of the step's last heartbeat. */
+  readonly progress?: unknown
+  readonly child?: { readonly name: string; readonly id: string }
+}
+
+/** A saga's full history, with its input, results and timestamps. */
+export interface SagaHistory extends Omit<SagaStatus, 'steps'> {
+  readonly input?: unknown
+  readonly result?: unknown
+  /** The value last passed to `setState`. */
+  readonly published?: unknown
+  /** The stack trace of the error that rolled back, parked or suspended the saga. */
+  readonly stack?: string
+  readonly parent?: { readonly name: string; readonly id: string }
+  /** The run number. It starts at 1, and each `continueAsNew` increments it. */
+  readonly run: number
+  readonly patches: readonly string[]
+  readonly steps: readonly StepHistory[]
+  /** Internal data for `replaySaga`. */
+  readonly replay: {
+    readonly seed: string
+    readonly startMs: number
+    readonly checkedFrom: number
+    readonly isFinal: boolean
+  }
+}
+
+export function historyOf(path: string, record: SagaRecord): SagaHistory {
+  const status = statusOf(path, record)
+  const { parent, run, patches = [], checkedFrom = record.steps.length } = record
+  return {
+    ...status,
+    input: valueIn(record.input),
+    result: valueIn(record.result),
+    published: valueIn(record.shared),
+    stack: record.bug?.stack ?? record.stack,
+    parent: parent && placeOf(parent.path),
+    run: run?.number ?? 1,
+    patches: patches.map(([name]) => name),
+    steps: record.steps.map((step, i) => stepHistory(step, status.steps[i] as StepStatus)),
+    replay: {
+      seed: record.seed ?? stepNonceOf(record),
+      startMs: run?.atMs ?? record.atMs,
+      checkedFrom,
+      isFinal: record.isFinal === true || record.finalAt !== undefined,
+    },
+  }
+}
+
+/** A running saga with these steps. Throws `invalid-argument`. */
+export function recordOf(history: SagaHistory): SagaRecord {
+  if (!Array.isArray(history?.steps) || typeof history.replay?.seed !== 'string')
+    throw invalidArgument('history', typeof history, "the result of a saga's history(id)")
+  const { seed, startMs, checkedFrom, isFinal } = history.replay
+  const steps = history.steps.map((step: StepHistory, index): StepRecord => {
+    const { name, kind, atMs, endMs, order, outcome, attempts } = step
+    const state: Effort['state'] = outcome === 'lost' ? 'failed' : (outcome ?? 'open')
+    const ending = {
+      state,
+      isLost: outcome === 'lost',
+      result: jsonText('result', step.result, Infinity),
+      error: step.failure,
+      cause: step.cause,
+    }
+    return { name, kind, index, atMs, endMs, order, attempts, failures: 0, ...ending }
+  })
+  return {
+    ...{
+      kind: 'saga',
+      state: 'running',
+      nonce: seed,
+      atMs: startMs,
+      keepMs: 0,
+      queue: '',
+      checkedFrom,
+      steps,
+    },
+    isFinal,
+    input: jsonText('input', history.input, Infinity),
+    patches: history.patches.map((name) => [name, 0]),
+  }
+}
+
+function stepHistory(step: StepRecord, status: StepStatus): StepHistory {
+  const { kind, atMs, endMs, order, state, undo, child } = step
+  return {
+    ...status,
+    ...{ kind, atMs, endMs, order },
+    outcome: step.isLost === true ? 'lost' : state === 'open' ? undefined : state,
+    result: valueIn(step.result),
+    failure: step.error,
+    cause: step.cause,
+    stack: undo?.stack ?? step.stack,
+    progress: valueIn(step.progress),
+    child: child && placeOf(child.path),
+  }
+}
