@@ -1,28 +1,18 @@
-import { backoffMs } from '../../core/base/backoff.ts'
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
 import { limitsOf, type Operation, type Store } from '../../core/contracts/store.ts'
 import { resultJson } from '../../core/contracts/values.ts'
-import { reject } from './job-errors.ts'
+import { reject, type RetryWish } from '../../core/retries/retry-errors.ts'
+import { decideRetry } from '../../core/retries/retry-policy.ts'
 import { assertFits, headerIn, type JobFailure, noteOf, noteText } from './job-record.ts'
 import type { QueueKeys } from './queue-keys.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
 import { sharedEnd } from './upgrade/old-end.ts'
 
-export interface RetryWish {
-  /** In place of the queue's own pause. */
-  readonly delayMs?: number | undefined
-  /** It does not count as an attempt. */
-  readonly isUncounted?: boolean | undefined
-}
-
 /** The event of a completion carries the result, which may be trimmed before it is read. This stands in for a large one. */
 export const resultInNote = '?'
 const eventCharsMax = 4_096
-
-/** Another attempt could not help. */
-const finalReasons = new Set<JobFailure['reason']>(['rejected', 'expired'])
 
 export function hasEnded({ state }: Pick<StoredJob, 'state'>): boolean {
   return state === 'completed' || state === 'cancelled' || state === 'dead'
@@ -85,12 +75,18 @@ export function failure(
   const before = noteOf(job)
   const isLoss = failed.reason === 'worker-lost'
   const losses = (before.losses ?? 0) + Number(isLoss)
-  const attempts = job.attempts - Number(wish.isUncounted === true || (isLoss && losses <= lossesMax))
-  if (finalReasons.has(failed.reason) || attempts >= attemptsMax)
-    return death(link, { ...job, attempts }, failed)
-  const delayMs = Math.ceil(wish.delayMs ?? backoffMs(link.world.random, backoff, Math.max(0, attempts - 1)))
+  const isUncounted = wish.isUncounted === true || (isLoss && losses <= lossesMax)
+  const { attempts, delayMs } = decideRetry(
+    { attempts: attemptsMax, backoff },
+    job.attempts - 1,
+    { reason: wish.reason, delayMs: wish.delayMs, isUncounted },
+    { jitter: link.world.random, doublings: Math.max(0, job.attempts - 1 - Number(isUncounted)) },
+  )
+  if (delayMs === undefined) return death(link, { ...job, attempts }, failed)
   const note = noteText({ ...before, progress: undefined, failure: failed, losses: losses || undefined })
-  return { change: { id, ifDelivery, ifVersion, state: 'delayed', delayMs, attempts, note } }
+  return {
+    change: { id, ifDelivery, ifVersion, state: 'delayed', delayMs: Math.ceil(delayMs), attempts, note },
+  }
 }
 
 export function death(link: QueueLink, job: StoredJob, failed: JobFailure): JobUpdate {

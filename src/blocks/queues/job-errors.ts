@@ -1,95 +1,14 @@
-import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import type { Duration } from '../../core/base/duration.ts'
 import { errorText, stackOf } from '../../core/base/error-text.ts'
-import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { wishOf, withWish } from '../../core/retries/retry-errors.ts'
 import type { JobFailure } from './job-record.ts'
 
-/** What is asked for by an error that a handler throws. */
-interface Wish {
-  readonly reason?: JobFailure['reason']
-  readonly delayMs?: number | undefined
-  readonly isUncounted?: boolean
-  readonly hold?: 'queue' | 'key' | undefined
-}
-
-/** The `headers` of a `fetch` response. */
-interface ResponseHeaders {
-  get(name: string): string | null
-}
-
-const wishes = new WeakMap<object, Wish>()
-
-/**
- * Creates an error that prevents retries. Throw it to send a job straight to the dead-letter queue, or to
- * fail a saga step.
- *
- * @example
- * ```ts
- * import { reject } from 'althing/messaging'
- * althing.queues.open<string>('mail').process((job) => {
- *   if (!job.data.includes('@')) throw reject('invalid address')
- * })
- * ```
- */
-export function reject(reason: string | Error): Error {
-  return withWish(reason, { reason: 'rejected' })
-}
-
-/**
- * Creates an error that, when thrown, retries the job after `delay`, or after the usual backoff if that is
- * `undefined`. With `counts: false`, it does not use up an attempt. Pass a response's headers as `delay` to
- * obey its `Retry-After`. With `hold`, the job's whole queue, or all jobs with its key, wait as well.
- * @throws `invalid-argument` if `delay` or `hold` is invalid.
- *
- * @example
- * ```ts
- * import { retryAfter } from 'althing/messaging'
- * althing.queues.open<string>('webhooks').process(async (job) => {
- *   const response = await fetch(job.data, { signal: job.signal })
- *   if (response.status === 429)
- *     throw retryAfter(response.headers, 'rate limited', { counts: false, hold: 'queue' })
- * })
- * ```
- */
-export function retryAfter(
-  delay: Duration | ResponseHeaders | undefined,
-  reason: string | Error,
-  {
-    counts = true,
-    hold,
-  }: { readonly counts?: boolean | undefined; readonly hold?: 'queue' | 'key' | undefined } = {},
-): Error {
-  if (hold !== undefined && hold !== 'queue' && hold !== 'key')
-    throw invalidArgument('hold', hold, "'queue' or 'key'")
-  return withWish(reason, {
-    delayMs: delay === undefined ? undefined : delayMsOf(delay),
-    isUncounted: !counts,
-    hold,
-  })
-}
-
-/** Another server's mistake must not stop a queue for longer. */
-const maxRetryAfterMs = 86_400_000
-
-function delayMsOf(delay: Duration | ResponseHeaders): number | undefined {
-  if (typeof delay !== 'object' || typeof delay?.get !== 'function')
-    return durationArgument('delay', delay as Duration)
-  const text = delay.get('retry-after')?.trim() ?? ''
-  // A date counts from the response's own, since the two clocks may differ.
-  const ms = /^\d+(\.\d+)?$/.test(text)
-    ? Number(text) * 1_000
-    : Date.parse(text) - Date.parse(delay.get('date') ?? '')
-  return ms >= 0 ? Math.min(ms, maxRetryAfterMs) : undefined
-}
+export { reject, retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
 
 /** Its time to live was over before it began. */
 export function expired(ttlMs: number): Error {
   return withWish(`the job did not start within its ttl of ${ttlMs} ms`, { reason: 'expired' })
-}
-
-export function wishOf(error: unknown): Wish {
-  return wishes.get(error as object) ?? {}
 }
 
 export function failureFrom(error: unknown, worker: string, world: World): JobFailure {
@@ -100,10 +19,4 @@ export function failureFrom(error: unknown, worker: string, world: World): JobFa
     stack: stackOf(error, world),
     worker,
   }
-}
-
-function withWish(reason: string | Error, wished: Wish): Error {
-  const error = typeof reason === 'string' ? new Error(reason) : reason
-  wishes.set(error, wished)
-  return error
 }

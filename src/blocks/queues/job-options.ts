@@ -12,8 +12,9 @@ import {
   type MessageOptions,
   sendOptionNames,
 } from '../../core/messages/message.ts'
+import type { BackoffOption } from '../../core/retries/retry-policy.ts'
 import type { JobHeader } from './job-record.ts'
-import { type BackoffOption, backoffFrom } from './queue-settings.ts'
+import { backoffFrom } from './queue-settings.ts'
 
 /** Options for adding a job. */
 export interface JobOptions extends MessageOptions, WriteOptions {

@@ -6,6 +6,7 @@ import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { QueueLimits, Rate } from '../../core/contracts/job-store.ts'
+import { type BackoffOption, backoffRange } from '../../core/retries/retry-policy.ts'
 
 /** A rate limit over a sliding window. */
 export interface RateOption {
@@ -13,16 +14,6 @@ export interface RateOption {
   readonly max: number
   /** The length of the window. */
   readonly per: Duration
-}
-
-/** Exponential backoff between the attempts of a job. */
-export interface BackoffOption {
-  /** The delay before the first retry. Jitter shortens it by up to 50%. Default `'1s'`. */
-  readonly first?: Duration
-  /** The longest delay between attempts. Default `'1h'`. */
-  readonly max?: Duration
-  /** Older name of `max`. */
-  readonly most?: Duration
 }
 
 /** Settings for the whole queue, across all processes. Those of the most recently started worker apply. */
@@ -94,11 +85,11 @@ export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings
   }
 }
 
+/** Jobs and steps were released with a warning for unknown fields, where other blocks throw. */
 export function backoffFrom(options: BackoffOption = {}): BackoffRange {
   warnOfUnknownOptions(options, ['first', 'max', 'most'])
   const { first, most } = withDefaults({ first: '1s', most: '1h' }, resolveAliases(options, { max: 'most' }))
-  const minMs = durationArgument('backoff.first', first)
-  return { minMs, maxMs: Math.max(minMs, durationArgument(`backoff.${maxName(options)}`, most)) }
+  return backoffRange({ first, [maxName(options)]: most }, { minMs: 0, maxMs: 0 })
 }
 
 /** Errors name the option as the caller spelled it. */

@@ -19,7 +19,8 @@ import type { Membership } from './claims/membership.ts'
 import { ActiveDelivery, type ActiveJob, type Delivery } from './delivery.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { cancellation, completion, death, failure, resultText } from './job-end.ts'
-import { expired, failureFrom, retryAfter, wishOf } from './job-errors.ts'
+import { finalIfRefused, retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
+import { expired, failureFrom } from './job-errors.ts'
 import { failAndAwait, failAndHold, type Overrun, postponeIfHeld } from './job-postponement.ts'
 import { noteOf } from './job-record.ts'
 import { jobScope } from './job-scope.ts'
@@ -256,7 +257,7 @@ export class JobWorker<Payload = unknown> {
       refused = refusal('conflict', 'a condition of the writes passed to atEnd did not hold')
     } catch (error) {
       if (!isAlthingError(error) || !mistakes.has(error.code) || isStoreFull(error)) throw error
-      refused = error
+      refused = finalIfRefused(error)
       // The handler has returned, so it cannot catch this.
       const fields = { queue: link.keys.name, job: id, error: error.message }
       link.world.logger.log(
@@ -265,7 +266,9 @@ export class JobWorker<Payload = unknown> {
         fields,
       )
     }
-    await claim.end((job) => failure(link, job, this.#settings, failureFrom(refused, job.worker, link.world)))
+    await claim.end((job) =>
+      failure(link, job, this.#settings, failureFrom(refused, job.worker, link.world), wishOf(refused)),
+    )
     return refused
   }
 

@@ -1,6 +1,6 @@
 import type { Duration } from '../../core/base/duration.ts'
 import type { Fence } from '../../core/block/fencing.ts'
-import type { BackoffOption } from '../queues/queue-settings.ts'
+import type { BackoffOption } from '../../core/retries/retry-policy.ts'
 import type { StoreChanges } from '../transactions/commit/store-ledger.ts'
 import type { SqlDatabase } from '../transactions/sql/sql-database.ts'
 import type { IsolationLevel } from '../transactions/sql/transaction-options.ts'

@@ -1,0 +1,101 @@
+import type { Duration } from '../base/duration.ts'
+import { durationArgument } from '../contracts/duration-argument.ts'
+import { invalidArgument, isAlthingError } from '../contracts/errors.ts'
+
+/** What a thrown error asks of the retry policy. */
+export interface RetryWish {
+  /** Set if another attempt could not help. */
+  readonly reason?: 'rejected' | 'expired' | undefined
+  readonly delayMs?: number | undefined
+  readonly isUncounted?: boolean | undefined
+  readonly hold?: 'queue' | 'key' | undefined
+}
+
+/** The `headers` of a `fetch` response. */
+interface ResponseHeaders {
+  get(name: string): string | null
+}
+
+const wishes = new WeakMap<object, RetryWish>()
+
+/**
+ * Creates an error that prevents retries. Throw it to send a job straight to the dead-letter queue, or to
+ * fail a saga step.
+ *
+ * @example
+ * ```ts
+ * import { reject } from 'althing/messaging'
+ * althing.queues.open<string>('mail').process((job) => {
+ *   if (!job.data.includes('@')) throw reject('invalid address')
+ * })
+ * ```
+ */
+export function reject(reason: string | Error): Error {
+  return withWish(reason, { reason: 'rejected' })
+}
+
+/**
+ * Creates an error that, when thrown, retries the job after `delay`, or after the usual backoff if that is
+ * `undefined`. With `counts: false`, it does not use up an attempt. Pass a response's headers as `delay` to
+ * obey its `Retry-After`. With `hold`, the job's whole queue, or all jobs with its key, wait as well.
+ * @throws `invalid-argument` if `delay` or `hold` is invalid.
+ *
+ * @example
+ * ```ts
+ * import { retryAfter } from 'althing/messaging'
+ * althing.queues.open<string>('webhooks').process(async (job) => {
+ *   const response = await fetch(job.data, { signal: job.signal })
+ *   if (response.status === 429)
+ *     throw retryAfter(response.headers, 'rate limited', { counts: false, hold: 'queue' })
+ * })
+ * ```
+ */
+export function retryAfter(
+  delay: Duration | ResponseHeaders | undefined,
+  reason: string | Error,
+  {
+    counts = true,
+    hold,
+  }: { readonly counts?: boolean | undefined; readonly hold?: 'queue' | 'key' | undefined } = {},
+): Error {
+  if (hold !== undefined && hold !== 'queue' && hold !== 'key')
+    throw invalidArgument('hold', hold, "'queue' or 'key'")
+  return withWish(reason, {
+    delayMs: delay === undefined ? undefined : delayMsOf(delay),
+    isUncounted: !counts,
+    hold,
+  })
+}
+
+/** Another server's mistake must not stop a queue for longer. */
+const maxRetryAfterMs = 86_400_000
+
+function delayMsOf(delay: Duration | ResponseHeaders): number | undefined {
+  if (typeof delay !== 'object' || typeof delay?.get !== 'function')
+    return durationArgument('delay', delay as Duration)
+  const text = delay.get('retry-after')?.trim() ?? ''
+  // A date counts from the response's own, since the two clocks may differ.
+  const ms = /^\d+(\.\d+)?$/.test(text)
+    ? Number(text) * 1_000
+    : Date.parse(text) - Date.parse(delay.get('date') ?? '')
+  return ms >= 0 ? Math.min(ms, maxRetryAfterMs) : undefined
+}
+
+/**
+ * For an error from checking or storing an attempt's output: its result, writes or state. Output that is too
+ * large or invalid ends the work, since each retry would repeat the side effects and be refused again.
+ */
+export function finalIfRefused<Thrown>(error: Thrown): Thrown {
+  if (isAlthingError(error, 'too-large') || isAlthingError(error, 'invalid-argument')) reject(error)
+  return error
+}
+
+export function wishOf(error: unknown): RetryWish {
+  return wishes.get(error as object) ?? {}
+}
+
+export function withWish(reason: string | Error, wished: RetryWish): Error {
+  const error = typeof reason === 'string' ? new Error(reason) : reason
+  wishes.set(error, wished)
+  return error
+}

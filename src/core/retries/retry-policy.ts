@@ -1,0 +1,64 @@
+// When failed user code runs again: jobs, steps, actors, tasks, cron runs and relays. Each block brings its defaults.
+import { type BackoffRange, backoffMs, doubledMs } from '../base/backoff.ts'
+import type { Duration } from '../base/duration.ts'
+import { durationArgument } from '../contracts/duration-argument.ts'
+import { invalidArgument } from '../contracts/errors.ts'
+import { assertKnownOptions } from '../contracts/known-options.ts'
+import type { RetryWish } from './retry-errors.ts'
+
+/** Exponential backoff: the delay between attempts doubles from `first` to `max`. */
+export interface BackoffOption {
+  /** The delay before the first retry. For a job, the default is `'1s'`. */
+  readonly first?: Duration
+  /** The longest delay between attempts. For a job, the default is `'1h'`. */
+  readonly max?: Duration
+  /** Older name of `max`. */
+  readonly most?: Duration
+}
+
+export interface RetryPolicy {
+  /** Including the first. */
+  readonly attempts: number
+  readonly backoff: BackoffRange
+}
+
+export interface RetryDecision {
+  /** The attempts used up so far. */
+  readonly attempts: number
+  readonly isCounted: boolean
+  /** Absent if the work has failed for good. */
+  readonly delayMs?: number
+}
+
+interface Pacing {
+  /** Shortens the backoff by up to 50%. */
+  readonly jitter?: { float(): number }
+  /** How often the first delay has doubled. Default: once for each earlier counted failure. */
+  readonly doublings?: number
+}
+
+/** Checks a `backoff` option, and fills its gaps from the block's defaults. Throws `invalid-argument`. */
+export function backoffRange(given: BackoffOption, defaults: BackoffRange, field = 'backoff'): BackoffRange {
+  if (typeof given !== 'object' || given === null)
+    throw invalidArgument(field, given, "an object, such as { first: '1s', max: '1m' }")
+  assertKnownOptions(given, ['first', 'max', 'most'])
+  const { first = defaults.minMs, max = defaults.maxMs, most = max } = given
+  const minMs = durationArgument(`${field}.first`, first)
+  const maxMs = durationArgument(`${field}.${given.most === undefined ? 'max' : 'most'}`, most)
+  return { minMs, maxMs: Math.max(minMs, maxMs) }
+}
+
+/** Decides on a failure that follows `earlier` counted ones. */
+export function decideRetry(
+  { attempts: maxAttempts, backoff }: RetryPolicy,
+  earlier: number,
+  wish: RetryWish,
+  { jitter, doublings = earlier }: Pacing = {},
+): RetryDecision {
+  const isCounted = wish.isUncounted !== true
+  const attempts = earlier + Number(isCounted)
+  if (wish.reason !== undefined || (isCounted && attempts >= maxAttempts)) return { attempts, isCounted }
+  const delayMs =
+    wish.delayMs ?? (jitter ? backoffMs(jitter, backoff, doublings) : doubledMs(backoff, doublings))
+  return { attempts, isCounted, delayMs }
+}
