@@ -52,7 +52,7 @@ export const distantDefaults: Readonly<Record<string, readonly string[]>> = {
   'changes priority': ['MessageOptions.priority'],
   'shrink timeLimitMs': ['ExplainOptions.timeLimitMs'],
   'streams maxAheadMs': ['SourceOptions.maxAhead'],
-  'transactions stopTimeouts': ['Saga.step(3).stopTimeout'],
+  'workflows stopTimeouts': ['Saga.step(3).stopTimeout'],
   'cli somePictures': ['althing demo --pictures'],
   'efforts pauses': ['StepOptions.backoff'],
 }
