@@ -29,6 +29,8 @@ const cluster = 'src/engines/cluster/cluster-store.ts'
 const chunkRoots = [
   ['world', 'src/world/thread-main.ts'],
   ['althing', 'src/index.ts'],
+  // The parts of core that the command needs. If a block took one from the command's chunk, users' bundles would get every command.
+  ['command-core', 'src/cli/main.ts', []],
   ['command', 'src/cli/main.ts'],
   // What the embedded engine shares with the others. Without this chunk, their clients would load raft and the log on disk.
   [
