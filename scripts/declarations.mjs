@@ -46,6 +46,9 @@ function reachable() {
   return found
 }
 
+/** The compiler indents by four spaces, which adds 90 kB to the package. */
+const withTabs = (text) => text.replace(/^( {4})+/gm, (spaces) => '\t'.repeat(spaces.length / 4))
+
 function isFresh() {
   const main = inTree('dist/src/index.d.ts')
   return existsSync(main) && statSync(main).mtimeMs >= statSync(buildStamp).mtimeMs
@@ -62,6 +65,6 @@ export async function writeDeclarations() {
   for (const file of filesBelow('dist/src')) if (file.endsWith('.d.ts')) rmSync(inTree(file))
   for (const [file, text] of declarations) {
     mkdirSync(path.dirname(inTree('dist', file)), { recursive: true })
-    writeFileSync(inTree('dist', file), text)
+    writeFileSync(inTree('dist', file), withTabs(text))
   }
 }
