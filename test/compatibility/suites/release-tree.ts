@@ -30,7 +30,7 @@ const launchers = new Map([
 ])
 
 /** Private functions whose state a test shares with the product, so they must come from the bundle. */
-const bundled = ['addSampler', 'lateModule', 'traceOperation']
+const bundled = ['addSampler', 'lateModule', 'traceOperation', 'wishOf']
 
 /** Private classes that a test of the S3 endpoint uses on the product's own objects. */
 const s3Parts = new Map([
