@@ -49,7 +49,12 @@ import { benchPostgresRetention } from './areas/postgres-retention.ts'
 import { benchKafka } from './areas/kafka.ts'
 import { benchTransactions } from './areas/transactions.ts'
 import { benchWatchers } from './areas/watchers.ts'
-import { benchSleepingWorkflows, benchWorkflows, benchWorkflowSearch } from './areas/workflows.ts'
+import {
+  benchChildWorkflows,
+  benchSleepingWorkflows,
+  benchWorkflows,
+  benchWorkflowSearch,
+} from './areas/workflows.ts'
 import { type AgoraOptions, type BenchOptions, parseOptions, usage } from './options.ts'
 import { ourCluster } from './our-cluster.ts'
 import type { AreaResult } from './report.ts'
@@ -98,6 +103,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'map-reduce') return benchMapReduce(print)
   if (area === 'transactions') return benchTransactions(options, print)
   if (area === 'workflows') return benchWorkflows(options, print)
+  if (area === 'workflows-children') return benchChildWorkflows(options, print)
   if (area === 'workflows-search') return benchWorkflowSearch(options, print)
   if (area === 'workflows-asleep') return benchSleepingWorkflows(options, print)
   if (area === 'actors') return benchActors(options, print)

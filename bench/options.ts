@@ -46,6 +46,7 @@ export const areas = [
   'transactions',
   'workflows',
   'workflows-asleep',
+  'workflows-children',
   'workflows-search',
   'actors',
   'scale-out',
@@ -196,6 +197,7 @@ Areas
   transactions        sagas beside chained jobs on each engine; what idempotency and the outbox cost
   workflows           sagas beside DBOS on one PostgreSQL; the cost of step 5,000 beside step 5
   workflows-asleep    a worker's memory and CPU beside a million sleeping sagas, or --jobs of them
+  workflows-children  a workflow with 5,000 children beside one with 500, and beside DBOS
   workflows-search    finding ten parked workflows among a million, or --jobs of them, beside among 10,000
   actors              counters and appends beside workerd, Restate, Redis and version 0.2; the cost of long histories and of timers
   scale-out           actors on 1 to 8 PostgreSQL servers: each server's share of the work, and throughput with capped links

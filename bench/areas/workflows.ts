@@ -9,6 +9,7 @@ import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'
 import type { BenchOptions } from '../options.ts'
 import type { AreaResult } from '../report.ts'
 import { spreadOf } from '../statistics.ts'
+import { openFanOut, secondsOf } from '../workflows/fan-out.ts'
 import { inTurn } from '../workflows/in-turn.ts'
 import { openParkedSearch } from '../workflows/parked-search.ts'
 import { openThreeSteps } from '../workflows/three-steps.ts'
@@ -101,6 +102,32 @@ export async function benchWorkflows(options: BenchOptions, print: Print): Promi
     figures: figures.map(reportOf),
   }
   return { area: 'workflows', ...headlineOf(figures[2]), unit: 'workflows/s', setup }
+}
+
+export async function benchChildWorkflows({ rounds }: BenchOptions, print: Print): Promise<AreaResult> {
+  const sized = (count: number) => ({ count, ours: [] as number[], peer: [] as number[] })
+  const [few, many] = [sized(500), sized(5_000)]
+  await onPostgres(async (url) => {
+    await using althing = await open(url)
+    await using fanOut = await openFanOut(althing, url)
+    for (const side of ['ours', 'peer'] as const) {
+      await secondsOf(fanOut[side], 2 * few.count)
+      for (let round = 0; round < rounds; round++)
+        for (const size of [few, many]) size[side].push(await secondsOf(fanOut[side], size.count))
+    }
+  })
+  const time = { unit: 's', better: 'less' } as const
+  const figures: Figure[] = [
+    { name: '5000 children / 500', ...time, ours: many.ours, peer: few.ours, goal: { must: 1 / 12 } },
+    ...[few, many].map(({ count, ...sides }) => ({ name: `${count} children / DBOS`, ...time, ...sides })),
+  ]
+  print(tableOfFigures(figures))
+  const setup = {
+    ours: 'workflows on PostgreSQL',
+    peer: 'DBOS on the same server',
+    figures: figures.map(reportOf),
+  }
+  return { area: 'workflows-children', ...headlineOf(figures[2]), setup }
 }
 
 /** Starts one saga, and copies its record and its timer. Starting each would take a quarter of an hour. */

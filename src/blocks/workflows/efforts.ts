@@ -150,7 +150,7 @@ export class Efforts {
   /** A stored start counts the attempt, has an interrupted step compensated, and proves that the record is still as it was read. */
   #mustStoreStart({ step, work }: Task): boolean {
     const { journal, branches } = this.#pass
-    if (journal.job.attempt > 1) return true
+    if (journal.isRedelivered) return true
     if (work.isAtomic === true) return false
     // The commit that started the saga a moment ago stands in. A redelivery of its job counts as an attempt: see `Pass.mayHaveBegun`.
     const isFirst = journal.isFresh && !branches.hasNews && journal.record.patches === undefined

@@ -4,7 +4,7 @@ import { expireHistory } from './history.ts'
 import { deleteMailbox, jobOfMail, packMail, putMail } from './mailbox.ts'
 import type { Wake, Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
-import { endedSagas, keys, type SagaRecord } from './saga-record.ts'
+import { endedSagas, keys, placeOf, queueOf, type SagaRecord } from './saga-record.ts'
 
 export interface Commit extends Write {
   readonly wake?: Wake | undefined
@@ -21,18 +21,23 @@ export async function lockReleases(
   return found.flatMap((kv) => (kv !== undefined && recordIn(kv) === path ? [deleteKey(kv.key)] : []))
 }
 
-/** Reads what the end of a saga needs. The function that it returns takes the record as it is to be stored. */
+/**
+ * Reads what the end of a saga needs. The function that it returns takes the record as it is to be stored. Without
+ * `checksParent` it assumes that the parent is still open, and the commit is refused otherwise.
+ */
 export async function prepareEnd(
   parts: SagaParts,
   path: string,
   record: SagaRecord,
   result: string | undefined,
+  checksParent: boolean,
   options?: CallOptions,
 ): Promise<(ended: SagaRecord, hasMailbox: boolean) => Commit> {
   const { parent } = record
   const releases = await lockReleases(parts, path, record, options)
-  const [parentKv] = parent === undefined ? [] : await parts.reads.read([keys.open + parent.path])
-  const success = parent && parentKv && (await packMail(parts, parent.path, { value: result }))
+  const isOrphan =
+    parent && checksParent && (await parts.reads.read([keys.open + parent.path]))[0] === undefined
+  const success = parent && !isOrphan ? await packMail(parts, parent.path, { value: result }) : undefined
   return (ended, hasMailbox) => {
     const untilMs = parts.world.clock.wallMs() + ended.keepMs
     const compare: Compare[] = []
@@ -44,13 +49,12 @@ export async function prepareEnd(
       ...endedSagas.put(path, ended, untilMs),
       ...expireHistory(ended, untilMs),
     ]
-    if (parent === undefined || parentKv === undefined || success === undefined) return { compare, then }
+    if (parent === undefined || success === undefined) return { compare, then }
     const mail = ended.state === 'completed' ? success.mail : { error: endText(ended), cause: ended.cause }
-    const id = jobOfMail(parent.mail, parts.jobs.newId())
     return {
-      compare: [isPresent(parentKv.key), ...success.compare],
+      compare: [isPresent(keys.open + parent.path), ...success.compare],
       then: [...then, ...putMail(parent.path, parent.mail, mail)],
-      wake: { queue: recordIn<SagaRecord>(parentKv).queue, path: parent.path, id },
+      wake: { queue: queueOf(placeOf(parent.path).name), path: parent.path, id: jobOfMail(parent.mail) },
     }
   }
 }

@@ -1,18 +1,19 @@
 // A saga's steps are a log. Its record holds the end of the log; the rest lies in pages that are never rewritten.
 //
 //   history/NONCE/0   history/NONCE/1   ...   open/PATH      a later entry of a step replaces an earlier one
-import { prefixRange } from '../../core/base/bytes.ts'
+import { bytesFromText, prefixRange } from '../../core/base/bytes.ts'
 import { sortable } from '../../core/block/expiry.ts'
 import { deleteKey, putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, Operation, Store } from '../../core/contracts/store.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
-import { isLarge, joinParts, putParts, referencedPages, referenceTo } from './large-values.ts'
+import { isLarge, joinParts, partsOf, referencedPages, referenceTo } from './large-values.ts'
 import {
   type Effort,
   endedSagas,
   keys,
+  resetFailures,
   type SagaRecord,
   type StepRecord,
   stepNonceOf,
@@ -39,6 +40,9 @@ export class History {
   readonly record: SagaRecord
   /** Sealed, and not known to be stored. */
   readonly unwritten: Operation[] = []
+  /** Every page, as it is stored. */
+  readonly pages: Uint8Array[]
+  pageBytes: number
   /** Of all results. */
   resultBytes = 0
   readonly #byName = new Map<string, StepRecord>()
@@ -47,17 +51,37 @@ export class History {
   readonly #references = new Map<string, string>()
   #isInputPaged = false
 
-  /** `undefined`: its pages are gone, since the record has been replaced or has expired. */
-  static async read(store: Store, kv: KeyValue, options?: CallOptions): Promise<History | undefined> {
+  /** Reads only the pages that `earlier` lacks. `undefined`: they are gone, since the record has been replaced or has expired. */
+  static async read(
+    store: Store,
+    kv: KeyValue,
+    options?: CallOptions,
+    earlier?: History,
+  ): Promise<History | undefined> {
     const head = recordIn<SagaRecord>(kv)
     const { pages = 0 } = head
     if (pages === 0) return new History(head)
-    const { kvs } = await readWholeRange(store, { key: pageKey(head, 0), end: pageKey(head, pages) }, options)
-    return kvs.length === pages ? new History(head, kvs.map(recordIn<Page>)) : undefined
+    const known =
+      earlier && stepNonceOf(earlier.record) === stepNonceOf(head) ? earlier.pages.slice(0, pages) : []
+    // The last known page is read again. It differs if the store was restored, and the run took another course.
+    const last = known.pop()
+    const { kvs } = await readWholeRange(
+      store,
+      { key: pageKey(head, known.length), end: pageKey(head, pages) },
+      options,
+    )
+    if (last && kvs[0] && Buffer.compare(last, kvs[0].value) !== 0)
+      return await History.read(store, kv, options)
+    const all = [...known, ...kvs.map(({ value }) => value)]
+    return all.length === pages ? new History(head, all) : undefined
   }
 
-  constructor(head: SagaRecord, pages: readonly Page[] = []) {
+  constructor(head: SagaRecord, stored: Uint8Array[] = []) {
+    const pages = stored.map((value) => recordIn<Page>({ value }))
     let { input } = head
+    this.pages = stored
+    this.pageBytes = stored.reduce((sum, page) => sum + page.length, 0)
+    for (const page of pages.slice(0, head.retriedPages ?? 0)) page.steps?.forEach(resetFailures)
     for (const page of pages) {
       this.#isInputPaged ||= page.input !== undefined
       input = page.input ?? input
@@ -98,13 +122,10 @@ export class History {
   /** A value as it is to be stored. A large one moves to pages. */
   stored(text: string): string {
     if (!isLarge(text)) return text
-    const { record } = this
     if (!this.#references.has(text)) {
-      const { pages: from = 0 } = record
-      const parts = putParts(text, (part) => pageKey(record, from + part))
-      this.unwritten.push(...parts)
-      record.pages = from + parts.length
-      this.#references.set(text, referenceTo(from, record.pages))
+      const from = this.pages.length
+      for (const part of partsOf(text)) this.#addPage(part)
+      this.#references.set(text, referenceTo(from, this.pages.length))
     }
     return this.#references.get(text) as string
   }
@@ -151,9 +172,10 @@ export class History {
   }
 
   #addPage(page: Page): void {
-    const { pages = 0 } = this.record
-    this.unwritten.push(putJson(pageKey(this.record, pages), page))
-    this.record.pages = pages + 1
+    const value = bytesFromText(JSON.stringify(page))
+    this.unwritten.push({ op: 'put', key: pageKey(this.record, this.pages.length), value })
+    this.record.pages = this.pages.push(value)
+    this.pageBytes += value.length
   }
 
   /** Removes and returns pages that fill a transaction by themselves; none if the rest fits beside the record. */

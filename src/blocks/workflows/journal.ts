@@ -59,6 +59,8 @@ export class Journal {
   written: Uint8Array | undefined
   /** No worker has written the record. */
   isUntouched: boolean
+  /** An earlier delivery of this job may have crashed its process. */
+  isRedelivered = false
   #hasBegunWriting = false
   #isUnchanged!: Compare
   #indexed: readonly IndexedState[]
@@ -93,6 +95,7 @@ export class Journal {
     this.job = job
     this.record.job = job.id
     if (this.record.timer === job.id) this.record.timer = this.record.timerMs = undefined
+    this.isRedelivered = job.attempt > 1 && this.written === undefined
     this.written = undefined
     this.#isUnchanged =
       head.modRevision === undefined
@@ -169,7 +172,7 @@ export class Journal {
           )
         const hasNextRun = await this.#sortMail()
         if (state === 'completed' && record.state !== 'running') return
-        const commitOf = await prepareEnd(parts, path, record, result)
+        const commitOf = await prepareEnd(parts, path, record, result, mustRead)
         const alarming = alarmingOf(record, state)
         const fields = {
           state,
@@ -320,6 +323,7 @@ export class Journal {
     const [key, cancelKey] = [keys.open + this.path, keys.cancels + this.path]
     const staysRunning = this.record.state === 'running'
     const head = history.head()
+    this.written = undefined
     const commit = commitOf(head)
     const { next = head } = commit
     const [entries, indexed] = [reindex(this.path, this.#indexed, next), indexedStatesOf(next)]

@@ -1,6 +1,6 @@
 // Inputs and results can be larger than a value of the store, so they are stored in parts.
-import { putJson, recordIn } from '../../core/block/key-operations.ts'
-import type { KeyValue, Operation } from '../../core/contracts/store.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import { valueBytesMax } from './saga-record.ts'
 
 /** At most 288 KiB once it is encoded. */
@@ -11,10 +11,10 @@ export function isLarge(text: string): boolean {
   return 3 * text.length > valueBytesMax && Buffer.byteLength(text) > valueBytesMax
 }
 
-export function putParts(text: string, keyOf: (part: number) => string): Operation[] {
-  return Array.from({ length: Math.ceil(text.length / partChars) }, (_, part) =>
-    putJson(keyOf(part), { text: text.slice(part * partChars, (part + 1) * partChars) }),
-  )
+export function partsOf(text: string): { readonly text: string }[] {
+  return Array.from({ length: Math.ceil(text.length / partChars) }, (_, part) => ({
+    text: text.slice(part * partChars, (part + 1) * partChars),
+  }))
 }
 
 export function joinParts(kvs: readonly KeyValue[]): string {

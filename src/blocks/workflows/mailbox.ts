@@ -2,7 +2,7 @@ import { prefixRange } from '../../core/base/bytes.ts'
 import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import type { CallOptions, Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
-import { isLarge, joinParts, putParts } from './large-values.ts'
+import { isLarge, joinParts, partsOf } from './large-values.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { keys, type SagaRecord, signalsIn } from './saga-record.ts'
 import type { StoredError } from './stored-error.ts'
@@ -34,7 +34,7 @@ export const mailKey = (path: string, id: string): string => `${keys.mail}${path
 export const mailRange = (path: string): { key: string; end: string } => prefixRange(mailKey(path, ''))
 
 export function putMail(path: string, id: string, mail: Mail): Operation[] {
-  return [putJson(mailKey(path, id), mail), putJson(keys.mailboxes + path, 0)]
+  return [putJson(mailKey(path, id), mail), putJson(keys.mailboxes + path, id)]
 }
 
 const attachmentRange = (path: string, id: string): { key: string; end: string } =>
@@ -53,7 +53,8 @@ export async function packMail(
   const keyOf = (part: number): string =>
     attachmentRange(path, attachment).key + String(part).padStart(4, '0')
   const compare = [isPresent(keyOf(0))]
-  for (const [part, put] of putParts(JSON.stringify(mail), keyOf).entries()) {
+  for (const [part, content] of partsOf(JSON.stringify(mail)).entries()) {
+    const put = putJson(keyOf(part), content)
     const guards = [isPresent(keys.open + path), ...(part === 0 ? [] : compare)]
     if (
       (await store.txn({ compare: guards, then: [put, putJson(keys.mailboxes + path, 0)] }, options))
@@ -77,7 +78,8 @@ export function deleteMailbox(path: string): Operation[] {
 }
 
 /** The job that comes with a mail is named after it, and has nothing to do once the mail is gone. */
-export const jobOfMail = (mail: string, unique: string): string => `${unique}.${mail}`
+export const jobOfMail = (mail: string): string =>
+  `${mail.slice(mail.indexOf('-') + 1).padStart(36, '0')}.${mail}`
 
 export const mailOfJob = (job: string): string | undefined => /^[\da-f-]{36}\.(.+)$/.exec(job)?.[1]
 
@@ -85,6 +87,8 @@ export const mailOfJob = (job: string): string | undefined => /^[\da-f-]{36}\.(.
 export class Mailbox {
   /** Deletions for the next commit. */
   readonly taken: Operation[] = []
+  /** The mails that this pass was the first to read. Their jobs have nothing left to announce. */
+  readonly arrived: string[] = []
   readonly #parts: SagaParts
   readonly #path: string
   readonly #record: Pick<SagaRecord, 'takenSignals'>
@@ -95,11 +99,16 @@ export class Mailbox {
   #seenRevision = 0
   #readRevision = 0
   #oldRevision = 0
+  #readVersion = 0
 
   constructor(parts: SagaParts, path: string, record: Pick<SagaRecord, 'takenSignals'>) {
     this.#parts = parts
     this.#path = path
     this.#record = record
+  }
+
+  get size(): number {
+    return this.#mails.size
   }
 
   get exists(): boolean {
@@ -134,24 +143,27 @@ export class Mailbox {
 
   /** One at a time. */
   async read(): Promise<void> {
-    const { reads, store } = this.#parts
     const path = this.#path
-    const [mailbox, signals] = await reads.read([keys.mailboxes + path, keys.signals + path])
+    const [mailbox, signals] = await this.#parts.reads.read([keys.mailboxes + path, keys.signals + path])
     const revision = mailbox?.modRevision ?? 0
-    if (revision !== this.#readRevision) {
-      const range = mailRange(path)
-      const { kvs } = await readWholeRange(store, range)
-      const mails: (readonly [string, Mail])[] = []
-      for (const kv of byCreation(kvs)) {
-        const id = kv.key.slice(range.key.length)
-        if (!this.#takenIds.has(id))
-          mails.push([id, this.#mails.get(id) ?? (await this.#unpack(recordIn(kv)))])
-      }
-      this.#mails = new Map(mails.filter(([id]) => !this.#takenIds.has(id)))
-    }
+    if (mailbox !== undefined && revision !== this.#readRevision) await this.#readMails(mailbox)
     this.#oldSignals = signalsIn(signals)
     this.#oldRevision = signals?.modRevision ?? 0
     this.#readRevision = this.#seenRevision = revision
+  }
+
+  /** A single write since the last read names its mail, unless it brought several. */
+  async #readMails(mailbox: KeyValue): Promise<void> {
+    const range = mailRange(this.#path)
+    const newest = this.size > 0 && mailbox.version === this.#readVersion + 1 && recordIn<string | 0>(mailbox)
+    const { kvs } = await readWholeRange(this.#parts.store, newest ? prefixRange(range.key + newest) : range)
+    for (const kv of byCreation(kvs)) {
+      const id = kv.key.slice(range.key.length)
+      if (this.#takenIds.has(id) || this.#mails.has(id)) continue
+      this.#mails.set(id, await this.#unpack(recordIn(kv)))
+      this.arrived.push(id)
+    }
+    this.#readVersion = mailbox.version
   }
 
   /** Each with its id. That of an old signal is empty. */

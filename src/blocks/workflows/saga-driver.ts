@@ -19,8 +19,9 @@ import type { Timer } from '../../core/contracts/world.ts'
 import { History, lostPages } from './history.ts'
 import { type Found, Journal } from './journal.ts'
 import { isLarge } from './large-values.ts'
-import { mailKey, mailOfJob } from './mailbox.ts'
+import { jobOfMail, mailKey, mailOfJob } from './mailbox.ts'
 import { startNextRun } from './next-run.ts'
+import { RunCache } from './run-cache.ts'
 import type { SagaJob, SagaJobs } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { keys, mayBeCancelled, queueOf, type SagaRecord, placeOf } from './saga-record.ts'
@@ -59,8 +60,8 @@ interface Fresh {
 }
 
 const freshMs = 100
-/** Runs with a long history stay in memory for a moment after a pass, so that a quick loop of waits replays nothing. */
-const warm = { stepsMin: 50, runsMax: 32, forMs: 60_000 }
+/** A run with fewer steps and mails is replayed in every pass, so that code which cannot be replayed shows early. */
+const resumedFrom = 50
 
 /** This process's workers on the queues whose jobs drive sagas. */
 export class SagaDriver {
@@ -69,7 +70,7 @@ export class SagaDriver {
   /** By job, and by path. */
   readonly #fresh = new Map<string, Fresh>()
   readonly #firstPasses = new Map<string, Fresh>()
-  readonly #warm = new Map<string, { readonly run: SagaRun; readonly expiry: Timer }>()
+  readonly #cache = new RunCache()
 
   constructor({ store, world }: Pick<SagaParts, 'store' | 'world'>, jobs: SagaJobs) {
     this.parts = {
@@ -168,7 +169,7 @@ export class SagaDriver {
   async close(): Promise<void> {
     await this.parts.jobs.close()
     for (const { patience } of this.#fresh.values()) patience?.cancel()
-    for (const path of this.#warm.keys()) this.#takeWarm(path)
+    this.#cache.clear()
   }
 
   async #begin(job: SagaJob, fresh: Fresh, definition: SagaDefinition): Promise<void> {
@@ -199,10 +200,14 @@ export class SagaDriver {
       mail === undefined ? wanted : [...wanted, mailKey(path, mail)],
     )
     if (head === undefined && mailbox !== undefined) return await startNextRun(this.parts, path)
-    if (head === undefined || (mail !== undefined && sent === undefined && isAtRest(head))) return
-    const run = this.#takeWarm(path)
-    const isWarm = run?.journal.written !== undefined && Buffer.compare(run.journal.written, head.value) === 0
-    const journal = isWarm ? run.journal : await this.#read(path, head)
+    if (head === undefined) return void this.#cache.take(path)
+    const { job: interrupted, worker } = recordIn<SagaRecord>(head)
+    if (interrupted === undefined && mail !== undefined && sent === undefined) return
+    if (interrupted === undefined && worker && (await this.parts.jobs.sticky?.offer(queue, job, worker)))
+      return
+    const run = this.#cache.take(path)
+    const isWarm = run !== undefined && run.length >= resumedFrom && run.mayResumeAt(head.value)
+    const journal = isWarm ? run.journal : await this.#read(path, head, run?.journal.history)
     journal.attach(job, { head, cancel, mailbox })
     const { record } = journal
     // A parked saga still times out. If the job is early, the pass sets the timer again.
@@ -211,34 +216,20 @@ export class SagaDriver {
       await this.#pass(isWarm ? run : new SagaRun(journal, definition))
   }
 
-  async #read(path: string, head: KeyValue): Promise<Journal> {
-    const history = await History.read(this.parts.store, head)
+  async #read(path: string, head: KeyValue, earlier: History | undefined): Promise<Journal> {
+    const history = await History.read(this.parts.store, head, {}, earlier)
     if (history === undefined) throw lostPages(path)
     return new Journal(this.parts, path, history)
   }
 
   async #pass(run: SagaRun): Promise<void> {
-    const { path, record } = run.journal
+    const { journal } = run
+    const { record, mailbox, job } = journal
     await run.drive()
-    if (record.steps.length < warm.stepsMin || !run.mayResume) return
-    this.#takeWarm(path)
-    const [oldest] = this.#warm.keys()
-    if (oldest !== undefined && this.#warm.size === warm.runsMax) this.#takeWarm(oldest)
-    this.#warm.set(path, {
-      run,
-      expiry: this.parts.world.timers.after(warm.forMs, () => this.#takeWarm(path)),
-    })
+    // So many mails wake the saga once. A job that survives only looks at the record.
+    for (const id of mailbox.arrived.splice(0).map(jobOfMail))
+      if (id !== job.id) this.parts.jobs.remove(record.queue, id).catch(() => {})
+    if (journal.written !== undefined && (record.pages !== undefined || run.length >= resumedFrom))
+      this.#cache.keep(run)
   }
-
-  #takeWarm(path: string): SagaRun | undefined {
-    const kept = this.#warm.get(path)
-    kept?.expiry.cancel()
-    this.#warm.delete(path)
-    return kept?.run
-  }
-}
-
-/** Otherwise a pass was interrupted, perhaps the one of this very job. */
-function isAtRest(head: KeyValue): boolean {
-  return recordIn<SagaRecord>(head).job === undefined
 }

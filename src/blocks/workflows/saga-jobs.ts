@@ -1,6 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { errorText } from '../../core/base/error-text.ts'
+import { putJson } from '../../core/block/key-operations.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
@@ -26,6 +27,7 @@ import { QueueService, type QueueServiceOptions } from '../queues/queue-service.
 import type { JobWorker } from '../queues/worker.ts'
 import { digestOf } from '../transactions/digest.ts'
 import { keys, type SagaRecord } from './saga-record.ts'
+import { StickyJobs } from './sticky-jobs.ts'
 
 /** A job that tells a worker to advance a saga. Only one job per saga is active at a time. */
 export interface SagaJob {
@@ -66,6 +68,8 @@ export interface Write {
 
 /** The queue operations that sagas use. The test kit provides an implementation that skips time. */
 export interface SagaJobs {
+  /** Routes jobs to the worker that has their run in memory. */
+  readonly sticky?: Pick<StickyJobs, 'name' | 'offer'>
   /** Generates an id that sorts after all earlier ones. */
   newId(): string
   /** Commits the write atomically with a wake-up job. Returns false if a condition fails. */
@@ -119,6 +123,7 @@ const sagaQueue = {
 const againMs = 500
 
 export class QueuedSagaJobs implements SagaJobs {
+  readonly sticky: StickyJobs
   readonly #queues: QueueService
   readonly #options: QueueServiceOptions
   readonly #ids: Uuids
@@ -131,6 +136,7 @@ export class QueuedSagaJobs implements SagaJobs {
   constructor(options: QueueServiceOptions) {
     this.#options = options
     this.#queues = new QueueService(options)
+    this.sticky = new StickyJobs(QueueService.worksOf(this.#queues).links)
     this.#ids = new Uuids(options.world)
   }
 
@@ -222,11 +228,13 @@ export class QueuedSagaJobs implements SagaJobs {
   }
 
   async drain(): Promise<void> {
+    this.sticky.close()
     for (const queue of this.#workers.keys()) this.#draining.add(queue)
     await Promise.all([...this.#workers.values()].map((worker) => worker.drain()))
   }
 
   close(): Promise<void> {
+    this.sticky.close()
     return this.#queues.close()
   }
 
@@ -301,11 +309,13 @@ async function commit(
   group: readonly (Write & Pick<Due, 'addition'>)[],
   options?: WriteOptions,
 ): Promise<boolean> {
-  const then = [...new Map(group.flatMap((due) => due.then).map((each) => [each.key, each])).values()]
+  const writes = new Map<string, Operation>()
+  for (const each of group.flatMap((due) => due.then))
+    writes.set(each.key, writes.has(each.key) && ringsMailbox(each) ? putJson(each.key, 0) : each)
   const jobs = group.map(({ addition }) => addition.job)
   const step = {
     commands: [{ queue: link.queue, type: 'add', jobs } as const],
-    txn: { compare: group.flatMap((due) => due.compare), then },
+    txn: { compare: group.flatMap((due) => due.compare), then: [...writes.values()] },
   }
   return (await link.run(step, options)).refused === undefined
 }

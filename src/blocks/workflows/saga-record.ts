@@ -18,7 +18,7 @@ export const keys = {
   signals: `${transactionsPrefix}signals/`,
   /** Then `/ID`: a queued signal, or the end of a child. */
   mail: `${transactionsPrefix}mail/`,
-  /** Written with each mail, so that one revision stands for the whole mailbox. */
+  /** Written with each mail, so that one revision stands for the whole mailbox. The value is that mail's id, or 0. */
   mailboxes: `${transactionsPrefix}mailboxes/`,
   /** Followed by the digest of a signal's key. */
   sent: `${transactionsPrefix}sent/keys/`,
@@ -181,6 +181,10 @@ export interface SagaRecord {
   /** The steps, in start order. */
   readonly steps: StepRecord[]
   pages?: number
+  /** The number of pages at an operator's last retry. It has reset the failures of the steps in them. */
+  retriedPages?: number | undefined
+  /** The worker that keeps this long run in memory. Others offer it the run's jobs. */
+  worker?: string | undefined
   /**
    * Set if the saga was started by Althing 0.1.0, or with `compatibility: '0.1'`. It then keeps that
    * version's behaviour until it ends, whichever process runs it.
@@ -295,6 +299,12 @@ export function stepKeyOf(record: SagaRecord, step: StepRecord): string {
 
 export function newEffort(): Effort {
   return { state: 'open', attempts: 0, failures: 0 }
+}
+
+export function resetFailures(step: StepRecord): void {
+  for (const effort of [step, step.undo])
+    if (effort?.state === 'open' && effort.failures > 0)
+      Object.assign(effort, { failures: 0, dueMs: undefined })
 }
 
 /** Like `keeps`, for the differences that a saga carries with it. */

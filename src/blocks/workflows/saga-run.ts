@@ -21,6 +21,8 @@ export interface SagaDefinition {
   readonly isChecked: boolean
 }
 
+/** A shorter run is cheaper to replay than to pass on. */
+const stickyFrom = 200
 const bugPauses = { minMs: 1_000, maxMs: 60_000 }
 
 /** One run of the function of a saga. Its first pass replays the history; each pass goes on until the saga ends or has to wait. */
@@ -53,14 +55,16 @@ export class SagaRun {
     this.#saga = new SagaContext(this.#pass, this.#replay, definition.parkAfter)
   }
 
-  /** The function only waits, so another pass can go on from here without a replay. */
-  get mayResume(): boolean {
-    return (
-      this.journal.written !== undefined &&
-      this.#definition.isChecked &&
-      this.#isHealthy &&
-      !this.#pass.hasYielded
-    )
+  /** The number of steps and mails that a replay would read. */
+  get length(): number {
+    return this.#record.steps.length + this.journal.mailbox.size
+  }
+
+  /** Whether the function only waits, and the record is as it left it. Another pass then needs no replay. */
+  mayResumeAt(stored: Uint8Array): boolean {
+    const { written } = this.journal
+    if (written === undefined || Buffer.compare(written, stored) !== 0) return false
+    return this.#definition.isChecked && this.#isHealthy && !this.#pass.hasYielded
   }
 
   /** One pass. Rejects when the journal cannot be written: the job is then delivered again. */
@@ -76,6 +80,8 @@ export class SagaRun {
       if (record.state === 'compensating' && (await this.#compensate())) return await journal.end('aborted')
       const dueMs = Math.min(pass.isSuspended ? this.#nextTryMs() : pass.branches.dueMs, pass.deadlineMs)
       const { handedTo } = saga
+      record.worker =
+        this.#isHealthy && this.length >= stickyFrom ? journal.parts.jobs.sticky?.name() : undefined
       await journal.suspend(
         record.parked !== undefined
           ? pass.deadlineMs

@@ -100,7 +100,7 @@ export async function sendSignal(
         ...(sentId === undefined ? [] : sentSignals.put(sentId, {}, world.clock.wallMs() + record.keepMs)),
       ],
     }
-    if (await jobs.write(write, open === undefined ? wake : { ...wake, id: jobOfMail(mail, id) }, options))
+    if (await jobs.write(write, open === undefined ? wake : { ...wake, id: jobOfMail(mail) }, options))
       return open === undefined ? 'started' : 'accepted'
   }
 }

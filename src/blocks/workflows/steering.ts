@@ -10,6 +10,7 @@ import {
   hasEnded,
   keys,
   mayBeCancelled,
+  resetFailures,
   type SagaRecord,
   type StepRecord,
   unknownSaga,
@@ -82,12 +83,9 @@ export function retry(parts: SagaParts, path: string, options?: CallOptions): Pr
     const parked = parkedStep(record)
     if (parked?.state === 'failed' && record.state === 'running')
       reopen(history, parked, parts.world.clock.wallMs())
-    for (const step of record.steps)
-      for (const effort of [step, step.undo ?? step])
-        if (effort.state === 'open' && effort.failures > 0) {
-          Object.assign(effort, { failures: 0, dueMs: undefined })
-          history.touch(step)
-        }
+    // Thousands of failing steps would not fit in one transaction, so those in pages are reset as they are read.
+    record.steps.forEach(resetFailures)
+    record.retriedPages = record.pages
     return true
   })
 }
@@ -141,7 +139,7 @@ export async function terminate(
     if (record.state === 'terminated') await terminateChildren(parts, record, options)
     if (hasEnded(record)) return false
     await stopPass(parts, record)
-    const commitOf = await prepareEnd(parts, path, record, undefined, options)
+    const commitOf = await prepareEnd(parts, path, record, undefined, true, options)
     const end = {
       state: 'terminated',
       error: reason,

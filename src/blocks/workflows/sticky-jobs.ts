@@ -1,0 +1,79 @@
+// Sticky execution: a worker that claims the job of another's cached run puts it back for a moment, and tells that
+// worker to claim it. The offer is only a hint. The queue still decides who runs the job.
+import { keepWatching } from '../../core/block/keep-watching.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+import { randomId } from '../../core/block/names.ts'
+import type { JobChange, JobCommand } from '../../core/contracts/job-store.ts'
+import type { QueueLinks } from '../queues/queue-link.ts'
+import type { SagaJob } from './saga-jobs.ts'
+import { keys, sentSignals } from './saga-record.ts'
+
+interface Offer {
+  readonly queue: string
+  readonly id: string
+}
+
+/** After this time any worker takes the job. */
+const offerMs = 250
+
+export class StickyJobs {
+  readonly #links: QueueLinks
+  readonly #stop = new AbortController()
+  #name: string | undefined
+
+  constructor(links: QueueLinks) {
+    this.#links = links
+  }
+
+  /** The name under which this process takes offers from now on. */
+  name(): string {
+    if (this.#name !== undefined) return this.#name
+    const { store, world } = this.#links
+    this.#name = `worker-${randomId(world, 8)}`
+    void keepWatching({
+      store,
+      world,
+      range: { key: keys.sent + this.#name },
+      signal: this.#stop.signal,
+      failure: 'could not watch for the jobs of cached workflows; retrying',
+      onBatch: (batch) => {
+        if (batch.kind !== 'events') return
+        for (const event of batch.events) if (event.type === 'put') this.#claim(recordIn(event.kv))
+      },
+    })
+    return this.#name
+  }
+
+  /** Offers each job at most once. False: run it here. */
+  async offer(queue: string, { id, attempt }: SagaJob, worker: string): Promise<boolean> {
+    if (attempt > 1 || worker === this.#name) return false
+    const link = this.#links.to(queue)
+    const job = await link.get(id)
+    if (job?.attempts !== attempt) return false
+    // A single change would count as a failure. The job keeps its attempt, so the run's other jobs wait behind it.
+    const commands = [
+      change(link.queue, { id, ifDelivery: job.delivery, state: 'waiting' }),
+      change(link.queue, { id, ifState: ['waiting'], state: 'delayed', delayMs: offerMs }),
+    ]
+    const postponed = link.run({ commands })
+    const then = sentSignals.put(worker, { queue, id }, link.world.clock.wallMs() + offerMs)
+    link.run({ commands: [], txn: { compare: [], then } }).catch(() => {})
+    await postponed
+    return true
+  }
+
+  close(): void {
+    this.#stop.abort()
+  }
+
+  #claim({ queue, id }: Offer): void {
+    const link = this.#links.to(queue)
+    const due = change(link.queue, { id, ifState: ['delayed'], state: 'waiting' })
+    // A call with an addition also carries this process's claim, so no other worker gets in between.
+    link.run({ commands: [due, { queue: link.queue, type: 'add', jobs: [] }] }).catch(() => {})
+  }
+}
+
+function change(queue: string, one: JobChange): JobCommand {
+  return { queue, type: 'change', changes: [one] }
+}
