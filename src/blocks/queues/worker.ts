@@ -19,7 +19,7 @@ import type { Membership } from './claims/membership.ts'
 import { ActiveDelivery, type ActiveJob, type Delivery } from './delivery.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { cancellation, completion, death, failure, resultText } from './job-end.ts'
-import { finalIfRefused, retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
+import { retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
 import { expired, failureFrom } from './job-errors.ts'
 import { failAndAwait, failAndHold, type Overrun, postponeIfHeld } from './job-postponement.ts'
 import { noteOf } from './job-record.ts'
@@ -257,7 +257,7 @@ export class JobWorker<Payload = unknown> {
       refused = refusal('conflict', 'a condition of the writes passed to atEnd did not hold')
     } catch (error) {
       if (!isAlthingError(error) || !mistakes.has(error.code) || isStoreFull(error)) throw error
-      refused = finalIfRefused(error)
+      refused = error
       // The handler has returned, so it cannot catch this.
       const fields = { queue: link.keys.name, job: id, error: error.message }
       link.world.logger.log(
@@ -266,9 +266,7 @@ export class JobWorker<Payload = unknown> {
         fields,
       )
     }
-    await claim.end((job) =>
-      failure(link, job, this.#settings, failureFrom(refused, job.worker, link.world), wishOf(refused)),
-    )
+    await claim.end((job) => failure(link, job, this.#settings, failureFrom(refused, job.worker, link.world)))
     return refused
   }
 

@@ -82,8 +82,8 @@ function delayMsOf(delay: Duration | ResponseHeaders): number | undefined {
 }
 
 /**
- * For an error from checking or storing an attempt's output: its result, writes or state. Output that is too
- * large or invalid ends the work, since each retry would repeat the side effects and be refused again.
+ * For an error from checking data that every attempt would offer again. If it is too large or invalid, the
+ * work ends. Not for data that the user's code may produce differently next time.
  */
 export function finalIfRefused<Thrown>(error: Thrown): Thrown {
   if (isAlthingError(error, 'too-large') || isAlthingError(error, 'invalid-argument')) reject(error)
