@@ -105,7 +105,7 @@ describe('an exchange', () => {
       let writes = 0
       const counting = overriding(app.store, {
         txn: (request, options) => {
-          writes++
+          if (request.then?.some(({ op }) => op !== 'range')) writes++
           return app.store.txn(request, options)
         },
       })

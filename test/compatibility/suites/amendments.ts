@@ -56,6 +56,8 @@ const setups: readonly Amendment[] = [
     "putJson(at('dispatcher'), '', lease)",
     "{ op: 'put', key: at('dispatcher'), value: new Uint8Array(), lease }",
   ],
+  // A producer reads in the background after half a second, which a slow machine counted as writes.
+  ['bus/exchange.test.ts', 'writes++', "if (request.then?.some(({ op }) => op !== 'range')) writes++"],
   // A module mock does not reach a build.
   [
     'typed-input.test.ts',
