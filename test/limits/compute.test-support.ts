@@ -95,7 +95,7 @@ const hosted: Fixture<ReturnType<typeof notesOf>> = (use) =>
   })
 
 const actorCalls = table(hosted, [
-  limit("tells of an actor's call", { max: 126 }, tooLarge('126'), (notes, n) =>
+  limit("tells of an actor's call", { max: 20_000, isCostly: true }, tooLarge('20000'), (notes, n) =>
     notes.call('a', 'spread', n),
   ),
   limit("bytes of an actor's part", { max: MiB }, tooLarge('note'), (notes, n) => notes.call('a', 'fill', n)),

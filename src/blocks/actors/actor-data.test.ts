@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { eventually, failureOf, keysUnder, withBed } from '../../core/block/test-bed.test-support.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
+import { effort } from '../../../test/levels/level.ts'
 import { ActorService } from './actor-service.ts'
 import { type Counter, hostScripted, idsOf, openCounters } from './actors.test-support.ts'
 
@@ -188,5 +189,23 @@ describe('an actor', () => {
       gate.resolve()
       expect(await Promise.all([slow, ...waiting, closed])).toEqual([1, 1, 11, undefined])
     })
+  })
+})
+
+test('one call commits more tells, items or entries than a transaction takes', async () => {
+  await withBed(async (app) => {
+    const { counters, inside, script } = await hostScripted(app, { timeout: '5m' })
+    await using _ = counters
+    const names = idsOf(effort(300, 10_000))
+    await inside('a', (self) => self.list('list').push(...names))
+    await inside('a', (self) => names.forEach((name) => self.map('map').set(name, name)))
+    expect(await inside('a', (self) => self.list('list').slice())).toEqual(names)
+    expect(await inside('a', async (self) => (await self.map('map').entries()).length)).toBe(names.length)
+    const heard = new Set<string>()
+    const hear = script((self) => heard.add(self.id))
+    await inside('a', (self) => names.forEach((name) => self.tell(name, 'run', hear)))
+    await eventually(app.world, () => expect(heard.size).toBe(names.length), 100_000)
+    await inside('a', (self) => self.list('list').clear())
+    await inside('a', (self) => self.map('map').clear())
   })
 })

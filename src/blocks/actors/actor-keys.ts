@@ -17,7 +17,7 @@
 //
 // All other keys also begin with their partition. A tab ends an id or a name, which cannot contain one.
 //
-//     data/PARTITION/ID ...         collections, the state's version, and the payloads of dead letters
+//     data/PARTITION/ID ...         collections, the state's version, a redo log, and the payloads of dead letters
 //     ids/PARTITION/ID              marks an actor that has used collections, for listing
 //     timers/PARTITION/ID           an actor's timers
 //     due/PARTITION/TIME.ORDER      the earliest of them
@@ -61,7 +61,7 @@ export interface PartsRecord {
 }
 
 export interface SchemaRecord {
-  /** The highest that any host has had. */
+  /** The highest that any host has had, and at least 2 once there are redo logs. Above 1, hosts read each actor's version. */
   readonly version: number
   /** Every field that any host has had. */
   readonly parts: readonly string[]

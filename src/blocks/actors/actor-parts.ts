@@ -79,6 +79,8 @@ export const actorLimits = {
   callsMax: 100_000,
   /** Calls that wait for one actor. */
   mailboxMax: 10_000,
+  /** The keys that one call writes. */
+  keysMax: 20_000,
   unstoredBytesMax: 64 * 1024 * 1024,
   /** Of an input or a result that goes to another process. */
   messageCharsMax: 1024 * 1024,
@@ -90,6 +92,7 @@ export const builtIn = {
   destroy: '\bdestroy',
   fireTimer: '\btimer',
   timerFailed: '\btimerFailed',
+  redo: '\bredo',
   skipTime: '\bskipTime',
 } as const
 

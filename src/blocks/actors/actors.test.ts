@@ -77,12 +77,12 @@ describe('actors', () => {
 
   test('a call that is too large fails alone', async () => {
     await withBed(async (app) => {
-      const { valueBytesMax, txnOperationsMax } = limitsOf(app.store.capabilities)
+      const { valueBytesMax } = limitsOf(app.store.capabilities)
       await using counters = openCounters(app)
       await counters.host()
       const ends = await Promise.allSettled([
         counters.call('a', 'note', 'x'.repeat(valueBytesMax)),
-        counters.call('a', 'pass', { to: 'b', notes: idsOf(txnOperationsMax) }),
+        counters.call('a', 'pass', { to: 'b', notes: idsOf(20_001) }),
         counters.call('a', 'note', 'small'),
       ])
       const refused = { reason: { code: 'too-large', outcome: 'none' } }

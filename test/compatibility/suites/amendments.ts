@@ -46,6 +46,18 @@ const wording: readonly Amendment[] = [
 const raisedLimits: readonly Amendment[] = [
   ['compute-timing.test.ts', '() => 1n]', '() => 2n ** 1024n]'],
   ['sessions/sessions.test.ts', 'count: 1n', 'count: 2n ** 1024n'],
+  // An actor's call was limited to the keys of one transaction.
+  ['actors.test.ts', 'notes: idsOf(txnOperationsMax)', 'notes: idsOf(20_001)'],
+  [
+    'actor-versions.test.ts',
+    "['126 keys', (self) => self.list('x').push(...idsOf(126))]",
+    "['20000 keys', (self) => self.list('x').push(...idsOf(20_000))]",
+  ],
+  [
+    'limits/compute.test-support.ts',
+    "{ max: 126 }, tooLarge('126')",
+    "{ max: 20_000, isCostly: true }, tooLarge('20000')",
+  ],
 ]
 
 /** The test's setup depends on a private detail. */

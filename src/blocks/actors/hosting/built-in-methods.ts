@@ -22,6 +22,8 @@ export const builtInMethods = new Map<string, (turn: Turn, input: never) => unkn
   [builtIn.fireTimer, fireTimer],
   [builtIn.timerFailed, timerFailed],
   [builtIn.skipTime, skipTime],
+  // Waking the actor has applied its redo log.
+  [builtIn.redo, () => {}],
 ])
 
 async function fireTimer(turn: Turn, firing: Firing): Promise<void> {

@@ -41,6 +41,8 @@ export class CellExtras {
   /** It runs nothing more, and is unloaded once its writes are stored. */
   isRetired = false
   fence: LateFence | undefined
+  /** How many redo logs it has written. */
+  redoCount = 0
 }
 
 /** An actor that is awake, or waking. Tens of thousands exist, so it has few fields. */

@@ -121,7 +121,7 @@ export class Committer {
     const run = `${host}/${this.#options.mask()}/`
     const due: ((lease: LeaseId) => void)[] = []
     if (this.#summarizer?.run !== run) this.#summarizer = undefined
-    for (const { cell, fence, receiptBytes, answers } of writes) {
+    for (const { cell, fence, receiptBytes, receiptNames } of writes) {
       if (receiptBytes === 0 || fence !== undefined) continue
       const { index, seat } = cell.partition
       const summarizer =
@@ -133,7 +133,7 @@ export class Committer {
               summaryLimits.partition,
             ))
       const summary = summarizer.begin(number, receiptBytes, nowMs)
-      for (const { receipt } of answers) if (receipt !== undefined) summarizer.add(receipt)
+      for (const name of receiptNames) summarizer.add(name)
       if (summary === undefined) continue
       const compare = seat && [seat.isOwned]
       due.push((lease) => {

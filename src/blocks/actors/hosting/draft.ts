@@ -17,6 +17,8 @@ export interface TurnRules extends ActorParts {
   /** Ends the host's term if its lease has lapsed, which fires the signals of all methods. */
   checkLease(): void
   schema(): SchemaRecord | undefined
+  /** Every listed host can finish a redo log. */
+  allowsRedoLogs(): boolean
   partitionOf(id: string): number
   /** A unique end for a key. Those of one actor increase, also across hosts. */
   nextOrder(from: Cell): string
@@ -109,6 +111,7 @@ export class Draft {
   async read(request: RangeRequest): Promise<KeyValue[]> {
     this.owner.changes()
     const span = { key: request.key, end: request.end ?? `${request.key}\0` }
+    const redoCount = this.cell.extras?.redoCount ?? 0
     let unstored = this.cell.lastWrite
     while (unstored?.touches(span) === false) unstored = unstored.previous
     await unstored?.ended
@@ -120,6 +123,8 @@ export class Draft {
       // After a pause, the reply may hold the writes of the next owner.
       this.rules.checkLease()
       this.owner.changes()
+      // A read-only method may have seen half of a large call.
+      if ((this.cell.extras?.redoCount ?? 0) !== redoCount) return await this.read(request)
       if (reply?.op !== 'range') return kvs
       kvs.push(...reply.kvs)
       for (const { key, value } of reply.kvs) bytes += key.length + value.length

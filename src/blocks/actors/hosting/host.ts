@@ -23,7 +23,7 @@ import type { View } from '../directory.ts'
 import { addressOptions, hostKey } from '../handshake.ts'
 import { type HostListener, listenAsHost } from './host-listener.ts'
 import { HostPort } from './host-port.ts'
-import { joinWithSchema } from './migration.ts'
+import { updateSchema } from './migration.ts'
 import { standIn } from './stand-in.ts'
 import { Tenure, type TenureSettings } from './tenure.ts'
 import { Locator } from '../homes/locator.ts'
@@ -241,7 +241,8 @@ export class Host implements ActorHost, LocalHost {
     this.#listener?.peerKeys.set(peerKey.id, peerKey)
     const tenure = new Tenure(this.#parts, lease, this.#settings)
     this.#term = { lease, tenure, record, port: new HostPort(this.#parts, record, tenure) }
-    await joinWithSchema(this.#parts, putJson(kind.keys.hosts + tenure.id, record, lease.id), signal)
+    const listing = putJson(kind.keys.hosts + tenure.id, record, lease.id)
+    await updateSchema(this.#parts, kind.version, [listing], signal)
   }
 
   async #serve(): Promise<void> {

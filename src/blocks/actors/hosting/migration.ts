@@ -1,8 +1,10 @@
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { insist } from '../../../core/block/insist.ts'
 import { putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Operation } from '../../../core/contracts/store.ts'
+import { pollUntil } from '../../../core/contracts/waiting.ts'
 import type { PartsRecord, SchemaRecord } from '../actor-keys.ts'
 import type { AnyState } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
@@ -39,10 +41,22 @@ export async function migrated(
   return turn
 }
 
-/** Lists a host together with its version and fields, so that any later owner of an actor knows of them. */
-export async function joinWithSchema(
+/** Makes every later owner read the version of each actor that it loads, which tells of a redo log. */
+export async function enableVersions(rules: TurnRules, signal: AbortSignal): Promise<void> {
+  await insist(rules.world, signal, () => updateSchema(rules, 2, [], signal))
+  // A host that has been replaced meanwhile learns of that first.
+  await pollUntil(rules.world, () => hasVersions(rules), { everyMs: 5, timeoutMs: Infinity, signal })
+}
+
+export function hasVersions(rules: TurnRules): boolean {
+  return (rules.schema()?.version ?? 1) > 1
+}
+
+/** Records a version and this host's fields along with `writes`, so that any later owner of an actor knows of them. */
+export async function updateSchema(
   { store, kind }: ActorParts,
-  join: Operation,
+  minVersion: number,
+  writes: readonly Operation[],
   signal: AbortSignal,
 ): Promise<void> {
   const { keys } = kind
@@ -51,8 +65,8 @@ export async function joinWithSchema(
     const initial = (first && objectFromBytes<PartsRecord>(first.value)?.parts) ?? [...kind.parts.keys()]
     const known = { version: 1, parts: initial, ...(latest && objectFromBytes<SchemaRecord>(latest.value)) }
     const parts = [...new Set([...known.parts, ...initial, ...kind.parts.keys()])]
-    const version = Math.max(known.version, kind.version)
-    const then = [join]
+    const version = Math.max(known.version, minVersion)
+    const then = [...writes]
     if (first === undefined) then.push(putJson(keys.parts, { parts: initial } satisfies PartsRecord))
     if (
       version > known.version ||

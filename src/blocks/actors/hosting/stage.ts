@@ -29,6 +29,7 @@ import { Pacer } from './pacer.ts'
 import { Packer } from './packer.ts'
 import { discardPendingTells } from './pending-tells.ts'
 import { receiptName } from './receipts.ts'
+import { redoVersion, remainingSteps } from './redo-log.ts'
 import { Scheduler } from './scheduler.ts'
 import { TimeSlices } from './time-slices.ts'
 import { Turn } from './turn.ts'
@@ -100,7 +101,7 @@ export class Stage {
     const { host, lease, signal, reads, lost, stored, lingerMs, mask } = options
     this.#parts = parts
     this.#options = options
-    this.#writer = new Writer(parts, {
+    this.#writer = new Writer(options.rules, {
       host,
       lease: lease.id,
       signal,
@@ -109,7 +110,7 @@ export class Stage {
       stored,
       lingerMs,
       mask,
-      // Only a migration writes while its actor wakes.
+      // Only a migration or a redo log writes while its actor wakes.
       refused: (cell, error) => this.#drop(cell, cell.phase === 'waking' ? error : undefined),
       progressed: () => this.#scheduler.resume(),
     })
@@ -356,6 +357,7 @@ export class Stage {
     if (cell.phase !== 'waking') return
     if (!cell.partition.isOpen || !this.#options.lease.isValid) return this.#drop(cell)
     cell.state = state
+    if (other?.version === redoVersion) return void this.#redo(cell)
     if (other !== undefined) return void this.#migrate(cell, other)
     const awoke = (memory: unknown): void => {
       cell.memory = memory
@@ -385,6 +387,19 @@ export class Stage {
     Promise.resolve(memory)
       .finally(() => this.running.delete(running))
       .then(awoke, failed)
+  }
+
+  /** Finishes a large call that was interrupted after its commit, and loads the actor again. */
+  async #redo(cell: Cell): Promise<void> {
+    try {
+      const steps = await remainingSteps(Turn.draft(new Turn(cell, this.#options.rules)))
+      if (cell.phase !== 'waking' || !cell.partition.isOpen) return this.#drop(cell)
+      for (const step of steps) this.#writer.add(step)
+    } catch (error) {
+      return this.#failWake(cell, error)
+    }
+    await cell.lastWrite?.ended
+    if (cell.phase === 'waking') this.#loader.add(cell)
   }
 
   async #migrate(cell: Cell, other: OtherVersion): Promise<void> {

@@ -14,7 +14,14 @@ import { insist } from '../../../core/block/insist.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { type FiguresRecord, type OwnerRecord, partitionOf, sortable } from '../actor-keys.ts'
-import { actorLimits, type ActorParts, type Receiver, type Request, shownMethod } from '../actor-parts.ts'
+import {
+  actorLimits,
+  type ActorParts,
+  builtIn,
+  type Receiver,
+  type Request,
+  shownMethod,
+} from '../actor-parts.ts'
 import { hasLegacyHost, type LiveHost, type View } from '../directory.ts'
 import type { Partition } from './cell.ts'
 import type { TurnRules } from './draft.ts'
@@ -101,6 +108,8 @@ export class Tenure implements Receiver {
       limits: limitsOf(store.capabilities),
       checkLease: () => void (lease.isValid || this.end('its lease expired')),
       schema: () => this.#view?.schema,
+      allowsRedoLogs: () =>
+        this.#view?.hosts.every(({ methods }) => methods?.includes(builtIn.redo)) === true,
       partitionOf: (id) => partitionOf(id, this.#view?.owners.length ?? 1),
       nextOrder: ({ partition }) => `${sortable(partition.token)}.${sortable(++this.#mailCount)}.${this.id}`,
     }

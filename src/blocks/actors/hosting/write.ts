@@ -4,6 +4,7 @@ import type { StoreLimits } from '../../../core/contracts/store.ts'
 import type { Operation } from '../../../core/contracts/tracing.ts'
 import type { Request } from '../actor-parts.ts'
 import type { Cell, LateFence } from './cell.ts'
+import { receiptLine } from './receipts.ts'
 
 /** How a method ended. */
 export interface Answer {
@@ -57,6 +58,7 @@ export class Write implements Size {
   readonly values = new Map<string, Uint8Array | undefined>()
   readonly answers: Answer[] = []
   receipts = ''
+  readonly receiptNames: string[] = []
   bytes = 0
   receiptBytes = 0
   /** Its number among the oldest writes of all actors, or 0. */
@@ -69,13 +71,15 @@ export class Write implements Size {
   next: Write | undefined
   /** The same actor's write before this one, until that has ended. */
   previous: Write | undefined
-  /** Ranges to delete. They overlap neither each other nor `values`. */
+  /** Ranges to delete. They do not overlap each other, and `values` win over them. */
   spans: KeySpan[] | undefined
   /** Replaces the comparison of the partition's owner. */
   fence: LateFence | undefined
   /** How long its kept results must last, or 0 if it has none. */
   keepMs = 0
   isStored = false
+  /** For the commit and the steps of a redo log: the commit. */
+  redoCommit: Write | undefined
   /** Of the transaction that stored it, unless the reply was lost. */
   revision: number | undefined
   #ended: Deferred<void> | undefined
@@ -118,9 +122,18 @@ export class Write implements Size {
     return this.spans?.some((span) => span.key <= key && key < span.end) === true
   }
 
+  /** Takes the keys of `values` out of the ranges, since a transaction may write a key only once. False if that needs too many operations. */
+  splitSpans(room: Size): boolean {
+    if (this.operations > room.operations) return false
+    let { spans } = this
+    if (spans === undefined) return true
+    for (const key of this.values.keys()) spans = without(spans, { key, end: `${key}\0` })
+    if (this.values.size + spans.length > room.operations) return false
+    this.#setSpans(spans)
+    return true
+  }
+
   put(key: string, value: Uint8Array | undefined): void {
-    // A transaction may write each key only once.
-    if (this.spans !== undefined) this.#setSpans(without(this.spans, { key, end: `${key}\0` }))
     if (this.values.has(key)) this.bytes -= this.values.get(key)?.length ?? 0
     else this.bytes += key.length + overheadBytes
     this.bytes += value?.length ?? 0
@@ -133,21 +146,31 @@ export class Write implements Size {
     if (fitsBeside(this, size, room)) this.put(key, value)
   }
 
-  addReceipts(lines: string, bytes: number): void {
-    this.receipts += lines
+  addReceipt(name: string, json: string): void {
+    const line = receiptLine(this.cell.partition.index, name, json)
+    const bytes = Buffer.byteLength(line)
+    this.receiptNames.push(name)
+    this.receipts += line
     this.receiptBytes += bytes
     this.bytes += bytes
   }
 
+  copyReceipts(from: Write): void {
+    for (const name of from.receiptNames) this.receiptNames.push(name)
+    this.receipts += from.receipts
+    this.receiptBytes += from.receiptBytes
+    this.bytes += from.receiptBytes
+  }
+
   mayAbsorb(later: Write): boolean {
-    if ((this.spans ?? later.spans ?? later.fence) !== undefined) return false
+    if ((this.spans ?? later.spans ?? later.fence ?? later.redoCommit) !== undefined) return false
     return !this.isSealed && !(this.isWatched && later.isWatched)
   }
 
   absorb(later: Write): void {
     this.isWatched ||= later.isWatched
     for (const [key, value] of later.values) this.put(key, value)
-    this.addReceipts(later.receipts, later.receiptBytes)
+    this.copyReceipts(later)
     this.keepMs = Math.max(this.keepMs, later.keepMs)
   }
 
@@ -161,7 +184,7 @@ function bytesOf(spans: readonly KeySpan[]): number {
   return spans.reduce((sum, { key, end }) => sum + key.length + end.length + overheadBytes, 0)
 }
 
-function without(spans: readonly KeySpan[], hole: KeySpan): KeySpan[] {
+export function without(spans: readonly KeySpan[], hole: KeySpan): KeySpan[] {
   return spans.flatMap((span) => {
     if (span.end <= hole.key || hole.end <= span.key) return [span]
     return [

@@ -1,5 +1,5 @@
 import { SlotTable } from '../../../core/base/slot-table.ts'
-import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { type AlthingError, asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
 import { beginOperation } from '../../../core/contracts/tracing.ts'
 import { actorLimits, type ActorParts, type Request, shownMethod } from '../actor-parts.ts'
@@ -9,7 +9,10 @@ import { Batcher, type Beat, laneCount } from './batcher.ts'
 import { Cell, type Partition } from './cell.ts'
 import { Committer, type CommitterOptions } from './committer.ts'
 import { keepMsOf, keptKeyOf } from './kept-keys.ts'
-import { receiptLine, receiptName } from './receipts.ts'
+import type { TurnRules } from './draft.ts'
+import { enableVersions, hasVersions } from './migration.ts'
+import { withRedoLog } from './redo-log.ts'
+import { receiptName } from './receipts.ts'
 import { type Answer, fitsBeside, give, roomOf, type Size, Write } from './write.ts'
 import type { HomeLink } from './home-link.ts'
 import type { Seat } from './seat.ts'
@@ -41,7 +44,7 @@ export class Writer {
   readonly #kind: ActorParts['kind']
   readonly #room: Size
   readonly #options: WriterOptions
-  readonly #parts: ActorParts
+  readonly #parts: TurnRules
   readonly #main: HomeLink
   readonly #batchers = new Map<HomeLink, Batcher<Write>>()
   /** The oldest write of each actor that has any. */
@@ -52,7 +55,7 @@ export class Writer {
   /** Counts across homes, because it names receipts, which move between them. */
   #batchCount = 0
 
-  constructor(parts: ActorParts, options: WriterOptions) {
+  constructor(parts: TurnRules, options: WriterOptions) {
     this.#parts = parts
     this.#main = options.reads.homes.linkTo(parts.store)
     this.#kind = parts.kind
@@ -94,30 +97,42 @@ export class Writer {
 
   /** Takes the changes of a call, with what keeps the call from running twice. Throws before it changes anything. */
   keep(write: Write, request: Request, value: unknown): Answer {
-    const { index, receipts } = write.cell.partition
+    const { receipts } = write.cell.partition
     const json = request.mailKey === undefined ? messageJson('the result', value) : ''
     const receipt = request.mailKey === undefined ? receiptName(request) : undefined
     if (receipt === undefined) write.put(request.mailKey as string, undefined)
-    else {
-      const line = receiptLine(index, receipt, json)
-      write.addReceipts(line, Buffer.byteLength(line))
-    }
+    else write.addReceipt(receipt, json)
     const room = this.#room
-    if (!fitsBeside(write, nothing, room)) {
-      throw refusal(
-        'too-large',
-        `the method '${shownMethod(request.method)}' writes ${write.operations} keys and ${write.bytes} bytes, counting fields, items, tells and its result; ` +
-          `one call can write ${room.operations} keys and ${room.bytes} bytes, with a result of up to ${room.receiptBytes} bytes`,
-      )
-    }
+    const writes = this.#split(write, request)
+    const commit = writes[0]
     if (receipt !== undefined) receipts.set(receipt, json)
     const keptKey = keptKeyOf(this.#kind, request)
     if (keptKey !== undefined) {
-      write.putIfRoom(keptKey, Buffer.from(json), room)
-      write.keepMs = keepMsOf(this.#kind, request)
+      commit.putIfRoom(keptKey, Buffer.from(json), room)
+      commit.keepMs = keepMsOf(this.#kind, request)
     }
-    this.add(write)
+    for (const each of writes) this.add(each)
     return { request, isThrown: false, value, json, receipt }
+  }
+
+  /** Returns a write's transactions. Throws `too-large`. */
+  #split(write: Write, { method, mailKey }: Request): [Write, ...Write[]] {
+    const room = this.#room
+    const isSingle = write.splitSpans(room)
+    if (isSingle && fitsBeside(write, nothing, room)) return [write]
+    const isAllowed = this.#parts.allowsRedoLogs()
+    const keysMax = isAllowed ? actorLimits.keysMax : room.operations
+    const needsLog = isAllowed && !isSingle && write.operations <= keysMax
+    const writes = needsLog ? withRedoLog(write, this.#parts, mailKey) : undefined
+    if (writes === undefined || !fitsBeside(writes[0], nothing, room))
+      throw refusal(
+        'too-large',
+        `the method '${shownMethod(method)}' writes ${write.operations} keys and ${(writes?.[0] ?? write).bytes} bytes, counting fields, items, tells and its result; ` +
+          `one call can write ${keysMax} keys and ${room.bytes} bytes, with a result of up to ${room.receiptBytes} bytes` +
+          (isAllowed ? '' : '; to write more keys, upgrade all hosts to Althing 0.4'),
+      )
+    write.cell.extend().redoCount++
+    return writes
   }
 
   /** Gives the answer once all changes of the actor so far are stored. */
@@ -178,8 +193,13 @@ export class Writer {
   }
 
   #enqueue(write: Write): void {
+    const { signal } = this.#options
     write.slot = this.#heads.add(write)
-    this.#route(write)
+    if (write.redoCommit !== write || hasVersions(this.#parts)) return this.#route(write)
+    enableVersions(this.#parts, signal).then(
+      () => signal.aborted || this.#route(write),
+      (error: unknown) => signal.aborted || this.#onRefused(write, asAlthingError(error)),
+    )
   }
 
   #route(write: Write): void {
@@ -278,13 +298,14 @@ export class Writer {
     this.#settle(cell)
     this.#options.refused(cell, error)
     for (let write: Write | undefined = first; write !== undefined; write = write.next) {
+      const commit = write.redoCommit ?? write
       this.#takeOff(write)
       for (const { request, receipt, operation } of write.answers) {
         operation?.end('failed', error)
-        if (receipt !== undefined) cell.partition.receipts.delete(receipt)
-        if (error !== undefined && write === first && (receipt ?? request.mailKey) !== undefined)
+        if (receipt !== undefined && !commit.isStored) cell.partition.receipts.delete(receipt)
+        if (error !== undefined && commit === first && (receipt ?? request.mailKey) !== undefined)
           request.refuse(error)
-        else request.again(false)
+        else request.again(commit.isStored)
       }
     }
   }
