@@ -139,7 +139,7 @@ async function pageIn(
     .map((root) => {
       const { key, end } = prefixRange(root + byteStringFromText(prefix))
       const next = `${root}${byteStringFromText(after)}\0`
-      return { root, range: { key: next > key ? next : key, end, limit, keysOnly } }
+      return { root, range: { key: next > key ? next : key, end, limit, skipCount: true, keysOnly } }
     })
     .filter(({ range }) => range.key < range.end)
   let page: Page = []

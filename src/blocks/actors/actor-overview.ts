@@ -24,7 +24,7 @@ export async function readLayouts(store: Store, call: CallOptions = {}): Promise
   const { end } = prefixRange(actorsPrefix)
   // Jumps from name to name, over the receipts and tells of each.
   for (let key = actorsPrefix; ; ) {
-    const [first] = (await store.range({ key, end, limit: 1, keysOnly: true }, call)).kvs
+    const [first] = (await store.range({ key, end, limit: 1, skipCount: true, keysOnly: true }, call)).kvs
     if (first === undefined) return layouts
     const [segment = ''] = first.key.slice(actorsPrefix.length).split('/')
     const name = nameOfSegment(segment)

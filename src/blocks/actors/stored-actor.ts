@@ -50,7 +50,7 @@ async function readFrom(
     collections,
   ] = await Promise.all([
     readWholeRange(directory, prefixRange(keys.live), call),
-    store.range({ ...prefixRange(keys.of('mail', partition)), limit: tellsReadMax }, call),
+    store.range({ ...prefixRange(keys.of('mail', partition)), limit: tellsReadMax, skipCount: true }, call),
     store.range({ key: keys.of('timers', partition, id) }, call),
     readCollections(store, keys.data(partition, id), call),
   ])
@@ -96,7 +96,7 @@ async function readCollections(
   for (const type of ['list', 'map'] as const) {
     const { key: start, end } = prefixRange(`${root}${type}\t`)
     for (let key = start; found.length < 100; ) {
-      const [first] = (await store.range({ key, end, limit: 1, keysOnly: true }, call)).kvs
+      const [first] = (await store.range({ key, end, limit: 1, skipCount: true, keysOnly: true }, call)).kvs
       if (first === undefined) break
       const [name = ''] = first.key.slice(start.length).split('\t')
       const span = prefixRange(`${start}${name}\t`)

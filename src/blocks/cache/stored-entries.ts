@@ -72,7 +72,7 @@ export class StoredEntries<Value> {
     const range = this.keys.tag(tag)
     await this.#outdateLoads(call)
     for (let deleted = 0; ; ) {
-      const { kvs, more } = await this.#store.range({ ...range, limit: taggedPerStep }, call)
+      const { kvs, more } = await this.#store.range({ ...range, limit: taggedPerStep, skipCount: true }, call)
       if (kvs.length === 0) return deleted
       const keys = kvs.map(({ value }) => textFromBytes(value))
       const then: Operation[] = keys.map((key) => ({ op: 'delete', key: this.keys.entry(key) }))
@@ -102,7 +102,10 @@ export class StoredEntries<Value> {
   async #deleteAll({ key, end }: KeySpan, call?: WriteOptions): Promise<number> {
     for (let deleted = 0; ; ) {
       const store = this.#store
-      const { kvs, more } = await store.range({ key, end, limit: keysPerStep, keysOnly: true }, call)
+      const { kvs, more } = await store.range(
+        { key, end, limit: keysPerStep, skipCount: true, keysOnly: true },
+        call,
+      )
       const last = kvs.at(-1)
       if (last === undefined) return deleted
       await writeTxn(store, { then: [{ op: 'delete', key, end: `${last.key}\u0000` }] }, call)

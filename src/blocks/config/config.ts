@@ -405,6 +405,7 @@ export class ConfigService extends Service {
       key: range.key,
       end,
       limit: wholeNumber('limit', limit, 1, 1_000),
+      skipCount: true,
       order: 'descending',
     } as const
     const { kvs } = await this.#openStore.range(request, call)

@@ -54,7 +54,7 @@ export class CronOffice {
     const count = limit === undefined ? 1_000 : wholeNumber('limit', limit, 1, 1_000)
     const [schedule, records] = await Promise.all([
       this.#store.range({ key: scheduleKey(name), keysOnly: true }, read),
-      this.#store.range({ ...historyRange(name), limit: count, order: 'descending' }, read),
+      this.#store.range({ ...historyRange(name), limit: count, skipCount: true, order: 'descending' }, read),
     ])
     if (schedule.kvs.length === 0) throw notFound(name)
     return records.kvs.flatMap((kv) => decodeRecord(kv) ?? [])

@@ -47,7 +47,7 @@ export class DirectoryChanges {
   async #lookInside(directory: string, signal: AbortSignal): Promise<Look> {
     const then = [
       { op: 'range', key: fileKeys.touched(directory) },
-      { op: 'range', ...fileKeys.entries(directory), limit: 1, keysOnly: true },
+      { op: 'range', ...fileKeys.entries(directory), limit: 1, skipCount: true, keysOnly: true },
     ] as const
     const [touched, first] = (await this.#store.txn({ then }, { signal })).replies.map(
       (each) => pageOf(each).kvs[0],

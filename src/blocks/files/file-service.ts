@@ -295,7 +295,13 @@ export class FileService extends Service {
         (draft) => directoryAt(draft, names).entry.id,
         signal,
         (id) => [
-          { op: 'range', key: `${fileKeys.entry(id, after)}\u0000`, end: fileKeys.entries(id).end, limit },
+          {
+            op: 'range',
+            key: `${fileKeys.entry(id, after)}\u0000`,
+            end: fileKeys.entries(id).end,
+            limit,
+            skipCount: true,
+          },
         ],
       ),
     )

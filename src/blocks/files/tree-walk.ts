@@ -21,7 +21,7 @@ export async function* pagesOf(
   { signal, revision, limit = 1_000 }: WalkOptions,
 ): AsyncGenerator<readonly KeyValue[]> {
   for (let from = key; ; ) {
-    const { kvs, more } = await store.range({ key: from, end, limit, revision }, { signal })
+    const { kvs, more } = await store.range({ key: from, end, limit, skipCount: true, revision }, { signal })
     const last = kvs.at(-1)
     if (last === undefined) return
     yield kvs

@@ -50,8 +50,9 @@ async function someFile(store: Store, signal: AbortSignal): Promise<Witness | un
   const left = [{ id: rootId, path: [] as readonly KeyValue[] }]
   for (let looked = 0, next = left.pop(); next !== undefined && looked < directoriesMax; next = left.pop()) {
     looked++
-    for (const kv of (await store.range({ ...fileKeys.entries(next.id), limit: entriesMax }, { signal }))
-      .kvs) {
+    for (const kv of (
+      await store.range({ ...fileKeys.entries(next.id), limit: entriesMax, skipCount: true }, { signal })
+    ).kvs) {
       const [entry, path] = [decodeEntry(kv.value), [...next.path, kv]]
       if (entry.kind === 'directory') left.push({ id: entry.id, path })
       else if (entry.extents[0] !== undefined) return { path, extent: entry.extents[0] }

@@ -12,7 +12,9 @@ export function traceHolder(store: Store, line: KeySpan, ownKey: ByteString): vo
   const operation = currentOperation()
   // Whoever only listens changes nothing of what is done.
   if (operation?.context === undefined) return
-  const reading = detached(() => store.range({ ...line, limit: readMax }, { consistency: 'serializable' }))
+  const reading = detached(() =>
+    store.range({ ...line, limit: readMax, skipCount: true }, { consistency: 'serializable' }),
+  )
   reading.then(
     ({ kvs }) => {
       const [first] = kvs

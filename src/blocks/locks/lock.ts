@@ -1,4 +1,5 @@
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { firstKeyOf } from '../../core/block/range-pages.ts'
 import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
@@ -167,7 +168,7 @@ export class LockService extends TurnTaker {
 
   async #isTaken({ lines, signal }: TurnRequest): Promise<boolean> {
     const then = lines.flatMap(({ ahead }) =>
-      ahead.map((span) => ({ op: 'range', ...span, countOnly: true }) as const),
+      ahead.map((span) => ({ op: 'range', ...firstKeyOf(span) }) as const),
     )
     const { replies } = await this.store.txn({ then }, { signal })
     return replies.some((reply) => reply.op === 'range' && reply.count > 0)

@@ -134,8 +134,8 @@ export class Place {
     const limit = line.nearest + strangersExpected
     const behind = { key: this.#spans.at(-1)?.end ?? line.span.key, end: line.span.end }
     const { revision, replies } = await this.#read([
-      ...this.#spans.map((span) => lastOf(line, span, limit)),
-      ...(line.areManyServed ? [{ op: 'range', ...behind, limit } as const] : []),
+      ...this.#spans.map((span) => ({ ...lastOf(line, span, limit), skipCount: true })),
+      ...(line.areManyServed ? [{ op: 'range', ...behind, limit, skipCount: true } as const] : []),
       ...settingRead(line),
     ])
     const found = replies as readonly Found[]
@@ -173,7 +173,7 @@ export class Place {
     for (let { more } = first; more; ) {
       if (kvs.filter((kv) => this.#isBefore(kv)).length >= this.line.nearest) return { kvs, isAll: false }
       const { op: _, ...next } = lastOf(this.line, { key: span.key, end: kvs.at(-1)?.key ?? '' }, pageMax)
-      const page = await this.#store.range(next)
+      const page = await this.#store.range({ ...next, skipCount: true })
       kvs.push(...page.kvs)
       more = page.more
     }

@@ -68,14 +68,13 @@ export async function emptyInbox(link: QueueLink, call: CallOptions = {}): Promi
   const [first, old] = await readRanges(
     store,
     [
-      { ...range, limit: pageMax },
+      { ...range, limit: pageMax, skipCount: true },
       { ...oldJobsRange(keys), countOnly: true },
     ],
     call,
   )
   if (first === undefined || first.count === 0) return
-  if (first.kvs.length === first.count && old?.count === 0)
-    return await moveAll(link, byCreation(first.kvs), call)
+  if (!first.more && old?.count === 0) return await moveAll(link, byCreation(first.kvs), call)
   const { kvs } = await readWholeRange(store, { ...range, keysOnly: true }, call)
   await catchUp(link, call)
   await moveListed(link, kvs, call)

@@ -45,7 +45,10 @@ export class JobDependencies {
     const { store, keys } = this.#link
     const isNew = ({ key }: KeyValue): boolean => key.startsWith(keys.of('after/due/new', ''))
     for (let misses = 0; misses < missesMax; ) {
-      const { kvs } = await store.range({ ...keys.range('after/due'), limit: pageMax }, { signal })
+      const { kvs } = await store.range(
+        { ...keys.range('after/due'), limit: pageMax, skipCount: true },
+        { signal },
+      )
       if (kvs.length === 0) return
       const moved = await Promise.all([
         this.#passOn(kvs.filter((kv) => !isNew(kv))),
@@ -64,7 +67,12 @@ export class JobDependencies {
     const { store, keys, jobs, queue } = this.#link
     const range = keys.range(id === undefined ? 'after/awaited' : `after/awaited/${id}`)
     const from = id === undefined ? this.#sweptTo : undefined
-    const { kvs, more } = await store.range({ ...range, key: from ?? range.key, limit: sweepMax })
+    const { kvs, more } = await store.range({
+      ...range,
+      key: from ?? range.key,
+      limit: sweepMax,
+      skipCount: true,
+    })
     if (id === undefined) this.#sweptTo = more ? kvs.at(-1)?.key : undefined
     if (kvs.length === 0) return
     const ids = kvs.map(({ key }) => key.split('/').at(-2) as string)
@@ -119,6 +127,7 @@ export class JobDependencies {
       const { kvs } = await store.range({
         ...keys.range(`after/edges/${lastSegment(notice.key)}`),
         limit: pageMax,
+        skipCount: true,
       })
       if (kvs.length === 0) await store.txn({ then: [deleteKey(notice.key)] })
       return kvs.map(({ key }) => ({ key, isCompleted: recordIn(notice) }))

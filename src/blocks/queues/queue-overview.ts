@@ -259,7 +259,10 @@ function endingReuse({ keys }: QueueLink, { id }: StoredJob, update: JobUpdate):
 }
 
 async function assertKnown({ store, keys, jobs, queue }: QueueLink, call: CallOptions): Promise<void> {
-  const { kvs } = await store.range({ ...prefixRange(keys.prefix), limit: 1, keysOnly: true }, call)
+  const { kvs } = await store.range(
+    { ...prefixRange(keys.prefix), limit: 1, skipCount: true, keysOnly: true },
+    call,
+  )
   if (kvs.length === 0 && !(await jobs.queues(call)).includes(queue))
     throw refusal('not-found', `there is no queue ${keys.name}: nobody has added a job to it or works on it`)
 }

@@ -43,7 +43,10 @@ export class SessionOverview {
     const counts: SessionCount[] = []
     const { end } = prefixRange(ownersPrefix)
     for (let from: string | undefined = ownersPrefix; from !== undefined; ) {
-      const { kvs } = await this.#store.range({ key: from, end, limit: 1, keysOnly: true }, options)
+      const { kvs } = await this.#store.range(
+        { key: from, end, limit: 1, skipCount: true, keysOnly: true },
+        options,
+      )
       const segment = kvs[0]?.key.slice(ownersPrefix.length).split('/')[0]
       if (segment === undefined) break
       const own = prefixRange(`${ownersPrefix}${segment}/`)
@@ -62,7 +65,7 @@ export class SessionOverview {
   ): Promise<readonly ShownSession[]> {
     const { key, end } = new SessionKeys(name).owners
     const from = after === undefined ? key : `${key}${after}\u0000`
-    const { kvs } = await this.#store.range({ key: from, end, limit }, options)
+    const { kvs } = await this.#store.range({ key: from, end, limit, skipCount: true }, options)
     return kvs.map((kv) => shownFrom(kv, key))
   }
 

@@ -42,7 +42,7 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
     )
   const blocks: readonly (() => BlockData)[] = Object.values(declared('data'))
   for (const { prefix, advice } of blocks.flatMap((data) => data().offsetKeys ?? []))
-    if ((await raw.range({ ...prefixRange(prefix), limit: 1 })).kvs.length > 0)
+    if ((await raw.range({ ...prefixRange(prefix), limit: 1, skipCount: true })).kvs.length > 0)
       throw refusal('conflict', `topics cannot move to Kafka: ${advice}`)
   const mover = declared('movers').log({ from: raw, to: raw, world, range, replace })
   const place = await declared('desk').pairedLog(options.to, world)
@@ -65,7 +65,8 @@ async function moveBlobs({ raw, world }: Althing, options: PartOptions): Promise
   const to = { range: raw.range.bind(raw), txn: raw.txn.bind(raw), openBlobs: () => place.openBlobs() }
   const mover = new BlobMover({ from: raw, to, world, range })
   try {
-    const isResumed = (await raw.range({ ...prefixRange(receiptsPrefix), limit: 1 })).kvs.length > 0
+    const isResumed =
+      (await raw.range({ ...prefixRange(receiptsPrefix), limit: 1, skipCount: true })).kvs.length > 0
     await mover.check(!isResumed && options.replace !== true)
     if (options.dryRun === true) {
       const { count, bytes } = await mover.count()

@@ -96,7 +96,10 @@ export async function acceptedWeaknesses(
   store: Store,
   options: ReadOptions = {},
 ): Promise<readonly AcceptedWeakness[]> {
-  const { kvs } = await store.range({ ...prefixRange(acceptedPrefix), limit: readMax }, options)
+  const { kvs } = await store.range(
+    { ...prefixRange(acceptedPrefix), limit: readMax, skipCount: true },
+    options,
+  )
   return kvs.flatMap((kv) => decode(kv) ?? [])
 }
 

@@ -27,7 +27,7 @@ export class Expiry {
 
   /** Removes the records that are due. Any number of processes may do so at once. */
   async sweep(store: Store, nowMs: number, signal: AbortSignal): Promise<void> {
-    const due = { key: this.#index, end: this.#index + sortable(nowMs), limit: pageSize }
+    const due = { key: this.#index, end: this.#index + sortable(nowMs), limit: pageSize, skipCount: true }
     for (;;) {
       const entries = (await store.range(due, { signal })).kvs.map(({ key }) => key)
       if (entries.length === 0) return
@@ -39,7 +39,9 @@ export class Expiry {
 
   /** The wall time after which the first record is due, or infinity if there is none. */
   async firstDueMs(store: Store, signal: AbortSignal): Promise<number> {
-    const [first] = (await store.range({ ...prefixRange(this.#index), limit: 1 }, { signal })).kvs
+    const [first] = (
+      await store.range({ ...prefixRange(this.#index), limit: 1, skipCount: true }, { signal })
+    ).kvs
     return first === undefined ? Infinity : Number.parseInt(first.key.slice(this.#index.length), 10)
   }
 

@@ -1,5 +1,5 @@
 import type { ByteString } from '../base/bytes.ts'
-import type { KeyValue, RangeRequest, ReadOptions, Store } from '../contracts/store.ts'
+import type { KeyRange, KeyValue, RangeRequest, ReadOptions, Store } from '../contracts/store.ts'
 
 /** The whole of a range at one revision, in as many reads as the bound on a reply asks for. */
 export async function readWholeRange(
@@ -15,7 +15,7 @@ export async function readWholeRange(
   },
   options?: ReadOptions,
 ): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
-  const first = await store.range(request, options)
+  const first = await store.range({ ...request, skipCount: true }, options)
   const kvs = [...first.kvs]
   let more = first.more
   while (more) {
@@ -23,13 +23,26 @@ export async function readWholeRange(
     if (last === undefined) break
     // The smallest key after the last one read.
     const next = await store.range(
-      { ...request, key: `${last.key}\u0000`, revision: request.revision ?? first.revision },
+      { ...request, key: `${last.key}\u0000`, revision: request.revision ?? first.revision, skipCount: true },
       options,
     )
     kvs.push(...next.kvs)
     more = next.more && next.kvs.length > 0
   }
   return { revision: first.revision, kvs }
+}
+
+/** A read whose `count` is above 0 if the range has a key. Unlike `countOnly`, it stops at the first. */
+export function firstKeyOf(range: KeyRange): RangeRequest {
+  return { ...range, limit: 1, keysOnly: true, skipCount: true }
+}
+
+export async function hasKeys(
+  store: Pick<Store, 'range'>,
+  range: KeyRange,
+  options?: ReadOptions,
+): Promise<boolean> {
+  return (await store.range(firstKeyOf(range), options)).count > 0
 }
 
 /** The reply's keys in the order in which they were made. */
@@ -44,7 +57,7 @@ export async function* keysIn(
   options?: ReadOptions,
 ): AsyncGenerator<KeyValue> {
   for (let { key } = request; ; ) {
-    const { kvs, more } = await store.range({ limit: 1_000, ...request, key }, options)
+    const { kvs, more } = await store.range({ limit: 1_000, ...request, key, skipCount: true }, options)
     yield* kvs
     if (!more || kvs.length === 0) return
     key = `${kvs.at(-1)?.key}\u0000`

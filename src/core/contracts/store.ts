@@ -298,6 +298,11 @@ export interface RangeRequest extends KeyRange {
   readonly keysOnly?: boolean
   /** Returns only the number of keys, in `count`. Default false. */
   readonly countOnly?: boolean
+  /**
+   * Lets the engine stop at the end of the page. `count` may then be as low as the number of returned keys,
+   * while `more` stays exact. `countOnly` overrides it. Default false.
+   */
+  readonly skipCount?: boolean
   /** Reads at this revision, or fails with `compacted` or `future-revision`. Default: the latest. */
   readonly revision?: number
 }
@@ -319,7 +324,7 @@ export interface RangeReply {
   /** The store's revision at which the read was made. */
   readonly revision: number
   readonly kvs: readonly KeyValue[]
-  /** Number of keys in the range, whatever the limit. */
+  /** Number of keys in the range, whatever the limit. With `skipCount`, a lower bound. */
   readonly count: number
   /** True if more keys match than were returned. */
   readonly more: boolean

@@ -11,7 +11,7 @@ export async function storedNames(store: Store, prefix: ByteString, call: CallOp
 export async function storedSegments(store: Store, prefix: ByteString, call: CallOptions): Promise<string[]> {
   const segments: string[] = []
   for (let { key, end } = prefixRange(prefix); ; ) {
-    const { kvs } = await store.range({ key, end, limit: 1, keysOnly: true }, call)
+    const { kvs } = await store.range({ key, end, limit: 1, skipCount: true, keysOnly: true }, call)
     const segment = kvs[0]?.key.slice(prefix.length).split('/')[0]
     if (segment === undefined) return segments
     segments.push(segment)

@@ -47,6 +47,8 @@ export function withinLimit(bound: ByteString, keyBytesMax: number): ByteString 
 function validateRangeOptions(request: RangeRequest, field: string): void {
   if (request.limit !== undefined) validateInteger(`${field}.limit`, request.limit, 0)
   if (request.revision !== undefined) validateInteger(`${field}.revision`, request.revision, 1)
+  if (request.skipCount !== undefined && typeof request.skipCount !== 'boolean')
+    throw invalidArgument(`${field}.skipCount`, request.skipCount, 'true or false')
   if (request.order !== undefined && request.order !== 'ascending' && request.order !== 'descending') {
     throw invalidArgument(`${field}.order`, request.order, `'ascending' or 'descending'`)
   }

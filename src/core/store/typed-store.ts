@@ -81,12 +81,17 @@ export interface ListOptions extends ReadOptions {
   readonly revision?: number
   /** The key to start at (inclusive), for pagination. In descending order, it is the greatest key. */
   readonly from?: string
+  /**
+   * Skips the total, which can cost far more than the page on PostgreSQL. `count` is then the number of
+   * returned items. Default false.
+   */
+  readonly skipCount?: boolean
 }
 
 /** One page of items from `store.list`. */
 export interface List<Value> {
   readonly items: readonly Item<Value>[]
-  /** The number of matching keys, starting at `from` and ignoring `limit`. */
+  /** The number of matching keys, starting at `from` and ignoring `limit`, unless `skipCount` is set. */
   readonly count: number
   /** True if more keys match than were returned. */
   readonly more: boolean
@@ -218,13 +223,13 @@ export class TypedStore<Value = unknown> {
    * ```
    */
   async list(prefix: string, options: ListOptions = {}): Promise<List<Value>> {
-    const { limit, order, revision, from, ...read } = options
+    const { limit, order, revision, from, skipCount = false, ...read } = options
     const range = listRange(prefix, order, from)
     try {
-      const reply = await this.raw.range({ ...range, limit, order, revision }, read)
+      const reply = await this.raw.range({ ...range, limit, order, revision, skipCount }, read)
       return {
         items: reply.kvs.map((kv) => this.#item(kv)),
-        count: reply.count,
+        count: skipCount ? reply.kvs.length : reply.count,
         more: reply.more,
         revision: reply.revision,
       }

@@ -111,6 +111,7 @@ function operationJson(operation: Operation): OperationJson {
       ...(operation.order === 'descending' ? { descending: true } : {}),
       ...(operation.keysOnly === true ? { keysOnly: true } : {}),
       ...(operation.countOnly === true ? { countOnly: true } : {}),
+      ...(operation.skipCount === true ? { skipCount: true } : {}),
     }
   }
   return operation.previous === true ? { ...range, previous: true } : range

@@ -2,6 +2,7 @@ import { applying } from './sql/applying.ts'
 import { readHistory } from './sql/read-history.ts'
 import { inlinedWrites } from './sql/inlined-writes.ts'
 import { keeping } from './sql/keeping.ts'
+import { pagedReads } from './sql/paged-reads.ts'
 import { plainTxn } from './sql/plain-txn.ts'
 import { putting } from './sql/putting.ts'
 import { reading } from './sql/reading.ts'
@@ -52,5 +53,6 @@ export const storeSchema: MigrationSeries = {
     inlinedWrites(schema) +
     plainTxn(schema, channel) +
     readHistory(schema) +
-    sharedSyncs(schema, channel),
+    sharedSyncs(schema, channel) +
+    pagedReads(schema),
 }

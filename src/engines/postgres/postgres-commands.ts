@@ -58,7 +58,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   readonly #calls: Calls<Statement, readonly Row[]>
   readonly #place: Place
   readonly #timeline: Timeline
-  readonly #hasReadHistory: boolean
+  readonly #features: SchemaFeatures
   readonly #sharesSyncs: boolean
   /** The newest revision at the last sweep, flushed or not. */
   #sweptAt = 0
@@ -69,7 +69,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     timeline: Timeline,
     features: SchemaFeatures = {},
   ) {
-    this.#hasReadHistory = features.hasReadHistory === true
+    this.#features = features
     this.#sharesSyncs = features.sharesSyncs === true
     this.writes = commandBatches(place, calls.world.random, features)
     this.gets = getBatches(place, this.#sharesSyncs)
@@ -114,7 +114,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   async range(request: RangeRequest, attempt: Attempt, bytesMax?: number): Promise<RangeReply> {
     if (request.end === undefined && jobKeyPattern.test(request.key))
       return rangesOf(await this.readTxn(readingOf([request]), attempt))[0] as RangeReply
-    const rows = await this.#run(attempt, rangeStatement(this.#place, request, this.#sharesSyncs, bytesMax))
+    const rows = await this.#run(attempt, rangeStatement(this.#place, request, this.#features, bytesMax))
     return rangeReplyOf(rows, request)
   }
 
@@ -146,7 +146,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   async history({ ranges, after, previous }: HistoryQuery, attempt: Attempt): Promise<HistoryPage> {
     const spans = spansOf(ranges)
     const options = { after, previous, isFlushed: this.#sharesSyncs }
-    const statementOf = this.#hasReadHistory ? readHistoryStatement : historyStatement
+    const statementOf = this.#features.hasReadHistory === true ? readHistoryStatement : historyStatement
     const rows = await this.#run(attempt, statementOf(this.#place, spans, options))
     this.#timeline.see(Number(rows[0]?.newest))
     const found = historyPageOf(rows)

@@ -5,6 +5,7 @@ import { boundsOf, bufferOf } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
+import type { SchemaFeatures } from './schema-features.ts'
 import { metaRow } from './sql/tables.ts'
 
 /** Every row carries the revision of the moment: one statement, one snapshot. */
@@ -15,17 +16,28 @@ const columns = 'key, value, create_revision, mod_revision, version, lease'
 export function rangeStatement(
   { schema }: Place,
   request: RangeRequest,
-  isFlushed: boolean,
+  { sharesSyncs: isFlushed = false, hasReadPage = false }: SchemaFeatures,
   bytesMax: number = storeLimits.rangeReplyBytesMax,
 ): Statement {
   const { from, end } = boundsOf(request)
   const bounds = [bufferOf(from), bufferOf(end)]
   const at = request.revision
   const limit = request.limit === 0 ? null : (request.limit ?? null)
+  const isDescending = request.order === 'descending'
+  const page = [...bounds, request.countOnly === true ? 0 : limit, bytesMax, request.keysOnly === true]
+  if (isFlushed && hasReadPage)
+    return {
+      name: `read_page${schema}`,
+      text: `select * from ${schema}.read_page($1, $2, $3, $4, $5, $6, $7, $8, true)`,
+      values: [...page, isDescending, request.skipCount === true, at ?? null],
+    }
   if (isFlushed && at === undefined) {
-    const name = request.order === 'descending' ? 'flushed_last' : 'flushed_first'
-    const values = [...bounds, request.countOnly === true ? 0 : limit, bytesMax, request.keysOnly === true]
-    return { name: `${name}${schema}`, text: `select * from ${schema}.${name}($1, $2, $3, $4, $5)`, values }
+    const name = isDescending ? 'flushed_last' : 'flushed_first'
+    return {
+      name: `${name}${schema}`,
+      text: `select * from ${schema}.${name}($1, $2, $3, $4, $5)`,
+      values: page,
+    }
   }
   const meta = metaRow(schema, isFlushed)
   const source = at === undefined ? currentKeys(schema) : olderKeys(schema)
@@ -67,16 +79,17 @@ order by k.${order}`
 
 /** Throws `compacted` or `future-revision`. */
 export function rangeReplyOf(rows: readonly Row[], request: RangeRequest): RangeReply {
-  const first = rows[0] as Row
-  const revision = Number(first.newest)
+  const last = rows.at(-1) as Row
+  const revision = Number(last.newest)
   const at = request.revision
   if (at !== undefined) {
     if (at > revision) throw futureRevision(at, revision)
-    if (at < Number(first.compacted)) throw compacted(at, Number(first.compacted))
+    if (at < Number(last.compacted)) throw compacted(at, Number(last.compacted))
   }
   const kvs = rows.flatMap((row) => (Buffer.isBuffer(row.key) ? [keyValueOf(row)] : []))
-  const count = first.count === undefined ? kvs.length : Number(first.count)
-  return { revision, kvs, count, more: request.countOnly !== true && kvs.length < count }
+  const count = last.count === undefined ? kvs.length : Number(last.count)
+  const more = last.more === true || (request.countOnly !== true && kvs.length < count)
+  return { revision, kvs, count, more }
 }
 
 export function keyValueOf(row: Row): KeyValue {

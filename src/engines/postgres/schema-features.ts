@@ -6,12 +6,14 @@ import { plainTxnFunction } from './sql/plain-txn.ts'
 /** The optional patches that the store's schema has, and that this role may use. Only the schema's owner installs them. */
 export interface SchemaFeatures {
   readonly hasPlainTxn?: boolean
+  readonly hasReadPage?: boolean
   readonly hasReadHistory?: boolean
   readonly sharesSyncs?: boolean
 }
 
 export async function schemaFeatures(client: PostgresClient, { schema }: Place): Promise<SchemaFeatures> {
   const text = `select ${canCall(schema, plainTxnFunction)} as "hasPlainTxn", ${canCall(schema, 'read_history')} as "hasReadHistory",
+  ${canCall(schema, 'read_page')} as "hasReadPage",
   ${canCall(schema, 'late_batch')} as "sharesSyncs"`
   return (await client.query({ text, types })).rows[0] as SchemaFeatures
 }

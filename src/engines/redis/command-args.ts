@@ -57,6 +57,7 @@ function operationArgs(operation: Operation): RedisArgument[] {
     flag(operation.order === 'descending'),
     flag(operation.keysOnly),
     flag(operation.countOnly),
+    flag(operation.skipCount),
   ]
 }
 

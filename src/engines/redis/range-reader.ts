@@ -97,7 +97,11 @@ export class RangeReader {
   ): Promise<RangeReply> {
     const { revision: at } = request
     const known = at === first.revision ? first.count : undefined
-    const enough = known === undefined ? { limit: Infinity, bytesMax: Infinity } : bounds
+    const mustCount = known === undefined && (request.skipCount !== true || request.countOnly === true)
+    // One key beyond the limit shows that there are more.
+    const enough = mustCount
+      ? { limit: Infinity, bytesMax: Infinity }
+      : { ...bounds, limit: bounds.limit + 1 }
     const current = await this.#currentAt(attempt, request, enough, first.run)
     const before = await this.#changes.before(attempt, current.span, at, current.newest, first.run)
     const all: Shown[] = current.shown.filter(({ key }) => !before.has(key))
@@ -122,8 +126,9 @@ export class RangeReader {
     let bytes = 0
     let newest = request.revision
     let rest: KeyRange = request
-    for (;;) {
-      const page = await this.#page(attempt, { ...request, ...rest, keysOnly: true }, pageKeysMax)
+    for (let wanted = enough.limit; ; wanted *= 4) {
+      const keysMax = Math.min(wanted, pageKeysMax)
+      const page = await this.#page(attempt, { ...request, ...rest, keysOnly: true }, keysMax)
       assertSameRun(run, page.run)
       newest = Math.max(newest, page.revision)
       for (const kv of page.kvs) {

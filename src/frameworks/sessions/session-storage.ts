@@ -3,7 +3,7 @@ import type { PlainKeys } from '../../core/contracts/plain-keys.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { writtenAt } from '../../core/block/key-operations.ts'
-import { readWholeRange } from '../../core/block/range-pages.ts'
+import { firstKeyOf, readWholeRange } from '../../core/block/range-pages.ts'
 import { EntryLeases } from '../../core/leases/entry-leases.ts'
 
 export interface StoredSession {
@@ -55,7 +55,7 @@ class StoreSessions implements SessionStorage {
     }
     const nowMs = this.#world.clock.monotonicMs()
     if (this.#counted === undefined || this.#counted.untilMs <= nowMs)
-      this.#counted = { untilMs: nowMs + recountMs, hasAny: isIn((span) => ({ ...span, countOnly: true })) }
+      this.#counted = { untilMs: nowMs + recountMs, hasAny: isIn(firstKeyOf) }
     return (await this.#counted.hasAny) && (await isIn(({ key }) => ({ key: key + hash })))
   }
 
@@ -91,7 +91,7 @@ class StoreSessions implements SessionStorage {
   async clear(): Promise<void> {
     const { key, end } = this.#live
     for (let more = true; more; ) {
-      const found = await this.#store.range({ key, end, limit: keysPerStep, keysOnly: true })
+      const found = await this.#store.range({ key, end, limit: keysPerStep, skipCount: true, keysOnly: true })
       const last = found.kvs.at(-1)
       if (last === undefined) return
       await this.#store.txn({ then: [{ op: 'delete', key, end: `${last.key}\u0000` }] })

@@ -36,7 +36,7 @@ export async function workerVersions(store: Store, call: CallOptions = {}): Prom
   const processes = new Map<string, ProcessVersion>()
   while (ranges.length > 0) {
     const reading = ranges.splice(0, parallelReads).map(async ({ prefix, ...role }) => {
-      const { kvs } = await store.range({ ...prefixRange(prefix), limit: maxRecords }, call)
+      const { kvs } = await store.range({ ...prefixRange(prefix), limit: maxRecords, skipCount: true }, call)
       return kvs.filter(({ lease }) => lease !== 0).map(({ value }) => ({ role, ...processIn(value) }))
     })
     for (const { role, name, version } of (await Promise.all(reading)).flat()) {

@@ -197,7 +197,8 @@ export class BlobMover {
     return await this.#patiently(async () => {
       const [kv] = await readKeys(from, [fileIdentityKey], {})
       const uploads =
-        kv && (await from.range({ ...prefixRange(fileUploadsPrefix), limit: 1, keysOnly: true }))
+        kv &&
+        (await from.range({ ...prefixRange(fileUploadsPrefix), limit: 1, skipCount: true, keysOnly: true }))
       return { identity: kv && textFromBytes(kv.value), hasBytes: uploads?.kvs[0] !== undefined }
     })
   }

@@ -44,7 +44,13 @@ export async function reconcile(options: ReconcileOptions): Promise<Tally> {
   const tally: Tally = { keys: 0, bytes: 0, leased: 0, differences: 0 }
   let cursor = options.cursor ?? range.key
   for (;;) {
-    const page = await readFrom(options, from, { ...range, key: cursor, revision, limit: pageKeys })
+    const page = await readFrom(options, from, {
+      ...range,
+      key: cursor,
+      revision,
+      limit: pageKeys,
+      skipCount: true,
+    })
     const last = page.kvs.at(-1)
     const isEnd = !page.more || last === undefined
     const end = isEnd ? (range.end ?? null) : after(last.key)
@@ -112,7 +118,7 @@ async function readAll(options: ReconcileOptions, range: KeyRange): Promise<KeyV
   const kvs: KeyValue[] = []
   let { key } = range
   for (;;) {
-    const page = await readFrom(options, options.to, { ...range, key, limit: pageKeys })
+    const page = await readFrom(options, options.to, { ...range, key, limit: pageKeys, skipCount: true })
     kvs.push(...page.kvs)
     const last = page.kvs.at(-1)
     if (!page.more || last === undefined) return kvs

@@ -88,6 +88,7 @@ export class Peeker {
       op: 'range',
       ...prefixRange(root + byteStringFromText(prefix)),
       limit,
+      skipCount: true,
       keysOnly: true,
     } as const
     const length = this.#partitions ?? (await this.#countPartitions(settings))

@@ -3,7 +3,7 @@ import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { isAbsent, putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
-import { readWholeRange } from '../../../core/block/range-pages.ts'
+import { hasKeys, readWholeRange } from '../../../core/block/range-pages.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { type KeyValue, limitsOf, type Store } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -62,7 +62,7 @@ async function checkedHome({ parts, keys, name: type }: Mover, layout: Layout, n
   if (store.capabilities.sharded === true) throw unfit('it is sharded; use replication groups as homes')
   if (kind !== undefined) throw unfit(`it is the main store of an actor type named '${type}'`)
   for (const prefix of layout.parts.map((part) => `${layout.prefix}${part}/`))
-    if ((await store.range({ ...prefixRange(byteStringFromText(prefix)), countOnly: true })).count > 0)
+    if (await hasKeys(store, prefixRange(byteStringFromText(prefix))))
       throw unfit(`it already has keys under '${prefix}'`)
   const [has, needs] = [
     limitsOf(store.capabilities).valueBytesMax,

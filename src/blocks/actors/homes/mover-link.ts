@@ -53,7 +53,7 @@ export class MoverLink {
   async *pages(request: RangeRequest): AsyncGenerator<readonly KeyValue[]> {
     for (let { key } = request; ; ) {
       const { kvs, more } = await briefly(this.#context, () =>
-        this.store.range({ ...request, key, limit: 5_000 }),
+        this.store.range({ ...request, key, limit: 5_000, skipCount: true }),
       )
       yield kvs
       if (!more || kvs.length === 0) return

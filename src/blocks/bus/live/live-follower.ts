@@ -21,7 +21,7 @@ export async function olderChunks(
 ): Promise<unknown[]> {
   const range = { key: pageKey(head.id, position + 1), end: pageKey(head.id, head.start + 1) }
   const chunks: unknown[] = []
-  for (const kv of (await store.range({ ...range, limit: pagesPerRead }, options)).kvs) {
+  for (const kv of (await store.range({ ...range, limit: pagesPerRead, skipCount: true }, options)).kvs) {
     const page = recordIn<Page>(kv)
     const skipped = position + chunks.length - page.start
     if (skipped < 0) break

@@ -161,7 +161,10 @@ class KeyWalk {
     const earlier = namesReaching(rest).map((name) => start + name)
     for (const kv of await readKeys(this.#store, earlier, this.#signal)) if (kv !== undefined) yield found(kv)
     for (let [key, limit] = [start + rest, 16]; !isPassed(); limit = Math.min(8 * limit, 1_000)) {
-      const { kvs, more } = await this.#store.range({ key, end, limit }, { signal: this.#signal })
+      const { kvs, more } = await this.#store.range(
+        { key, end, limit, skipCount: true },
+        { signal: this.#signal },
+      )
       for (const kv of kvs) yield found(kv)
       if (!more) return
       key = `${kvs.at(-1)?.key}\u0000`

@@ -24,7 +24,10 @@ export async function listBlobs(
   let last = ''
   let from = [blobKeys.object(prefix), `${blobKeys.object(after)}\0`].sort()[1] as string
   for (let more = true; more; ) {
-    const page = await store.range({ key: from, end, limit: delimiter === '' ? limit + 1 : 200 }, call)
+    const page = await store.range(
+      { key: from, end, limit: delimiter === '' ? limit + 1 : 200, skipCount: true },
+      call,
+    )
     more = page.more
     for (const kv of page.kvs) {
       if (kv.key < from) continue

@@ -72,7 +72,7 @@ export async function readRanges(
   store: Store,
   requests: readonly RangeRequest[],
   call?: CallOptions,
-): Promise<Pick<RangeReply, 'count' | 'kvs'>[]> {
+): Promise<Omit<RangeReply, 'revision'>[]> {
   const { replies } = await store.txn(
     { then: requests.map((request) => ({ op: 'range', ...request })) },
     call,

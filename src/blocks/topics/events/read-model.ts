@@ -85,6 +85,7 @@ export class ReadModel<Value = unknown> {
     const { items, more } = await this.#store.list(full(prefix), {
       ...call,
       limit,
+      skipCount: true,
       revision,
       from: full(from),
     })

@@ -65,7 +65,11 @@ export async function handOver(parts: HandOverParts, topics: readonly TopicSetti
     if (taken.some(({ name }) => name === topic.name)) await to.remove(topic.name, call)
     await to.create(topic, call)
     const kvs = await groupKeysOf(store, topic.name)
-    const heads = await store.range({ ...prefixRange(`${topicPrefix(topic.name)}events/heads/`), limit: 1 })
+    const heads = await store.range({
+      ...prefixRange(`${topicPrefix(topic.name)}events/heads/`),
+      limit: 1,
+      skipCount: true,
+    })
     for (const partition of allPartitions(topic)) {
       const copy = await copyPartition(parts, { topic: topic.name, partition }, kvs)
       if (heads.kvs.length > 0 && copy.count !== copy.end)

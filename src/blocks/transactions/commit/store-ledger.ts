@@ -124,7 +124,11 @@ export class StoreLedger implements Ledger<StoreChanges> {
   }
 
   async undecided(): Promise<readonly LedgerEntry[]> {
-    const { kvs } = await this.#store.range({ ...prefixRange(undecidedPrefix), limit: undecidedMax })
+    const { kvs } = await this.#store.range({
+      ...prefixRange(undecidedPrefix),
+      limit: undecidedMax,
+      skipCount: true,
+    })
     return kvs.map((kv) => recordIn<{ entry: LedgerEntry }>(kv).entry)
   }
 }

@@ -7,7 +7,7 @@ import { comparesHold, rangeReply, readTxn } from './reading.ts'
 const maxWait = `interval '500 milliseconds'`
 
 /** The row that `key` had in `keys` at a revision, if any. The condition's form makes the planner use the index by key. */
-const versionAt = (schema: string, key: string, revision: string): string => `select * from (
+export const versionAt = (schema: string, key: string, revision: string): string => `select * from (
         select o.key, o.value, o.create_revision, o.revision as mod_revision, o.version, o.lease from ${schema}.history o
         where o.key >= ${key} and (o.key, o.revision) <= (${key}, ${revision}) order by o.key desc, o.revision desc limit 1
       ) v where v.version > 0`

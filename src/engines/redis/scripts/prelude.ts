@@ -110,7 +110,7 @@ end
 export const scanning = String.raw`
 -- Calls 'each' with the keys between two bounds of the index, in order, until it returns false.
 local function scan(low, high, descending, each)
-  local piece = 256
+  local piece = 16
   while true do
     local keys
     if descending then keys = call('ZREVRANGEBYLEX', INDEX, high, low, 'LIMIT', 0, piece)
@@ -119,6 +119,7 @@ local function scan(low, high, descending, each)
       if each(keys[i]) == false then return end
     end
     if #keys < piece then return end
+    piece = 256
     if descending then high = '(' .. keys[#keys] else low = '(' .. keys[#keys] end
   end
 end

@@ -33,6 +33,7 @@ local function takeOperation()
   if kind == 'd' then return { kind = kind, low = take(), high = take(), previous = take() == '1' } end
   local range = { kind = kind, low = take(), high = take(), at = takeNumber(), limit = takeNumber() }
   range.descending, range.keysOnly, range.countOnly = take() == '1', take() == '1', take() == '1'
+  range.skipCount = take() == '1'
   return range
 end
 
@@ -184,6 +185,7 @@ local function readRange(range, budget)
     scanAt(range, function(key, mod)
       count = count + 1
       show(key, mod)
+      return not (isFull and range.skipCount)
     end)
   else
     count = call('ZLEXCOUNT', INDEX, range.low, range.high)

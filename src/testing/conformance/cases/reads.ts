@@ -193,6 +193,24 @@ export const olderReadCases: Cases = {
       ['a', 'b', 'c'],
     )
   },
+  async 'skipCount changes only the count, which stays a lower bound'(scene) {
+    const older = await putAll(scene, ['b', 'c', 'd', 'e'])
+    await scene.txn(scene.putting('a', '1'), scene.deleting('c'), scene.putting('e', '2'))
+    for (const revision of [undefined, older])
+      for (const order of ['ascending', 'descending'] as const)
+        for (const limit of [1, 3, 4]) {
+          const request = { ...scene.range, revision, order, limit }
+          const expected = (await scene.list({ revision, order })).slice(0, limit)
+          const [inTxn] = (await scene.txn({ op: 'range', ...request, skipCount: true })).replies
+          const alone = await scene.store.range({ ...request, skipCount: true })
+          for (const { kvs, more, count } of [alone, inTxn as Omit<typeof alone, 'revision'>]) {
+            check.deepEqual([kvs.map((kv) => scene.plain(kv)), more], [expected, limit < 4])
+            check.ok(count >= limit && count <= 4, `a page of ${limit} among 4 keys has the count ${count}`)
+          }
+        }
+    const counted = { ...scene.range, revision: older, limit: 1, countOnly: true, skipCount: true }
+    check.equal((await scene.store.range(counted)).count, 4)
+  },
   async 'a revision that is not there yet is refused'(scene) {
     const revision = await scene.put('a', '1')
     check.equal((await scene.list({ revision })).length, 1)

@@ -69,7 +69,7 @@ class RemoteView implements KeyView {
       if (!more || found.length >= limit) return found.slice(0, limit)
     }
     const asked = limit > 2 ** 30 ? 0 : Math.max(limit, scanMin)
-    this.#missing.set(`${from}\u0100${end}`, { key: from, end, order, limit: asked })
+    this.#missing.set(`${from}\u0100${end}`, { key: from, end, order, limit: asked, skipCount: true })
     return []
   }
 

@@ -93,7 +93,9 @@ export class StoreJobs implements JobStore {
     this.#assertOpen()
     const names: string[] = []
     for (let range = prefixRange(queuesRoot); ; ) {
-      const [found] = (await this.#store.range({ ...range, limit: 1, keysOnly: true }, options)).kvs
+      const [found] = (
+        await this.#store.range({ ...range, limit: 1, skipCount: true, keysOnly: true }, options)
+      ).kvs
       if (found === undefined) return names.sort()
       const [name = '', kind] = found.key.slice(queuesRoot.length).split('/')
       const head = `${prefixOf(name)}head`
