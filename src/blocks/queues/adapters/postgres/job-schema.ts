@@ -1,5 +1,6 @@
 import type { MigrationSeries } from '../../../../engines/postgres/migrations.ts'
 import { hasFunction, patchOnce } from '../../../../engines/postgres/sql/edit-function.ts'
+import { sequenceCatchUp } from '../../../../engines/postgres/sql/sequence-catch-up.ts'
 import { hasSharedSyncs } from '../../../../engines/postgres/sql/shared-syncs.ts'
 import { bookkeeping } from './sql/bookkeeping.ts'
 import { changing } from './sql/changing.ts'
@@ -37,7 +38,10 @@ export const jobSchema: MigrationSeries = {
       sql: (schema) => `set local search_path = ${schema}, pg_temp;${lookups}${plainCalls(schema)}`,
     },
   ],
-  patch: (schema) => `${notedDeliveries(schema)};${loneJobs()}${fleetPatches(schema)}`,
+  patch: (schema) =>
+    `${notedDeliveries(schema)};${loneJobs()}${fleetPatches(schema)}` +
+    sequenceCatchUp(schema, 'job_queues', 'number', 'needs-index') +
+    sequenceCatchUp(schema, 'job_staged', 'seq', 'busy'),
 }
 
 /** Running calls lock the tables in different orders, so each table is altered in a transaction of its own. Released functions work after each step. */

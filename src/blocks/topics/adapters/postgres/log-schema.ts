@@ -1,4 +1,5 @@
 import type { BlockSchema } from '../../../../engines/postgres/block-tables.ts'
+import { sequenceCatchUp } from '../../../../engines/postgres/sql/sequence-catch-up.ts'
 import { appending } from './sql/appending.ts'
 import { deleting } from './sql/deleting.ts'
 import { events } from './sql/events.ts'
@@ -21,6 +22,9 @@ export const logSchema: BlockSchema = {
         `set local search_path = ${schema}, pg_temp;${tables}${appending}${reading}${deleting}${events(channel)}${staging}${joinedReads}`,
     },
   ],
-  patch: lateAppends,
+  patch: (schema) =>
+    lateAppends(schema) +
+    sequenceCatchUp(schema, 'log_partitions', 'id', 'indexed') +
+    sequenceCatchUp(schema, 'log_staged', 'seq', 'busy'),
   patchMark: 'log_late_append',
 }

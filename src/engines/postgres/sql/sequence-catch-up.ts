@@ -1,0 +1,34 @@
+import { patchOnce } from './edit-function.ts'
+import { asOwner } from './flush-marks.ts'
+
+/**
+ * Logical replication copies rows but not sequences, so a new queue or partition would get the number of an old one.
+ * This patch moves a column's sequence past the table's rows before an insert. For a `busy` table, whose column has no
+ * index, it looks only while the sequence is unused. It runs in a transaction of its own, because it locks the table.
+ */
+export function sequenceCatchUp(
+  schema: string,
+  table: string,
+  column: string,
+  kind: 'indexed' | 'needs-index' | 'busy',
+): string {
+  const sequence = `'${table}_${column}_seq'`
+  const last = `coalesce(pg_sequence_last_value(${sequence}), 0)`
+  const sql = `
+  ${kind === 'needs-index' ? `create index ${table}_by_${column} on ${table} (${column});` : ''}
+  create function catch_up_${table}() returns trigger language plpgsql ${asOwner} as $$
+  declare v_max bigint;
+  begin
+    ${kind === 'busy' ? `if ${last} > 0 then return null; end if;` : ''}
+    select max(${column}) into v_max from ${table};
+    -- Only one session may set it. The others wait for that, and not for the end of its transaction.
+    while v_max > ${last} loop
+      if not pg_try_advisory_xact_lock(hashtextextended('${schema}.${table}', 0)) then perform pg_sleep(0.001);
+      elsif v_max > ${last} then perform setval(${sequence}, v_max);
+      end if;
+    end loop;
+    return null;
+  end $$;
+  create trigger catch_up before insert on ${table} execute function catch_up_${table}();`
+  return `begin; commit;${patchOnce(schema, table, `catch_up_${table}`, sql)}`
+}
