@@ -1,3 +1,7 @@
+import type { Duration } from '../core/base/duration.ts'
+import { durationArgument } from '../core/contracts/duration-argument.ts'
+import { refusal } from '../core/contracts/errors.ts'
+import { pause } from '../core/contracts/waiting.ts'
 import type { World } from '../core/contracts/world.ts'
 import { declaredAdapters } from './declared-adapters.ts'
 import type { NatsStoreOptions } from '../engines/nats/nats-options.ts'
@@ -41,11 +45,37 @@ export function openPostgresStore(world: World, options: PostgresStoreOptions): 
   return connectPostgres(world, options, declaredAdapters())
 }
 
+/** Each attempt makes the application's calls queue behind its request for a lock. */
+const migrationRetryMs = 10_000
+
 /**
  * Creates or migrates the tables of the store, queues, topics and blobs. Run it with a privileged role if the
  * application's role cannot change the schema. It rejects like {@link openPostgresStore}.
+ *
+ * @param wait How long to keep trying while a dump or a long transaction locks the tables, before rejecting
+ * with `timeout`. Without it, optional updates are then left out with a warning.
  */
-export async function migratePostgres(world: World, options: PostgresStoreOptions): Promise<void> {
+export async function migratePostgres(
+  world: World,
+  options: PostgresStoreOptions,
+  wait?: Duration,
+): Promise<void> {
+  const endMs = world.clock.monotonicMs() + durationArgument('wait', wait ?? 0)
+  const problem = 'could not finish the migration, because a dump or a long transaction has locked the tables'
+  while (!(await tryMigration(world, options))) {
+    if (wait === undefined)
+      return world.logger.log('warn', problem, {
+        advice: "pass a time to wait: migratePostgres(world, options, '1h')",
+      })
+    const leftMs = endMs - world.clock.monotonicMs()
+    if (leftMs <= 0) throw refusal('timeout', `${problem}; run it again when that has ended`)
+    await pause(world, Math.min(leftMs, migrationRetryMs), undefined, true)
+  }
+}
+
+/** Returns false if locks have kept an update out. */
+async function tryMigration(world: World, options: PostgresStoreOptions): Promise<boolean> {
+  const migration = { wasBlocked: false }
   const adapters = declaredAdapters()
   const withTables = <T>(open?: (access: PostgresAccess) => T): typeof open =>
     open && ((access) => open({ ...access, needsTables: true }))
@@ -59,12 +89,13 @@ export async function migratePostgres(world: World, options: PostgresStoreOption
       postgresLog: withTables(adapters.postgresLog?.bind(adapters)),
       postgresBlobs: withTables(adapters.postgresBlobs?.bind(adapters)),
     },
-    true,
+    migration,
   )
   try {
     await store.openJobs?.()
     await store.openLog?.()
     await store.openBlobs?.()
+    return !migration.wasBlocked
   } finally {
     await store.close()
   }

@@ -233,6 +233,47 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     expect(await numberOf('select born_published.flushed_revision()')).toBeGreaterThan(0)
   })
 
+  test('migratePostgres can wait for a dump, and fails if that lasts too long', async ({ skip }) => {
+    const { world } = await connect('dumped', await importOf03({ skip }))
+    const options = { url: server.url, schema: 'dumped' }
+    const dump = await session('begin; lock dumped.meta in access share mode')
+    await migratePostgres(world, options)
+    await expect(migratePostgres(world, options, 0)).rejects.toMatchObject({ code: 'timeout' })
+    const logger = Object.create(world.logger, { log: { value: () => void dump.query('rollback') } })
+    await migratePostgres({ ...world, logger }, options, '10m')
+    expect(await numberOf('select dumped.flushed_revision()')).toBeGreaterThanOrEqual(0)
+  })
+
+  test('queues and topics stay apart when sequences start again, as after logical replication', async () => {
+    const { queues, topics } = await connect('moved')
+    const transaction = await session('select')
+    const fill = async (name: string) => {
+      const [queue, topic] = [queues.open(name), topics.topic(name, { partitions: 1 })]
+      await Promise.all([queue.add(`${name} 1`), topic.publish(`${name} 1`)])
+      await transaction.query('begin')
+      for (const data of [`${name} 2`, `${name} 3`]) {
+        await queue.add(data, { transaction })
+        await topic.publish(data, { transaction })
+        await transaction.query(
+          `select setval(oid, 1, false) from pg_class where relkind = 'S' and relnamespace = 'moved'::regnamespace`,
+        )
+      }
+      await transaction.query('commit')
+    }
+    await fill('old')
+    await fill('new')
+    for (const name of ['new', 'old']) {
+      const expected = [1, 2, 3].map((number) => `${name} ${number}`)
+      const ran: unknown[] = []
+      queues.open(name).process(({ data }) => void ran.push(data))
+      await expect.poll(() => ran).toEqual(expected)
+      await expect
+        .poll(() => dataOf(topics.topic(name).read({ from: 'start', until: 'end' })))
+        .toEqual(expected)
+      await topics.topic(name).remove()
+    }
+  })
+
   test('no query is compiled while an older transaction keeps the new indexes unusable', async ({ skip }) => {
     let version = 0
     const use = async ({ store, queues, topics }: current.Althing) => {

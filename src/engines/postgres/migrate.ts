@@ -2,6 +2,7 @@ import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { PostgresClient } from './library.ts'
 import { types } from './library.ts'
 import type { MigrationSeries } from './migrations.ts'
+import type { ExplicitMigration } from './options.ts'
 import type { Place } from './place.ts'
 
 const insufficientPrivilege = '42501'
@@ -20,15 +21,18 @@ export async function migrate(
   place: Place,
   series: MigrationSeries,
   mayMigrate: boolean,
-  isExplicit = false,
+  explicit?: ExplicitMigration,
 ): Promise<void> {
   const isNew = (await applyMissing(client, place, series, mayMigrate)) === 0
-  const leave = isNew || isExplicit ? `select set_config('althing.may_add_tables', 'on', true);` : ''
+  const leave =
+    isNew || explicit !== undefined ? `select set_config('althing.may_add_tables', 'on', true);` : ''
   const patch = mayMigrate ? series.patch?.(place.schema, place.channel) : undefined
-  for (let attempt = 0; patch !== undefined && attempt < patchAttempts; attempt++) {
+  if (patch === undefined) return
+  for (let attempt = 0; attempt < patchAttempts; attempt++) {
     const state = await run(client, leave + patch).catch(({ code }: { readonly code?: string }) => code)
     if (!lockFailures.includes(state)) return
   }
+  if (explicit !== undefined) explicit.wasBlocked = true
 }
 
 /** Resolves with the version that it found. */

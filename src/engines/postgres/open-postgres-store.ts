@@ -16,7 +16,12 @@ import { type PostgresClient, type PostgresPool, type Row, types } from './libra
 import { adoptEarlierSchema, migrate } from './migrate.ts'
 import { type MigrationSeries, storeSchema } from './migrations.ts'
 import { openPool } from './open-pool.ts'
-import { type CheckedOptions, checkOptions, type PostgresStoreOptions } from './options.ts'
+import {
+  type CheckedOptions,
+  checkOptions,
+  type ExplicitMigration,
+  type PostgresStoreOptions,
+} from './options.ts'
 import type { Place } from './place.ts'
 import { PostgresCommands } from './postgres-commands.ts'
 import { PostgresConnection } from './postgres-connection.ts'
@@ -62,9 +67,9 @@ export async function connectPostgres(
   world: World,
   options: PostgresStoreOptions,
   adapters: EngineAdapters,
-  isMigration = false,
+  migration?: ExplicitMigration,
 ): Promise<PostgresStore> {
-  const store = await pastPooler(options, (checked) => openOn(world, { ...checked, isMigration }, adapters))
+  const store = await pastPooler(options, (checked) => openOn(world, { ...checked, migration }, adapters))
   warnOfSettings(world.logger, options)
   return store
 }
@@ -141,13 +146,13 @@ async function prepareBlocks(
 
 /** Concurrent callers share one migration, and the next caller retries a failed one. */
 function preparing(
-  { place, mayMigrate }: CheckedOptions,
+  { place, mayMigrate, migration }: CheckedOptions,
   onPrimary: (work: Work<Row>) => Promise<Row>,
 ): PostgresAccess['prepare'] {
   const prepared: Record<string, Promise<Row> | undefined> = {}
   return (series, text) =>
     (prepared[series.table] ??= onPrimary(async (client) => {
-      await migrate(client, place, series, mayMigrate)
+      await migrate(client, place, series, mayMigrate, migration)
       return (await client.query({ text, types })).rows[0] as Row
     }).catch((error: unknown) => {
       prepared[series.table] = undefined
@@ -163,9 +168,9 @@ function warnOfStandby({ logger }: World): void {
 async function prepareSchema(
   world: World,
   client: PostgresClient,
-  { place, mayMigrate, isMigration }: CheckedOptions,
+  { place, mayMigrate, migration }: CheckedOptions,
 ): Promise<SchemaFeatures> {
-  await migrate(client, place, storeSchema, mayMigrate, isMigration)
+  await migrate(client, place, storeSchema, mayMigrate, migration)
   if (await adoptEarlierSchema(client, place, mayMigrate))
     warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')
   const features = await schemaFeatures(client, place)

@@ -41,12 +41,17 @@ export interface PostgresStoreOptions extends PollingOptions {
   readonly prepare?: boolean
 }
 
+export interface ExplicitMigration {
+  /** Set when an update was left out, because another session had locked its tables. */
+  wasBlocked: boolean
+}
+
 export interface CheckedOptions extends CheckedPollingOptions {
   readonly place: Place
   readonly source: { readonly pool: PostgresPool } | PostgresSource
   readonly mayMigrate: boolean
-  /** The caller is `migratePostgres`. */
-  readonly isMigration?: boolean
+  /** Set if the caller is `migratePostgres`. */
+  readonly migration?: ExplicitMigration | undefined
   readonly usesNames: boolean
   /** A pool that the user has supplied or sized is used as it is. */
   readonly queuesBursts: boolean
