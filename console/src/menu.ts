@@ -104,6 +104,7 @@ export const menu = {
   queues: { page: QueuesView, title: () => queueText('title') },
   topics: { ...needing('hasLog'), page: TopicsView, title: () => topicText('title') },
   streams: { ...needing('hasLog'), page: StreamsView, title: () => streamText('title') },
+  workflows: { page: TransactionsView, title: () => transactionText('workflows') },
   transactions: { page: TransactionsView, title: () => transactionText('title') },
   compute: { page: ComputeView, title: () => computeText('title') },
   actors: { page: ActorsView, title: () => actorText('title') },
@@ -131,7 +132,7 @@ export const menuGroups = [
   ['nav.operations', ['overview', 'health', 'alerts', 'members', 'groups', 'versions']],
   ['nav.coordination', ['locks', 'services', 'schedules']],
   ['nav.data', ['keys', 'shards', 'caches', 'config', 'files']],
-  ['nav.messaging', ['queues', 'topics', 'streams', 'transactions', 'actors', 'compute']],
+  ['nav.messaging', ['queues', 'topics', 'streams', 'workflows', 'transactions', 'actors', 'compute']],
   ['nav.traffic', ['traffic', 'resilience']],
   ['nav.tracing', ['traces', 'latency', 'logs', 'lab', 'faults']],
 ] as const

@@ -114,7 +114,7 @@ for (const [engine, newUrl] of Object.entries(engines)) {
         await page.locator('.tile', { hasText }).waitFor()
       work.isFixed = true
       await (await askToReplay(page)).click()
-      await page.locator('nav a[href="#/transactions"]').click()
+      await page.locator('nav a[href="#/workflows"]').click()
       await page.getByRole('link', { name: 'order-7' }).click()
       await page.getByRole('button', { name: 'Retry now' }).click()
       await page.getByRole('dialog').getByRole('button', { name: 'Retry now' }).click()

@@ -54,7 +54,7 @@ export const distantDefaults: Readonly<Record<string, readonly string[]>> = {
   'streams maxAheadMs': ['SourceOptions.maxAhead'],
   'workflows stopTimeouts': ['Saga.step(3).stopTimeout'],
   'cli somePictures': ['althing demo --pictures'],
-  'efforts pauses': ['StepOptions.backoff'],
+  'activity pauses': ['StepOptions.backoff'],
 }
 
 export const notFound = 'not found'

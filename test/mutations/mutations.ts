@@ -19,6 +19,7 @@ import { storeMutations } from './store-mutations.ts'
 import { streamMutations } from './stream-mutations.ts'
 import { syncMutations } from './sync-mutations.ts'
 import { topicMutations } from './topic-mutations.ts'
+import { workflowMutations } from './workflow-mutations.ts'
 import { zabMutations } from './zab-mutations.ts'
 import { znodeMutations } from './znode-mutations.ts'
 
@@ -27,6 +28,7 @@ export const mutations = [
   ...clientMutations,
   ...coordinationMutations,
   ...serviceMutations,
+  ...workflowMutations,
   ...topicMutations,
   ...shardOperatingMutations,
   ...eventMutations,

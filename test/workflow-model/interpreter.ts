@@ -18,6 +18,7 @@ export interface Deployment {
   /** By the name of the child, which is its input. */
   readonly flows: Map<string, Flow>
   readonly release: number
+  readonly compensateLosers: boolean
   readonly reject: (error: Error) => Error
 }
 
@@ -51,13 +52,8 @@ export class Interpreter {
   async #node(node: Node): Promise<unknown> {
     const [saga, { ledger, release }] = [this.#saga, this.#at]
     switch (node.type) {
-      case 'race': {
-        for (const { name } of node.members) ledger.entry(this.#run, name).mayBeAbandoned = true
-        const { name } = await saga.race(
-          Object.fromEntries(node.members.map((each) => [each.name, this.#call(each)])),
-        )
-        return this.#use(name)
-      }
+      case 'race':
+        return await this.#race(node.members)
       case 'all':
         return await Promise.all(node.branches.map((branch) => this.#nodes(branch)))
       case 'catch':
@@ -84,6 +80,15 @@ export class Interpreter {
     }
   }
 
+  async #race(members: readonly Leaf[]): Promise<void> {
+    const { ledger, compensateLosers } = this.#at
+    for (const { name } of members) ledger.entry(this.#run, name).mayBeAbandoned = true
+    const calls = Object.fromEntries(members.map((each) => [each.name, this.#call(each)]))
+    if (compensateLosers) for (const { name } of members) ledger.entry(this.#run, name).mayLose = true
+    const { name: winner } = await this.#saga.race(calls, { compensateLosers })
+    this.#use(winner)
+  }
+
   #use(name: string): void {
     if (/^(step|child)/.test(name)) this.#run.used.add(name)
   }
@@ -92,7 +97,11 @@ export class Interpreter {
     const [saga, { name }] = [this.#saga, node]
     if (node.type === 'step') {
       const options = { attempts: 2, timeout: node.timeout, compensate: this.#compensation(node) }
-      return saga.step(name, (context) => this.#work(node, context), options)
+      const values = `${saga.uuid()} at ${saga.now()}`
+      const step = saga.step(name, (context) => this.#work(node, context).then(() => values), options)
+      const rule = 'a replay gives the values of the first run'
+      step.then((first) => this.#at.ledger.expect(first === values, rule, name)).catch(() => {})
+      return step
     }
     if (node.type !== 'child')
       return node.type === 'sleep' ? saga.sleep(name, node.ms) : saga.waitFor('event', { timeout: node.ms })
@@ -106,6 +115,7 @@ export class Interpreter {
   }
 
   #compensation({ name, undoFrom }: StepNode | ChildNode): (() => void) | undefined {
+    this.#at.ledger.entry(this.#run, name).lackedUndo ||= this.#at.release < undoFrom
     if (this.#at.release < undoFrom) return undefined
     this.#run.undoable.add(name)
     return () => void Object.assign(this.#enter(name), { isApplied: false, wasUndone: true })
@@ -120,6 +130,7 @@ export class Interpreter {
   async #work({ name, ms, outcome, obeysSignal }: StepNode, context: RunningStep): Promise<string> {
     const { ledger, loop, reject } = this.#at
     const [entry, { crashes }] = [this.#enter(name), ledger]
+    this.#saga.uuid()
     entry.wasCalled = true
     entry.mayBeAbandoned ||= ms === stubbornMs
     entry.running += 1
@@ -132,6 +143,7 @@ export class Interpreter {
     ledger.running -= 1
     if (ledger.crashes > crashes) return await new Promise(() => {})
     entry.running -= 1
+    this.#saga.uuid()
     if (obeysSignal) context.signal.throwIfAborted()
     const declined = (): Error => Object.assign(new Error('declined'), { code: 'card_declined' })
     if (outcome === 'refuses') throw reject(declined())

@@ -10,6 +10,10 @@ export interface Entry {
   hasOverlap: boolean
   /** It outlives its stop timeout, or is in a race, so Althing may stop waiting for it. */
   mayBeAbandoned: boolean
+  /** It is in a race that compensates its losers. */
+  mayLose?: boolean
+  /** Some release that reached it gave it no compensation. */
+  lackedUndo?: boolean
 }
 
 export interface Run {
@@ -125,7 +129,11 @@ export class Ledger {
     expect(!isApplied || isInResult || reason !== undefined, 'every effect is used, undone or reported')
     expect(!entry.hasOverlap || isExcused, 'the next attempt or compensation follows the end of the work')
     expect(!isInResult || (isApplied && reason === undefined), 'a result stands, and raises no alarm')
-    expect(!wasUndone || end.state === 'aborted', 'only a rollback compensates')
+    const isLoser = entry.mayLose === true && !isInResult
+    expect(!wasUndone || end.state === 'aborted' || isLoser, 'only a rollback or a race compensates')
+    const isSettled = end.steps.every((step) => step.outcome !== undefined)
+    if (isLoser && isApplied && isSettled && entry.lackedUndo !== true)
+      expect(reason === 'unfinished', 'a race compensates its losers')
     expect(entry.wasCalled || this.crashes > 0 || !wasUndone, 'a step that never ran is not compensated')
     if (end.state === 'aborted' && isApplied && undoable.has(name))
       expect(

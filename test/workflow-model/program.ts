@@ -46,6 +46,7 @@ export interface Program extends Flow {
   readonly events: readonly { readonly atMs: number; readonly type: (typeof eventTypes)[number] }[]
   /** The worker dies just before or after these commits. */
   readonly crashes: readonly number[]
+  readonly compensateLosers: boolean
 }
 
 /** Release 0 is a mistake that has lost all compensations. Release 2 adds some, adds patches and fixes misuses. */
@@ -71,6 +72,7 @@ export class ProgramGenerator {
         type: this.#pick(eventTypes),
       })),
       crashes: this.#some(0, 2, () => this.#pick([1, 2, 3, 4, 5, 6, 7, 8, 10, 12, 15])),
+      compensateLosers: this.#names % 3 === 0,
     }
   }
 

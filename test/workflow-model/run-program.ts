@@ -74,7 +74,9 @@ class Scene {
         'flow',
         (saga, name: string) => {
           const deployment = { ledger, loop, flows, handle, release: this.#release, reject: build.reject }
-          return new Interpreter(saga, deployment).run(flows.get(name) ?? program)
+          // Earlier releases lack the option.
+          const compensateLosers = program.compensateLosers && builds.length === 1
+          return new Interpreter(saga, { ...deployment, compensateLosers }).run(flows.get(name) ?? program)
         },
       )
       return handle

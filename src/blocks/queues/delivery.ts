@@ -136,6 +136,11 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
     this.fence = fence
   }
 
+  /** For blocks that end a delivery themselves. */
+  static claimOf(delivery: ActiveDelivery<string>): Claim {
+    return delivery.#claim
+  }
+
   get key(): string | undefined {
     return this.header.key
   }

@@ -15,7 +15,8 @@ import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { digestOf } from './digest.ts'
 import { checkedKey } from './idempotency-key.ts'
 import { jsonText } from './json-text.ts'
-import { transactionsPrefix, valueIn } from '../workflows/saga-record.ts'
+import { transactionsPrefix } from '../workflows/saga-record.ts'
+import { valueIn } from '../workflows/values.ts'
 
 /** Options for `transactions.once`. */
 export interface OnceOptions {

@@ -17,6 +17,7 @@ export type { ChoreographedStep, StepResults } from '../workflows/choreography.t
 export type {
   ChildOptions,
   CompensationContext,
+  RaceOptions,
   RunningStep,
   Saga,
   StepContext,

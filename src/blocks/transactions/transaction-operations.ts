@@ -90,7 +90,13 @@ const history = z
         child: place,
       }),
     ),
-    replay: z.object({ seed: words, startMs: z.number(), checkedFrom: whole, isFinal: z.boolean() }),
+    replay: z.object({
+      seed: words,
+      startMs: z.number(),
+      checkedFrom: whole,
+      isFinal: z.boolean(),
+      draws: z.record(z.string(), z.any()).optional(),
+    }),
   })
   .meta({ id: 'SagaHistory' }) satisfies Describes<SagaHistory>
 

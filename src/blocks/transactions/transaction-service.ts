@@ -109,8 +109,8 @@ export class TransactionService extends Service {
     this.#driver = driver
     this.held.set(driver, () => Promise.all([this.#queues.close(), driver.close()]))
     const ended = async (path: string, signal: AbortSignal): Promise<SagaRecord | undefined> => {
-      const firstPass = driver.firstPass(path)
-      const record = firstPass && (await untilAborted(firstPass, signal))
+      const firstTask = driver.firstTask(path)
+      const record = firstTask && (await untilAborted(firstTask, signal))
       return record ?? (await ends.of(path, signal).then((kv) => kv && recordIn<SagaRecord>(kv)))
     }
     const replies = new EndWatch(store, world, { open: keys.sent, ended: [keys.replies] })

@@ -9,7 +9,8 @@ import { testSaga } from '../../testing/sagas/test-saga.ts'
 import { reject } from '../queues/job-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { Saga } from './saga.ts'
-import { keys, payloadBytesMax, type SagaRecord } from './saga-record.ts'
+import { keys, type SagaRecord } from './saga-record.ts'
+import { payloadBytesMax } from './values.ts'
 import { indexUpkeep } from './state-index.ts'
 
 const tooLarge = 'x'.repeat(payloadBytesMax)

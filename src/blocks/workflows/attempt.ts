@@ -11,6 +11,10 @@ export interface AttemptLimits {
   readonly stopMs?: number | undefined
 }
 
+type Alarm = 'answer' | 'heartbeat' | 'save' | 'cancel' | 'deadline' | 'stop'
+
+const heartbeatSaveMs = 1_000
+
 /** One call of a user's step. After a timeout it waits for the function to stop, and abandons one that does not. */
 export class Attempt {
   /** Firing it asks the step to stop. */
@@ -23,45 +27,55 @@ export class Attempt {
   readonly #world: World
   readonly #limits: AttemptLimits
   readonly #outcome = createDeferred<unknown>()
+  readonly outcome = this.#outcome.promise
   #failure: { readonly reason: unknown } | undefined
-  #limit: Timer | undefined
-  #silence: Timer | undefined
+  readonly #alarms = new Map<Alarm, Timer>()
+  #hasUnsavedBeat = false
 
   constructor(world: World, limits: AttemptLimits) {
     this.#world = world
     this.#limits = limits
-    this.#limit = this.#endAfter(limits.timeoutMs, 'answer')
-    this.beat()
+    this.#expect('answer', limits.timeoutMs)
+    this.#expect('heartbeat', limits.heartbeatMs)
   }
 
-  get outcome(): Promise<unknown> {
-    return this.#outcome.promise
-  }
-
-  async run(step: () => unknown): Promise<unknown> {
+  async run<Result>(step: () => Result): Promise<Awaited<Result>> {
     void this.#follow(step)
     try {
-      return await this.outcome
+      return (await this.outcome) as Awaited<Result>
     } finally {
       this.isOver = true
-      this.#limit?.cancel()
-      this.#silence?.cancel()
+      for (const timer of this.#alarms.values()) timer.cancel()
     }
   }
 
-  beat(): void {
-    this.#silence?.cancel()
-    this.#silence = this.#endAfter(this.#limits.heartbeatMs ?? Infinity, 'heartbeat')
+  /** Sets an alarm, unless it was set before. It ends with the attempt. */
+  after(alarm: Alarm, ms: number, ring: () => void): void {
+    if (ms < Infinity && !this.isOver && !this.#alarms.has(alarm))
+      this.#alarms.set(alarm, this.#world.timers.after(ms, ring))
+  }
+
+  /** Saves the first heartbeat at once, and then at most one each second. */
+  beat(save: () => void): void {
+    this.#expect('heartbeat', this.#limits.heartbeatMs)
+    this.#hasUnsavedBeat = true
+    const flush = (): void => {
+      this.#alarms.delete('save')
+      if (!this.#hasUnsavedBeat) return
+      this.#hasUnsavedBeat = false
+      this.after('save', heartbeatSaveMs, flush)
+      save()
+    }
+    if (!this.#alarms.has('save')) flush()
   }
 
   /** Fails the attempt once the function has stopped, or has had its time to do so. */
-  readonly end = (reason: unknown): void => {
+  end(reason: unknown): void {
     if (this.#failure !== undefined || this.isOver) return
     const { stopMs = 0 } = this.#limits
     this.#failure = { reason }
-    this.#limit?.cancel()
     if (stopMs === 0) return this.abandon(reason)
-    this.#limit = this.#world.timers.after(stopMs, () => this.abandon(reason))
+    this.after('stop', stopMs, () => this.abandon(reason))
     this.stopping.abort(reason)
   }
 
@@ -81,9 +95,10 @@ export class Attempt {
     else this.#outcome.reject(this.#failure.reason)
   }
 
-  #endAfter(ms: number, what: string): Timer | undefined {
-    if (ms === Infinity) return undefined
-    return this.#world.timers.after(ms, () =>
+  #expect(what: 'answer' | 'heartbeat', ms = Infinity): void {
+    this.#alarms.get(what)?.cancel()
+    this.#alarms.delete(what)
+    this.after(what, ms, () =>
       this.end(
         new AlthingError('timeout', `no ${what} within ${formatDurationMs(ms)}`, { retryable: false }),
       ),

@@ -1,9 +1,11 @@
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import { wishOf } from '../queues/job-errors.ts'
+import { reject, wishOf } from '../../core/retries/retry-errors.ts'
+import { jsonText } from '../transactions/json-text.ts'
 import { sagaKeeps, type SagaRecord } from './saga-record.ts'
+import { payloadBytesMax } from './values.ts'
 
-/** Where a saga's function is when it throws. `replaying`: an earlier pass got further with the same results. */
-export type Stage = 'before-steps' | 'first-pass' | 'replaying' | 'resumed'
+/** Where a saga's function is when it throws. `replaying`: an earlier task got further with the same results. */
+export type ThrowSite = 'before-steps' | 'first-task' | 'replaying' | 'resumed'
 
 /** By name: errors of another realm count, and a user's named subclasses do not. */
 const languageErrors: readonly unknown[] = [
@@ -15,11 +17,11 @@ const languageErrors: readonly unknown[] = [
 ]
 
 /** Whether an error of a saga's function is a programming error. Any other is a decision to undo the saga. */
-export function isBug(error: unknown, stage: Stage, record: SagaRecord): boolean {
+export function isBug(error: unknown, site: ThrowSite, record: SagaRecord): boolean {
   if (sagaKeeps(record, 'saga-errors')) return false
-  if (stage === 'before-steps' || wishOf(error).reason === 'rejected') return false
-  if (stage === 'replaying') return true
-  if (isAlthingError(error, 'invalid-argument') && stage === 'resumed') return true
+  if (site === 'before-steps' || wishOf(error).reason === 'rejected') return false
+  if (site === 'replaying') return true
+  if (isAlthingError(error, 'invalid-argument') && site === 'resumed') return true
   if (isAlthingError(error) && sagaKeeps(record, 'saga-limits')) return false
   // The function has awaited the loser of a race.
   if (isAlthingError(error, 'aborted') && error.details?.['step'] !== undefined) return true
@@ -39,4 +41,13 @@ export function limitError(error: unknown): Error {
 
 export function isLimitError(error: unknown): boolean {
   return limitErrors.has(error as object)
+}
+
+/** For a value of which nothing has committed yet. Another attempt could not help. */
+export function textWithin(field: string, value: unknown, bytesMax = payloadBytesMax): string {
+  try {
+    return jsonText(field, value, bytesMax)
+  } catch (error) {
+    throw reject(limitError(error))
+  }
 }

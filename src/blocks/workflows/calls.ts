@@ -1,21 +1,29 @@
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
-import { reject } from '../queues/job-errors.ts'
-import type { Call } from './call.ts'
-import type { Pass } from './pass.ts'
-import type { Replay } from './replay.ts'
-import { newEffort, type StepRecord, valueIn } from './saga-record.ts'
+import { reject } from '../../core/retries/retry-errors.ts'
+import type { Undo } from './compensations.ts'
+import type { Execution } from './execution.ts'
+import type { StepTraits } from './lifecycle.ts'
+import type { StepRecord } from './saga-record.ts'
+import { valueIn } from './values.ts'
 import { revivedError } from './stored-error.ts'
 import { markFailure, tolerateFailures } from './unawaited-failures.ts'
 
+/** One call of `step`, `sleep`, `waitFor` or the like, until the function has its outcome. */
+export interface Call {
+  readonly step: StepRecord
+  /** Ends its wait or its attempt, when it has lost a race. */
+  stop?: (() => void) | undefined
+  /** Gives the function the outcome of the step, which is done or has failed. Only the first call counts. */
+  finish(this: void): void
+}
+
 export interface CallPlan {
   readonly kind: StepRecord['kind']
-  /** Runs in every pass that reaches the step. */
-  reach?(step: StepRecord): void
+  readonly traits?: StepTraits
+  readonly undo?: Undo | undefined
   /** Works towards the end of an open step. */
   begin(call: Call): unknown
-  /** Runs in every pass in which it has lost a race. */
-  lose?(step: StepRecord): unknown
   /** Turns the stored result into the value that the function gets. */
   present?(result: unknown): unknown
   /** It cannot be stopped safely, so it may not join a race. */
@@ -27,6 +35,7 @@ interface Pending {
   readonly given: string
   readonly name: string
   readonly plan: CallPlan
+  readonly drawn: StepRecord['drawn']
   readonly outcome: Deferred<unknown>
   call?: Call
   step?: StepRecord | undefined
@@ -40,31 +49,30 @@ interface Pending {
   renewal?: Pending | undefined
 }
 
+const adviceForLosers = ' and was cancelled; to await it later, use Promise.race instead of saga.race'
+
 /** Turns the calls of a saga's function into steps: found in the history, or added to it. */
 export class Calls {
   /** When the latest outcome came. */
   nowMs: number
-  /** A step has ended in this pass. */
+  /** A step has ended in this task. */
   hasAdvanced = false
-  readonly #pass: Pass
-  readonly #replay: Replay
+  readonly #execution: Execution
   readonly #pending = new WeakMap<Promise<unknown>, Pending>()
   #nextOrder = 0
   #hasFailure = false
 
-  constructor(pass: Pass, replay: Replay) {
-    const { steps, run, atMs } = pass.record
-    this.#pass = pass
-    this.#replay = replay
+  constructor(execution: Execution) {
+    const { steps, run, atMs } = execution.record
+    this.#execution = execution
     this.nowMs = run?.atMs ?? atMs
     for (const { order = -1 } of steps) this.#nextOrder = Math.max(this.#nextOrder, order + 1)
   }
 
   make<Result>(given: string, plan: CallPlan, original?: Pending): Promise<Result> {
-    const { journal, branches } = this.#pass
-    const replay = this.#replay
-    const name = replay.reach(given)
-    const pending: Pending = { given, name, plan, original, races: 0, outcome: createDeferred() }
+    const { journal, scheduler, replay, draws } = this.#execution
+    const [name, drawn] = [replay.reach(given), draws.takeRecent()]
+    const pending: Pending = { given, name, plan, drawn, original, races: 0, outcome: createDeferred() }
     const { promise } = pending.outcome
     // The function may await another step first.
     promise.catch(() => {})
@@ -72,21 +80,14 @@ export class Calls {
     if (original !== undefined) original.renewal = pending
     const known = journal.history.get(name)
     pending.step = known
-    if (known !== undefined && !replay.fits(known, plan.kind)) return branches.halt()
-    if (known !== undefined) plan.reach?.(known)
+    if (known !== undefined && !replay.fits(known, plan.kind, drawn)) return scheduler.halt()
+    if (known !== undefined) this.#reach(plan, known)
     if (known !== undefined && known.state !== 'open') this.#deliver(pending, known, false)
-    else if (replay.isOver) this.#begin(pending, known)
-    else {
-      const endWait = branches.wait()
-      replay.hold(name, () => {
-        endWait()
-        this.#begin(pending, known)
-      })
-    }
+    else replay.hold(name, () => this.#begin(pending, known))
     return promise as Promise<Result>
   }
 
-  race(members: Readonly<Record<string, Promise<unknown>>>): Promise<{ name: string; value: unknown }> {
+  race(members: Readonly<Record<string, Promise<unknown>>>, compensatesLosers: boolean): Promise<unknown> {
     const entries =
       typeof members === 'object' && !Array.isArray(members) ? Object.entries(members ?? {}) : []
     if (entries.length === 0)
@@ -104,17 +105,39 @@ export class Calls {
     const first = Promise.race(
       [...all].map(([name, { outcome }]) => outcome.promise.then((value) => ({ name, value }))),
     )
-    const won = ({ name }: { readonly name: string }): void => {
-      const winner = all.get(name) as Pending
-      winner.hasWon = true
-    }
-    first.then(won, () => {})
+    first.then(({ name }) => ((all.get(name) as Pending).hasWon = true)).catch(() => {})
     for (const pending of all.values()) pending.races += 1
     const outcome = first.finally(() => {
       for (const pending of all.values()) if (--pending.races === 0) this.#lose(pending)
+      return compensatesLosers ? this.#compensateLosers([...all.values()]) : undefined
     })
     outcome.catch(() => {})
     return outcome
+  }
+
+  /** It is a step itself, so a replay gets the outcome of the race at the same point. */
+  #compensateLosers(members: readonly Pending[]): Promise<void> {
+    const { compensations, lifecycle } = this.#execution
+    const losers = members.filter(({ isLost, hasWon }) => isLost === true && hasWon !== true)
+    const begin = async (call: Call): Promise<void> => {
+      await compensations.undoLosers(losers.flatMap(({ step }) => step ?? []))
+      lifecycle.complete(call.step)
+      call.finish()
+    }
+    const traits = { isInternal: true }
+    return this.make('compensate losers', { kind: 'step', isCertain: true, traits, begin })
+  }
+
+  /** Runs in every execution that reaches the step. */
+  #reach({ kind, undo, isCertain, traits }: CallPlan, step: StepRecord): void {
+    const { lifecycle, compensations, mayHaveBegun } = this.#execution
+    // Version 0.1.0 did not mark the calls of a commit.
+    if (traits?.isBranch === true && step.isBranch !== true) lifecycle.noteStep(step, { isBranch: true })
+    // That holds even if the step has a compensation now, since a deploy may have added it.
+    if (mayHaveBegun && kind === 'step' && isCertain !== true) lifecycle.assumeAttempt(step)
+    if (undo !== undefined) lifecycle.declareCompensation(step)
+    const needsNone = kind === 'child' && step.hasCompensation !== true
+    if (undo !== undefined || needsNone) compensations.declared.set(step, undo ?? (() => undefined))
   }
 
   /** A sleep or wait that has lost a race joins the next as a new step with the same start, and so the same deadline. */
@@ -123,31 +146,23 @@ export class Calls {
     const { given, plan, step } = latest
     const hasOutcome = step !== undefined && step.state !== 'open' && step.isLost !== true
     const isWait = plan.kind === 'sleep' || plan.kind === 'wait'
-    if (latest.isLost !== true || hasOutcome || !isWait || this.#replay.wasPassedOver(given)) return latest
+    if (latest.isLost !== true || hasOutcome || !isWait || this.#execution.replay.wasPassedOver(given))
+      return latest
     void this.make(given, plan, original)
     return original.renewal as Pending
   }
 
   #begin(pending: Pending, known: StepRecord | undefined): void {
-    const pass = this.#pass
-    const { record, journal, world } = pass
-    const { name, plan } = pending
-    const mayGoOn = pass.goesOn()
+    const execution = this.#execution
+    const { lifecycle, scheduler } = execution
+    const { name, plan, drawn, original } = pending
+    const mayGoOn = execution.goesOn()
     // A step that is left to another worker stays out of the history, or one of 0.2 would compensate it.
-    if (mayGoOn && plan.kind === 'step' && pass.mustYield) pass.hasYielded = true
-    const goesOn = mayGoOn && !(pass.hasYielded && known === undefined)
+    if (mayGoOn && plan.kind === 'step') execution.yields()
+    const goesOn = mayGoOn && !(execution.hasYielded && known === undefined)
     // A first step may have run without a stored start, and must then be in the history.
-    if (!goesOn && !(plan.kind === 'step' && pass.mayHaveBegun)) return void pass.branches.halt()
-    const step =
-      known ??
-      journal.history.add({
-        name,
-        kind: plan.kind,
-        index: record.steps.length,
-        atMs: pending.original?.step?.atMs ?? world.clock.wallMs(),
-        ...newEffort(),
-        queue: record.kind === 'choreography' ? record.queue : undefined,
-      })
+    if (!goesOn && !(plan.kind === 'step' && execution.mayHaveBegun)) return void scheduler.halt()
+    const step = known ?? lifecycle.schedule(name, plan.kind, { ...plan.traits, drawn }, original?.step?.atMs)
     let isFinished = false
     const finish = (): void => {
       if (!isFinished) this.#deliver(pending, step, true)
@@ -155,8 +170,8 @@ export class Calls {
     }
     pending.call = { step, finish }
     pending.step = step
-    if (known === undefined) plan.reach?.(step)
-    if (!goesOn) void pass.branches.halt()
+    if (known === undefined) this.#reach(plan, step)
+    if (!goesOn) void scheduler.halt()
     else if (pending.isLost === true) this.#lose(pending)
     else plan.begin(pending.call)
   }
@@ -164,39 +179,33 @@ export class Calls {
   #lose(pending: Pending): void {
     const { call, step } = pending
     pending.isLost = true
-    const isTied = step?.state === 'done' && pending.hasWon !== true
-    if (isTied && step.isUnused !== true) this.#pass.change(step, { isUnused: true })
-    if (call === undefined || step?.state !== 'open') return
-    const undo = step.attempts === 0 ? undefined : step.undo
-    this.#pass.settle(step, 'failed', { isLost: true, error: 'it lost a race', dueMs: undefined, undo })
-    call.stop?.()
-    call.finish()
+    const isOpen = step?.state === 'open'
+    if (step === undefined || pending.hasWon === true || (isOpen && call === undefined)) return
+    this.#execution.lifecycle.loseRace(step)
+    if (!isOpen) return
+    call?.stop?.()
+    call?.finish()
   }
 
   #deliver({ name, plan, outcome }: Pending, step: StepRecord, isNew: boolean): void {
-    const pass = this.#pass
-    pass.branches.deliver(step.order, () => {
-      pass.draws.align(step)
+    const { scheduler, lifecycle, draws, children, world, isDry } = this.#execution
+    scheduler.deliver(step.order, () => {
+      draws.skipPast(step)
+      if (step.order === undefined) draws.record(step, step)
       // A `finally` block may pass the failure on only after further steps.
       this.#hasFailure ||= step.state === 'failed'
-      if (this.#hasFailure) tolerateFailures(pass.world)
-      if (step.order === undefined) pass.change(step, { order: this.#nextOrder++ })
+      if (this.#hasFailure) tolerateFailures(world)
+      if (step.order === undefined) lifecycle.noteStep(step, { order: this.#nextOrder++ })
       this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)
       this.hasAdvanced ||= isNew
       if (step.state === 'done')
         return outcome.resolve(plan.present?.(valueIn(step.result)) ?? valueIn(step.result))
-      if (step.isLost === true && !pass.isDry) plan.lose?.(step)
+      if (step.isLost === true && !isDry) void children.cancel(step)
       const code = step.isLost === true ? 'aborted' : step.kind === 'wait' ? 'timeout' : 'failed'
       // The function may rethrow the cause. That is a failed step, and no bug, even if it is a TypeError.
       const cause = step.cause && reject(revivedError(step.cause))
-      const advice =
-        step.isLost === true
-          ? ' and was cancelled; to await it later, use Promise.race instead of saga.race'
-          : ''
-      const error = new AlthingError(code, `${name}: ${step.error}${advice}`, {
-        cause,
-        details: { step: name },
-      })
+      const message = `${name}: ${step.error}${step.isLost === true ? adviceForLosers : ''}`
+      const error = new AlthingError(code, message, { cause, details: { step: name } })
       markFailure(error)
       outcome.reject(error)
     })

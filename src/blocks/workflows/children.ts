@@ -1,65 +1,61 @@
-import type { Duration } from '../../core/base/duration.ts'
 import { fenceCompare, staleToken } from '../../core/block/fencing.ts'
 import { isAbsent, recordIn } from '../../core/block/key-operations.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { digestOf } from '../transactions/digest.ts'
-import type { Call } from './call.ts'
-import type { Efforts } from './efforts.ts'
+import type { Call } from './calls.ts'
+import type { Execution } from './execution.ts'
 import { type Mail, mailKey } from './mailbox.ts'
-import type { Pass } from './pass.ts'
+import type { ChildOptions } from './saga.ts'
 import {
+  type Child,
   keys,
-  newEffort,
   pathOf,
   placeOf,
   type SagaRecord,
   type StepRecord,
   stepKeyOf,
 } from './saga-record.ts'
-import { newRecord, recordWrite, type SagaForm, startWrite } from './saga-start.ts'
-import { cancelChild } from './steering.ts'
+import { newRecord, type SagaForm, startWrite } from './saga-start.ts'
+import { cancelChild } from './operator-actions.ts'
 import { storedError } from './stored-error.ts'
 
-export interface ChildStart {
+interface ChildStart extends Pick<ChildOptions<never>, 'id' | 'timeout'> {
   readonly name: string
   readonly form: SagaForm
   readonly input: unknown
-  readonly id?: string | undefined
-  readonly timeout?: Duration | undefined
 }
-
-type Child = NonNullable<StepRecord['child']>
 
 /** Starts and cancels the children of a saga. A child's end and its mail to the parent are one commit. */
 export class Children {
-  readonly #pass: Pass
-  readonly #efforts: Efforts
+  readonly #execution: Execution
   readonly #starting = new WeakMap<StepRecord, Promise<unknown>>()
 
-  constructor(pass: Pass, efforts: Efforts) {
-    this.#pass = pass
-    this.#efforts = efforts
+  constructor(execution: Execution) {
+    this.#execution = execution
   }
 
   async run(call: Call, start: ChildStart): Promise<void> {
-    const pass = this.#pass
+    const execution = this.#execution
+    const { scheduler, lifecycle, mail } = execution
     const { step } = call
     if ((step.child?.state ?? 'new') === 'new') {
-      const starting = pass.branches.busy(this.#start(step, start))
-      this.#starting.set(step, starting)
-      await starting
+      this.#starting.set(step, scheduler.busy(this.#start(step, start)))
+      await this.#starting.get(step)
     }
     if (step.state !== 'open') return call.finish()
-    if (step.child === undefined || step.child.state === 'new') return await pass.branches.halt()
-    call.stop = pass.mail.wait(step.child.mail, (mail) => {
-      this.#ended(step, mail)
+    if (step.child === undefined || step.child.state === 'new') return await scheduler.halt()
+    const { name, id } = placeOf(step.child.path)
+    call.stop = mail.wait(step.child.mail, ({ value = '', error, cause }) => {
+      lifecycle.moveChild(step, { state: 'ended' })
+      if (error === undefined) execution.complete(step, value)
+      else lifecycle.failChild(step, { ...execution.failureOf(`${name} ${id} ${error}`), cause })
       call.finish()
     })
   }
 
   /** Asks the child to undo itself, unless it has ended or is past its point of no return. */
   async cancel(step: StepRecord): Promise<void> {
-    const { journal, branches } = this.#pass
+    const { journal, scheduler, lifecycle } = this.#execution
     const { child } = step
     if (child === undefined || child.state === 'cancelled' || child.state === 'ended') return
     const cancelling = async (): Promise<void> => {
@@ -67,104 +63,67 @@ export class Children {
       // Otherwise a replay would not know the reason, and take the child's rollback for a failure.
       await journal.save()
       const rollsBack = await cancelChild(journal.parts, child)
-      const isRunning = rollsBack !== undefined
-      const [mail] = isRunning ? [] : await journal.parts.reads.read([mailKey(journal.path, child.mail)])
-      if (child.state !== 'ended')
-        child.rollsBack = rollsBack ?? (mail === undefined || recordIn<Mail>(mail).error !== undefined)
-      if (child.state !== 'ended') child.state = isRunning || mail !== undefined ? 'cancelled' : 'ended'
-      this.#pass.change(step)
+      if (rollsBack !== undefined) return lifecycle.moveChild(step, { state: 'cancelled', rollsBack })
+      const [mail] = await journal.parts.reads.read([mailKey(journal.path, child.mail)])
+      if (mail === undefined) return lifecycle.moveChild(step, { state: 'ended', rollsBack: true })
+      lifecycle.moveChild(step, { state: 'cancelled', rollsBack: recordIn<Mail>(mail).error !== undefined })
     }
-    await branches.busy(cancelling())
+    await scheduler.busy(cancelling())
   }
 
   /** Waits for a cancelled child. If it has completed after all, the step gets its result. */
   async end(step: StepRecord): Promise<void> {
+    const { lifecycle, mail } = this.#execution
     const { child } = step
     if (child === undefined || child.state === 'ended') return
     await new Promise<void>((resolve) => {
-      this.#pass.mail.wait(child.mail, ({ value, error }) => {
-        child.state = 'ended'
-        this.#pass.change(step, { result: error === undefined ? (value ?? '') : undefined })
+      mail.wait(child.mail, ({ value = '', error }) => {
+        lifecycle.moveChild(step, { state: 'ended' })
+        lifecycle.noteStep(step, { result: error === undefined ? value : undefined })
         resolve()
       })
     })
   }
 
   async #start(step: StepRecord, start: ChildStart): Promise<void> {
-    const pass = this.#pass
-    const { parts, path, job } = pass.journal
+    const execution = this.#execution
+    const { lifecycle, scheduler, record: parent, world } = execution
     let record: SagaRecord
     try {
-      record = newRecord(pass.world, start.form, start.input, {
-        timeout: start.timeout,
-        keepFor: pass.record.keepMs,
-      })
+      record = newRecord(world, start.form, start.input, { timeout: start.timeout, keepFor: parent.keepMs })
       if (step.child === undefined) this.#link(step, start)
     } catch (error) {
-      return pass.refuse(step, error)
+      return execution.refuse(step, error)
     }
     const child = step.child as Child
-    await pass.branches.save()
-    if (step.state !== 'open' || pass.record.state !== 'running') return
-    const { compare, then } = startWrite(
-      child.path,
-      await recordWrite(parts, child.path, { ...record, parent: { path, mail: child.mail } }),
-    )
+    await scheduler.save()
+    if (step.state !== 'open' || parent.state !== 'running') return
+    if (await this.#store(child, record)) return lifecycle.moveChild(step, { state: 'started' })
+    const taken = refusal('conflict', `the id ${placeOf(child.path).id} is taken by another ${start.name}`)
+    lifecycle.failChild(step, { ...execution.failureOf(taken), cause: storedError(taken) })
+  }
+
+  /** False: another workflow has the child's id. */
+  async #store({ path, mail }: Child, record: SagaRecord): Promise<boolean> {
+    const { parts, path: own, job } = this.#execution.journal
+    const { compare, then } = await startWrite(parts, path, { ...record, parent: { path: own, mail } })
     // The child may have run and been forgotten since a crash, and then only its mail is left.
-    const mail = mailKey(path, child.mail)
-    const write = { compare: [...compare, isAbsent(mail), fenceCompare(job.fence)], then }
-    const wake = { queue: start.form.queue, path: child.path, id: parts.jobs.newId(), isNewWork: true }
-    if (!(await parts.jobs.write(write, wake))) {
-      const [open, ended, sent] = await parts.reads.read([
-        keys.open + child.path,
-        keys.ended + child.path,
-        mail,
-      ])
-      const other = open ?? ended
-      if (other === undefined && sent === undefined) throw staleToken(job.fence)
-      if (
-        sent === undefined &&
-        other !== undefined &&
-        recordIn<SagaRecord>(other).parent?.mail !== child.mail
-      ) {
-        const taken = refusal(
-          'conflict',
-          `the id ${placeOf(child.path).id} is taken by another ${start.name}`,
-        )
-        return pass.settle(step, 'failed', {
-          ...pass.failureOf(taken),
-          cause: storedError(taken),
-          child: undefined,
-          undo: undefined,
-        })
-      }
-    }
-    child.state = 'started'
-    pass.change(step)
+    const write = { compare: [...compare, isAbsent(mailKey(own, mail)), fenceCompare(job.fence)], then }
+    const wake = { queue: record.queue, path, id: parts.jobs.newId(), isNewWork: true }
+    if (await parts.jobs.write(write, wake)) return true
+    const wanted = [mailKey(own, mail), keys.ended + path, keys.open + path]
+    const [sent, ended, other = ended] = await parts.reads.read(wanted)
+    if (sent !== undefined) return true
+    if (other === undefined) throw staleToken(job.fence)
+    return recordIn<SagaRecord>(other).parent?.mail === mail
   }
 
   /** An operator's retry starts another child, under another key. */
   #link(step: StepRecord, { name, id }: ChildStart): void {
-    const pass = this.#pass
-    const attempts = step.attempts + 1
-    const key = stepKeyOf(pass.record, step) + (attempts === 1 ? '' : `.${attempts}`)
+    const { record, lifecycle, mail } = this.#execution
+    const key = stepKeyOf(record, step) + (step.attempts === 0 ? '' : `.${step.attempts + 1}`)
     const digest = digestOf(key).slice(0, 32)
-    const path = pathOf(name, id ?? (key.length > 256 ? digest : key))
-    pass.change(step, { attempts, child: { path, mail: `child-${digest}`, state: 'new' }, undo: newEffort() })
-    pass.mail.expect(`child-${digest}`)
-  }
-
-  #ended(step: StepRecord, { value = '', error, cause }: Mail): void {
-    const child = step.child as Child
-    child.state = 'ended'
-    if (error === undefined) this.#efforts.keepText(step, value)
-    else {
-      const { name, id } = placeOf(child.path)
-      this.#pass.settle(step, 'failed', {
-        ...this.#pass.failureOf(`${name} ${id} ${error}`),
-        cause,
-        undo: undefined,
-      })
-    }
+    lifecycle.linkChild(step, pathOf(name, id ?? (key.length > 256 ? digest : key)), `child-${digest}`)
+    mail.expected.add(`child-${digest}`)
   }
 }

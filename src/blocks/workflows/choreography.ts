@@ -2,7 +2,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { checkedName } from '../../core/block/names.ts'
 import type { CompensationContext, StepContext, StepOptions } from './saga.ts'
-import { valueIn } from './saga-record.ts'
+import { valueIn } from './values.ts'
 import type { SagaContext } from './saga-context.ts'
 
 /** The results of the steps so far, by their names. */

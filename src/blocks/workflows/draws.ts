@@ -1,47 +1,47 @@
 import { createHash } from 'node:crypto'
-import type { Branches } from './branches.ts'
-import type { History } from './history.ts'
-import { type Effort, type StepRecord, stepNonceOf } from './saga-record.ts'
+import type { Execution } from './execution.ts'
+import { type Attempts, type DrawCounts, type StepRecord, stepNonceOf } from './saga-record.ts'
 
 /** The values of `saga.random` and `saga.uuid`. A replay skips finished steps, so it must also skip the values that they drew. */
 export class Draws {
-  /** Steps of an earlier pass may have drawn values. */
-  readonly areInHistory: boolean
-  readonly #history: History
-  readonly #branches: Branches
+  readonly #execution: Execution
   readonly #counts = { random: 0, uuid: 0 }
-  #mayStepHaveDrawn = false
+  #recent: StepRecord['drawn']
+  mayStepHaveDrawn = false
 
-  constructor(history: History, branches: Branches) {
-    this.areInHistory = history.record.steps.some(({ draws }) => draws !== undefined)
-    this.#history = history
-    this.#branches = branches
+  constructor(execution: Execution) {
+    this.#execution = execution
   }
 
-  next(kind: 'random' | 'uuid'): Buffer {
-    const { record } = this.#history
-    this.#mayStepHaveDrawn ||= this.#branches.runningSteps > 0
+  next(kind: keyof DrawCounts): Buffer {
+    const { record, attempts, scheduler } = this.#execution
+    const position = this.#counts[kind]++
+    this.mayStepHaveDrawn ||= attempts.size > 0 || !scheduler.isFunctionsTurn
+    // A draw in another turn may be a step's, which a replay does not repeat.
+    this.#recent = { ...this.#recent, [kind]: scheduler.isFunctionsTurn ? position + 1 : undefined }
     return createHash('sha256')
-      .update(`${record.seed ?? stepNonceOf(record)} ${kind} ${this.#counts[kind]++}`)
+      .update(`${record.seed ?? stepNonceOf(record)} ${kind} ${position}`)
       .digest()
   }
 
-  /** Call it before the function gets this step's outcome. It restores the counts, or records them the first time. */
-  align(step: StepRecord): void {
-    this.skipPast(step)
-    if (step.order === undefined) this.record(step, step)
+  /** How far the function has drawn since its previous call. */
+  takeRecent(): StepRecord['drawn'] {
+    const recent = this.#recent
+    this.#recent = undefined
+    return recent
   }
 
-  skipPast({ draws }: Effort): void {
-    const counts = this.#counts
-    counts.random = Math.max(counts.random, draws?.random ?? 0)
-    counts.uuid = Math.max(counts.uuid, draws?.uuid ?? 0)
+  skipPast({ draws }: Attempts): void {
+    if (draws === undefined) return
+    this.mayStepHaveDrawn = true
+    for (const kind of ['random', 'uuid'] as const)
+      this.#counts[kind] = Math.max(this.#counts[kind], draws[kind])
   }
 
-  /** Call it when an attempt ends, since its result may be stored before the function gets it. */
-  record(step: StepRecord, effort: Effort): void {
-    if (!this.#mayStepHaveDrawn) return
-    effort.draws = { ...this.#counts }
-    this.#history.touch(step)
+  /** Call it when the function first gets an outcome. Call it when an attempt ends too, since its result may be stored sooner. */
+  record(step: StepRecord, work: Attempts): void {
+    if (!this.mayStepHaveDrawn) return
+    this.#recent = undefined
+    this.#execution.lifecycle.noteStep(step, { draws: { ...this.#counts } }, work)
   }
 }

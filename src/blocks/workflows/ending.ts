@@ -1,12 +1,14 @@
 import { deleteKey, isPresent, readKeys, recordIn } from '../../core/block/key-operations.ts'
-import type { CallOptions, Compare, Operation } from '../../core/contracts/store.ts'
+import type { CallOptions, Operation } from '../../core/contracts/store.ts'
 import { expireHistory } from './history.ts'
-import { deleteMailbox, jobOfMail, packMail, putMail } from './mailbox.ts'
+import { jobOfMail, packMail, putMail } from './mailbox.ts'
 import type { Wake, Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { endedSagas, keys, placeOf, queueOf, type SagaRecord } from './saga-record.ts'
 
 export interface Commit extends Write {
+  /** The record that takes the place of this one. */
+  readonly next?: SagaRecord
   readonly wake?: Wake | undefined
 }
 
@@ -22,8 +24,8 @@ export async function lockReleases(
 }
 
 /**
- * Reads what the end of a saga needs. The function that it returns takes the record as it is to be stored. Without
- * `checksParent` it assumes that the parent is still open, and the commit is refused otherwise.
+ * Reads what the end of a saga needs. The function that it returns takes the record to store, and further writes.
+ * Without `checksParent` it assumes that the parent is still open, and the commit is refused otherwise.
  */
 export async function prepareEnd(
   parts: SagaParts,
@@ -32,27 +34,27 @@ export async function prepareEnd(
   result: string | undefined,
   checksParent: boolean,
   options?: CallOptions,
-): Promise<(ended: SagaRecord, hasMailbox: boolean) => Commit> {
+): Promise<(ended: SagaRecord, own: Write) => Commit> {
   const { parent } = record
   const releases = await lockReleases(parts, path, record, options)
   const isOrphan =
     parent && checksParent && (await parts.reads.read([keys.open + parent.path]))[0] === undefined
   const success = parent && !isOrphan ? await packMail(parts, parent.path, { value: result }) : undefined
-  return (ended, hasMailbox) => {
+  return (ended, own) => {
     const untilMs = parts.world.clock.wallMs() + ended.keepMs
-    const compare: Compare[] = []
     const then = [
       deleteKey(keys.open + path),
       ...(ended.state === 'completed' ? [] : [deleteKey(keys.cancels + path)]),
-      ...(hasMailbox ? deleteMailbox(path) : []),
+      ...own.then,
       ...releases,
       ...endedSagas.put(path, ended, untilMs),
       ...expireHistory(ended, untilMs),
     ]
-    if (parent === undefined || success === undefined) return { compare, then }
+    if (parent === undefined || success === undefined) return { ...own, then, next: ended }
     const mail = ended.state === 'completed' ? success.mail : { error: endText(ended), cause: ended.cause }
     return {
-      compare: [isPresent(keys.open + parent.path), ...success.compare],
+      next: ended,
+      compare: [...own.compare, isPresent(keys.open + parent.path), ...success.compare],
       then: [...then, ...putMail(parent.path, parent.mail, mail)],
       wake: { queue: queueOf(placeOf(parent.path).name), path: parent.path, id: jobOfMail(parent.mail) },
     }

@@ -8,12 +8,12 @@ import { readWholeRange } from '../../core/block/range-pages.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, Operation, Store } from '../../core/contracts/store.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
-import { isLarge, joinParts, partsOf, referencedPages, referenceTo } from './large-values.ts'
+import { isLarge, joinParts, partsOf, referencedPages, referenceTo } from './values.ts'
+import { resetFailures } from './lifecycle.ts'
 import {
-  type Effort,
+  type Attempts,
   endedSagas,
   keys,
-  resetFailures,
   type SagaRecord,
   type StepRecord,
   stepNonceOf,
@@ -65,11 +65,7 @@ export class History {
       earlier && stepNonceOf(earlier.record) === stepNonceOf(head) ? earlier.pages.slice(0, pages) : []
     // The last known page is read again. It differs if the store was restored, and the run took another course.
     const last = known.pop()
-    const { kvs } = await readWholeRange(
-      store,
-      { key: pageKey(head, known.length), end: pageKey(head, pages) },
-      options,
-    )
+    const { kvs } = await readWholeRange(store, pageRange(head, known.length, pages), options)
     if (last && kvs[0] && Buffer.compare(last, kvs[0].value) !== 0)
       return await History.read(store, kv, options)
     const all = [...known, ...kvs.map(({ value }) => value)]
@@ -153,9 +149,9 @@ export class History {
       this.#isInputPaged = true
       this.#addPage({ input: this.stored(record.input), steps: [] })
     }
-    const settled = (step: StepRecord): boolean => effortInFlight(step) === undefined
+    const settled = (step: StepRecord): boolean => workInFlight(step) === undefined
     this.#seal(settled, settledMax)
-    this.#seal((step) => effortInFlight(step)?.error === undefined, unsettledMax)
+    this.#seal((step) => workInFlight(step)?.error === undefined, unsettledMax)
     this.#seal(() => true, pageMax)
     const steps = [...this.#tail].map(this.#storedStep)
     return { ...record, input: this.#isInputPaged ? '' : record.input, steps }
@@ -173,7 +169,7 @@ export class History {
 
   #addPage(page: Page): void {
     const value = bytesFromText(JSON.stringify(page))
-    this.unwritten.push({ op: 'put', key: pageKey(this.record, this.pages.length), value })
+    this.unwritten.push({ op: 'put', key: pageRange(this.record, this.pages.length).key, value })
     this.record.pages = this.pages.push(value)
     this.pageBytes += value.length
   }
@@ -187,17 +183,12 @@ export class History {
   }
 }
 
-export interface StoredSaga {
-  readonly kv: KeyValue
-  readonly history: History
-}
-
 /** Open or ended. */
 export async function readSaga(
   store: Store,
   path: string,
   options?: CallOptions,
-): Promise<StoredSaga | undefined> {
+): Promise<{ readonly kv: KeyValue; readonly history: History } | undefined> {
   for (let revision = 0; ; ) {
     const [open, kv = open] = await readKeys(store, [keys.open + path, keys.ended + path], options)
     if (kv === undefined) return undefined
@@ -217,7 +208,7 @@ export async function readResult(
 ): Promise<string | undefined> {
   const [from, end] = referencedPages(head.result) ?? []
   if (from === undefined || end === undefined) return head.result
-  const { kvs } = await readWholeRange(store, { key: pageKey(head, from), end: pageKey(head, end) }, options)
+  const { kvs } = await readWholeRange(store, pageRange(head, from, end), options)
   if (kvs.length < end - from) throw unknownSaga(path)
   return joinParts(kvs)
 }
@@ -237,7 +228,7 @@ export function expireHistory(record: SagaRecord, untilMs: number): Operation[] 
 
 export const endedHistories = {
   async sweep(store: Store, nowMs: number, signal: AbortSignal): Promise<void> {
-    const due = { key: expiryPrefix, end: expiryPrefix + sortable(nowMs), limit: 100 }
+    const due = { key: expiryPrefix, end: expiryPrefix + sortable(nowMs), limit: 100, skipCount: true }
     for (let more = true; more; ) {
       const page = await store.range(due, { signal })
       // Their records were written with them and are due too. None may outlive its pages.
@@ -256,17 +247,19 @@ function deletePages(nonce: string): Operation {
   return { op: 'delete', ...prefixRange(`${keys.history}${nonce}/`) }
 }
 
-function pageKey(record: SagaRecord, page: number): string {
-  return `${keys.history}${stepNonceOf(record)}/${String(page).padStart(8, '0')}`
+function pageRange(record: SagaRecord, from: number, end = from): { key: string; end: string } {
+  const keyOf = (page: number): string =>
+    `${keys.history}${stepNonceOf(record)}/${String(page).padStart(8, '0')}`
+  return { key: keyOf(from), end: keyOf(end) }
 }
 
-function effortInFlight(step: StepRecord): Effort | undefined {
+function workInFlight(step: StepRecord): Attempts | undefined {
   if (step.undo?.state === 'open' && step.undo.attempts > 0) return step.undo
   return step.state === 'open' ? step : undefined
 }
 
 function sizeOf(step: StepRecord): number {
-  const textOf = ({ error = '', stack = '', progress = '' }: Effort): number =>
+  const textOf = ({ error = '', stack = '', progress = '' }: Attempts): number =>
     error.length + stack.length + progress.length
   const child = step.child === undefined ? 0 : 80 + step.child.path.length
   return (

@@ -1,32 +1,22 @@
-import { keepWatching } from '../../core/block/keep-watching.ts'
-import type { Branches } from './branches.ts'
-import type { Journal } from './journal.ts'
+import type { Execution } from './execution.ts'
 import { type Mail, mailRange } from './mailbox.ts'
 
 type Waiter = (mail: Mail) => void
 
 /** The branches of a saga that wait for a signal or for a child. */
 export class MailWaits {
-  readonly #journal: Journal
-  readonly #branches: Branches
+  readonly #execution: Execution
   /** By `signal NAME`, or by the id of a child's mail. */
   readonly #waiters = new Map<string, Set<Waiter>>()
   /** Mails of children that the history knows. Others are from before `continueAsNew` or a restart. */
-  readonly #expected = new Set<string>()
+  readonly expected = new Set<string>()
   #isStale = true
   #isReading = false
-  /** The pass whose watch is running. */
-  #watched: unknown
 
-  constructor(journal: Journal, branches: Branches) {
-    this.#journal = journal
-    this.#branches = branches
-    for (const { child } of journal.record.steps)
-      if (child && child.state !== 'ended') this.expect(child.mail)
-  }
-
-  expect(mail: string): void {
-    this.#expected.add(mail)
+  constructor(execution: Execution) {
+    this.#execution = execution
+    for (const { child } of execution.record.steps)
+      if (child && child.state !== 'ended') this.expected.add(child.mail)
   }
 
   /** Calls one of the two, unless the returned function is called first. */
@@ -40,7 +30,7 @@ export class MailWaits {
       end()
       onMail(mail)
     }
-    const endTimer = this.#branches.wait(dueMs, () => {
+    const endTimer = this.#execution.scheduler.wait(dueMs, () => {
       end()
       onDue?.()
     })
@@ -52,22 +42,22 @@ export class MailWaits {
   /** Mail may have come. */
   refresh(): void {
     this.#isStale = true
-    this.#branches.notify()
+    this.#execution.scheduler.notify()
   }
 
   forget(): void {
     this.#waiters.clear()
   }
 
-  /** See `BranchSources.takeMail`. */
+  /** Ends one wait. `wait`: timers must not fire yet, since a mail may be there. */
   take(): 'taken' | 'none' | 'wait' {
-    const { mailbox } = this.#journal
+    const { mailbox } = this.#execution.journal
     if (this.#waiters.size === 0) return 'none'
     for (const [id, mail] of mailbox) {
       const [waiter] = this.#waiters.get(mail.signal === undefined ? id : `signal ${mail.signal}`) ?? []
-      if (waiter === undefined && (mail.signal !== undefined || this.#expected.has(id))) continue
+      if (waiter === undefined && (mail.signal !== undefined || this.expected.has(id))) continue
       if (mailbox.isFull) {
-        void this.#branches.save()
+        void this.#execution.scheduler.save()
         return 'wait'
       }
       mailbox.take(id, mail)
@@ -75,35 +65,22 @@ export class MailWaits {
       return 'taken'
     }
     if (!this.#isStale && !this.#isReading) return 'none'
-    if (!this.#isReading) void this.#branches.busy(this.#read())
+    if (!this.#isReading) void this.#execution.scheduler.busy(this.#read())
     return 'wait'
   }
 
-  /** The job that comes with a mail waits for this pass to end, so a pass with a running step must look for itself. */
   watch(): void {
-    const { over, onOver, runningSteps } = this.#branches
-    const { parts, path } = this.#journal
-    if (this.#waiters.size === 0 || runningSteps === 0 || this.#watched === over) return
-    this.#watched = over
-    const stop = new AbortController()
-    onOver.add(() => stop.abort())
-    void keepWatching({
-      store: parts.store,
-      world: parts.world,
-      range: mailRange(path),
-      signal: stop.signal,
-      failure: 'could not watch for signals to a running workflow; retrying',
-      onBatch: (batch) => {
-        if (batch.kind !== 'events' || batch.events.some(({ type }) => type === 'put')) this.refresh()
-      },
-    })
+    const { attempts, journal } = this.#execution
+    if (this.#waiters.size > 0 && attempts.size > 0)
+      this.#execution.watch(mailRange(journal.path), () => this.refresh())
   }
 
   async #read(): Promise<void> {
+    const { journal, lifecycle, scheduler } = this.#execution
     this.#isStale = false
     this.#isReading = true
     // The end of the saga is given up if a signal overtakes a timeout. No result may be lost with it.
-    await Promise.all([this.#journal.mailbox.read(), this.#branches.hasNews && this.#branches.save()])
+    await Promise.all([journal.mailbox.read(), lifecycle.hasNews && scheduler.save()])
     this.#isReading = false
   }
 }

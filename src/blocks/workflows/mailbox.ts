@@ -1,8 +1,9 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
-import type { CallOptions, Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
-import { isLarge, joinParts, partsOf } from './large-values.ts'
+import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import type { Journal } from './journal.ts'
+import { isLarge, joinParts, partsOf } from './values.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { keys, type SagaRecord, signalsIn } from './saga-record.ts'
 import type { StoredError } from './stored-error.ts'
@@ -45,7 +46,6 @@ export async function packMail(
   { store, jobs }: SagaParts,
   path: string,
   mail: Mail,
-  options?: CallOptions,
 ): Promise<{ readonly mail: Mail; readonly compare: readonly Compare[] }> {
   const { signal, value = '', start } = mail
   if (!isLarge(signal === undefined ? value : (start?.input ?? ''))) return { mail, compare: [] }
@@ -56,11 +56,8 @@ export async function packMail(
   for (const [part, content] of partsOf(JSON.stringify(mail)).entries()) {
     const put = putJson(keyOf(part), content)
     const guards = [isPresent(keys.open + path), ...(part === 0 ? [] : compare)]
-    if (
-      (await store.txn({ compare: guards, then: [put, putJson(keys.mailboxes + path, 0)] }, options))
-        .succeeded
-    )
-      continue
+    const then = [put, putJson(keys.mailboxes + path, 0)]
+    if ((await store.txn({ compare: guards, then })).succeeded) continue
     compare.push(isPresent(put.key))
     break
   }
@@ -87,11 +84,11 @@ export const mailOfJob = (job: string): string | undefined => /^[\da-f-]{36}\.(.
 export class Mailbox {
   /** Deletions for the next commit. */
   readonly taken: Operation[] = []
-  /** The mails that this pass was the first to read. Their jobs have nothing left to announce. */
+  /** The mails that this task was the first to read. Their jobs have nothing left to announce. */
   readonly arrived: string[] = []
   readonly #parts: SagaParts
   readonly #path: string
-  readonly #record: Pick<SagaRecord, 'takenSignals'>
+  readonly #reader: Journal | undefined
   /** A read that began before their deletion still has them. */
   readonly #takenIds = new Set<string>()
   #mails = new Map<string, Mail>()
@@ -101,10 +98,10 @@ export class Mailbox {
   #oldRevision = 0
   #readVersion = 0
 
-  constructor(parts: SagaParts, path: string, record: Pick<SagaRecord, 'takenSignals'>) {
+  constructor(parts: SagaParts, path: string, reader?: Journal) {
     this.#parts = parts
     this.#path = path
-    this.#record = record
+    this.#reader = reader
   }
 
   get size(): number {
@@ -169,24 +166,17 @@ export class Mailbox {
   /** Each with its id. That of an old signal is empty. */
   *[Symbol.iterator](): Generator<readonly [string, Mail]> {
     for (const [signal, value] of this.#oldSignals)
-      if (this.#record.takenSignals?.includes(signal) !== true) yield ['', { signal, value }]
+      if (this.#reader?.record.takenSignals?.includes(signal) !== true) yield ['', { signal, value }]
     yield* this.#mails
   }
 
-  hasSignal(name: string): boolean {
-    for (const [, { signal }] of this) if (signal === name) return true
-    return false
-  }
-
   take(id: string, { signal = '', attachment }: Mail): void {
-    if (id === '') this.#record.takenSignals = [...(this.#record.takenSignals ?? []), signal]
-    else {
-      this.#mails.delete(id)
-      this.#takenIds.add(id)
-      this.taken.push(deleteKey(mailKey(this.#path, id)))
-      if (attachment !== undefined)
-        this.taken.push({ op: 'delete', ...attachmentRange(this.#path, attachment) })
-    }
+    const { takenSignals = [] } = this.#reader?.record ?? {}
+    if (id === '') return this.#reader?.lifecycle.note({ takenSignals: [...takenSignals, signal] })
+    this.#mails.delete(id)
+    this.#takenIds.add(id)
+    this.taken.push(deleteKey(mailKey(this.#path, id)))
+    if (attachment) this.taken.push({ op: 'delete', ...attachmentRange(this.#path, attachment) })
   }
 
   async #unpack(mail: Mail): Promise<Mail> {

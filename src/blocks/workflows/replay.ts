@@ -1,6 +1,6 @@
 import { checkedName } from '../../core/block/names.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import type { History } from './history.ts'
+import type { Journal } from './journal.ts'
 import type { StepRecord } from './saga-record.ts'
 
 export const stepsMax = 20_000
@@ -10,20 +10,18 @@ const patchesMax = 100
 export class Replay {
   /** Why the function does not fit, if a single call has shown it. */
   #misfit: string | undefined
-  readonly #history: History
+  readonly #journal: Journal
   readonly #reached = new Set<string>()
   readonly #uses = new Map<string, number>()
   readonly #missing: Set<StepRecord>
   readonly #newest: StepRecord | undefined
-  readonly #wasParkedByPastTime: boolean
   readonly #unpatched = new Set<string>()
   readonly #held: { readonly name: string; begin(): void }[] = []
 
   /** `isChecked` is false where one function has only a part of the steps. */
-  constructor(history: History, isChecked: boolean) {
-    const { steps, checkedFrom = 0, bug } = history.record
-    this.#wasParkedByPastTime = /^(duration|timeout|waitTimeout) is -/.test(bug?.text ?? '')
-    this.#history = history
+  constructor(journal: Journal, isChecked: boolean) {
+    const { steps, checkedFrom = 0 } = journal.record
+    this.#journal = journal
     this.#missing = new Set(isChecked ? steps.slice(checkedFrom) : [])
     this.#newest = steps.at(-1)
   }
@@ -37,7 +35,7 @@ export class Replay {
     return this.#newest === undefined
   }
 
-  /** An earlier pass got further than the function is now. */
+  /** An earlier task got further than the function is now. */
   get isBehind(): boolean {
     return this.#newest !== undefined && !this.#reached.has(this.#newest.name)
   }
@@ -46,7 +44,7 @@ export class Replay {
   get mismatch(): string | undefined {
     const [missing] = this.#missing
     if (missing === undefined) return undefined
-    const added = this.#held.find(({ name }) => this.#history.get(name) === undefined)
+    const added = this.#held.find(({ name }) => this.#journal.history.get(name) === undefined)
     const instead = added === undefined ? 'does not reach it' : `asks for "${added.name}" instead`
     const what = this.#misfit ?? `the history has step "${missing.name}", but the code ${instead}`
     return `${what}. Restore the code, or guard the change with saga.patched`
@@ -67,8 +65,9 @@ export class Replay {
 
   /** Whether version 0.2 refused this wait (it was in the past, or had lost a race), and the function caught the error and went on. */
   wasPassedOver(name: string): boolean {
-    if (this.#wasParkedByPastTime) return false
-    return !this.isOver && this.#history.get(this.#nextName(name)[0]) === undefined
+    if (/^(duration|timeout|waitTimeout) is -/.test(this.#journal.lifecycle.earlierBug?.text ?? ''))
+      return false
+    return !this.isOver && this.#journal.history.get(this.#nextName(name)[0]) === undefined
   }
 
   #nextName(name: string): readonly [unique: string, uses: number] {
@@ -80,10 +79,15 @@ export class Replay {
   }
 
   /** False: the history has something else under this name. */
-  fits(step: StepRecord, kind: StepRecord['kind']): boolean {
+  fits(step: StepRecord, kind: StepRecord['kind'], drawn: StepRecord['drawn']): boolean {
     if (!this.#missing.has(step)) return true
     if (step.kind !== kind) {
       this.#misfit ??= `the history has "${step.name}" as a ${step.kind}, but the code makes it a ${kind}`
+      return false
+    }
+    for (const call of ['random', 'uuid'] as const) {
+      if (!drawn?.[call] || !step.drawn?.[call] || drawn[call] === step.drawn[call]) continue
+      this.#misfit ??= `saga.${call}() would give other values, since the code calls it more or less often before "${step.name}"`
       return false
     }
     this.#missing.delete(step)
@@ -92,11 +96,16 @@ export class Replay {
   }
 
   hold(name: string, begin: () => void): void {
-    this.#held.push({ name, begin })
+    if (this.isOver) begin()
+    else this.#held.push({ name, begin })
+  }
+
+  get isHolding(): boolean {
+    return this.#held.length > 0
   }
 
   patched(name: string): boolean {
-    const { record } = this.#history
+    const { record, lifecycle } = this.#journal
     const { patches = [] } = record
     checkedName('patch', name)
     if (patches.some(([each]) => each === name)) return true
@@ -107,7 +116,7 @@ export class Replay {
         'too-large',
         `a saga may have at most ${patchesMax} patches (code changes marked with saga.patched)`,
       )
-    record.patches = [...patches, [name, record.steps.length]]
+    lifecycle.note({ patches: [...patches, [name, record.steps.length]] })
     return true
   }
 }

@@ -1,5 +1,4 @@
 import { deleteKey, isAbsent, putJson, writtenAt } from '../../core/block/key-operations.ts'
-import { randomId } from '../../core/block/names.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { deleteHistory, History, readSaga } from './history.ts'
@@ -12,10 +11,10 @@ import {
   type StepRecord,
   stepKeyOf,
   stepNonceOf,
-  unknownSaga,
 } from './saga-record.ts'
+import { successorOf } from './saga-start.ts'
 import { indexedStatesOf, reindex } from './state-index.ts'
-import { cancelChild, runningChildren, stopPass, unknownStep } from './steering.ts'
+import { cancelChild, runningChildren, interruptTask, stepNamed } from './operator-actions.ts'
 
 /** Forgets the steps from this one on, and runs them again under new idempotency keys. Their effects are not undone. */
 export async function restart(
@@ -23,11 +22,11 @@ export async function restart(
   path: string,
   from: string | undefined,
   options?: CallOptions,
-): Promise<void> {
+): Promise<true | undefined> {
   const { store, jobs } = parts
   for (;;) {
     const found = await readSaga(store, path, options)
-    if (found === undefined) throw unknownSaga(path)
+    if (found === undefined) return undefined
     const { kv, history } = found
     const { record } = history
     const count = keptSteps(path, history, from)
@@ -36,7 +35,7 @@ export async function restart(
     for (let pages = next.takeOverflow(); pages.length > 0; pages = next.takeOverflow())
       await store.txn({ then: pages }, options)
     const isNewWork = hasEnded(record)
-    if (!isNewWork) await stopPass(parts, record)
+    if (!isNewWork) await interruptTask(parts, record)
     const write = {
       compare: [writtenAt(kv.key, kv.modRevision), ...(isNewWork ? [isAbsent(keys.open + path)] : [])],
       then: [
@@ -49,7 +48,7 @@ export async function restart(
     }
     if (await jobs.write(write, { queue: record.queue, path, id: jobs.newId(), isNewWork }, options)) {
       await Promise.all(runningChildren(record.steps.slice(count)).map((child) => cancelChild(parts, child)))
-      return
+      return true
     }
     if (next.record.pages !== undefined) await store.txn({ then: deleteHistory(next.record) }, options)
   }
@@ -62,8 +61,7 @@ function keptSteps(path: string, history: History, from: string | undefined): nu
   const refuse = (why: string): Error => refusal('conflict', `cannot restart ${name} ${id}: ${why}`)
   if (record.kind !== 'saga' || record.steps.some(({ isBranch }) => isBranch === true))
     throw refuse('choreographies and distributed transactions cannot be restarted')
-  let count = from === undefined ? 0 : history.get(from)?.index
-  if (count === undefined) throw unknownStep(record, from ?? '')
+  let count = from === undefined ? 0 : stepNamed(history, from).index
   // A race is run again as a whole: its losers have their outcome only because of its winner.
   const firstForgotten = record.steps
     .slice(count)
@@ -79,7 +77,8 @@ function keptSteps(path: string, history: History, from: string | undefined): nu
   return count
 }
 
-function whyVoid({ name, undo, child, state }: StepRecord, record: SagaRecord): string | undefined {
+function whyVoid({ name, undo, child, state, isUnused }: StepRecord, record: SagaRecord): string | undefined {
+  if (isUnused === true && undo?.state === 'done') return undefined
   if (undo !== undefined && (undo.attempts > 0 || undo.state === 'done')) return 'was compensated'
   if (state === 'open' && child !== undefined && (hasEnded(record) || record.state === 'compensating'))
     return 'was waiting for a child that is no longer attached'
@@ -88,8 +87,7 @@ function whyVoid({ name, undo, child, state }: StepRecord, record: SagaRecord): 
 }
 
 function restarted({ world }: SagaParts, record: SagaRecord, count: number): SagaRecord {
-  const { kind, input, atMs, keepMs, queue, run, shared, deadlineMs, checkedFrom, timer, timerMs } = record
-  const { parent, locks, takenSignals } = record
+  const { atMs, deadlineMs, checkedFrom, timer, timerMs, locks, takenSignals } = record
   const isFinal = record.isFinal === true || (record.finalAt ?? Infinity) < count
   const keep = (step: StepRecord): StepRecord => ({
     ...step,
@@ -98,14 +96,10 @@ function restarted({ world }: SagaParts, record: SagaRecord, count: number): Sag
     ...(step.child !== undefined && hasEnded(record) ? { child: { ...step.child, state: 'ended' } } : {}),
   })
   return {
-    ...{ kind, input, atMs, keepMs, queue, run, shared },
-    ...(hasEnded(record) ? {} : { parent, locks, takenSignals, timer, timerMs }),
-    nonce: randomId(world, 16),
-    rules: record.rules,
-    release: record.release,
+    ...successorOf(world, record),
+    ...(hasEnded(record) ? { parent: undefined } : { locks, takenSignals, timer, timerMs }),
     seed: record.seed ?? stepNonceOf(record),
     deadlineMs: deadlineMs === undefined ? undefined : world.clock.wallMs() + deadlineMs - atMs,
-    state: 'running',
     isFinal,
     finalAt: isFinal ? record.finalAt : undefined,
     checkedFrom: checkedFrom === undefined ? undefined : Math.min(checkedFrom, count),

@@ -1,11 +1,5 @@
-// How a saga moves. Its state is one record and the pages behind it, and a job only says "look at this record".
-//
-//   SagaHandle --- record or mail, and a job ---> queue ---> SagaDriver ---> SagaRun     runs the function, then the compensations
-//   start, signal, cancel                           ^                        Calls       finds its steps in the history, or adds them
-//                                                   |                        Branches    gives it one outcome at a time
-//                                                   +----- delayed job ----- Journal     writes the record, if nobody else has
-//
-// The queue gives out one job of a saga at a time, and gives it out again if its process dies.
+// A workflow's state is one record and the pages behind it. A job only says "look at this record", and the worker's
+// answer to it is a workflow task. The queue gives out one job of a workflow at a time, and again if its process dies.
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import { keySegment } from '../../core/block/names.ts'
@@ -13,12 +7,11 @@ import { SharedReads } from '../../core/block/shared-reads.ts'
 import { SharedWrites } from '../../core/block/shared-writes.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
-import type { KeyValue } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import { History, lostPages } from './history.ts'
 import { type Found, Journal } from './journal.ts'
-import { isLarge } from './large-values.ts'
+import { isLarge } from './values.ts'
 import { jobOfMail, mailKey, mailOfJob } from './mailbox.ts'
 import { startNextRun } from './next-run.ts'
 import { RunCache } from './run-cache.ts'
@@ -26,7 +19,7 @@ import type { SagaJob, SagaJobs } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { keys, mayBeCancelled, queueOf, type SagaRecord, placeOf } from './saga-record.ts'
 import { type SagaDefinition, SagaRun } from './saga-run.ts'
-import { recordWrite, startWrite } from './saga-start.ts'
+import { startWrite } from './saga-start.ts'
 import { storeStagedStart } from './staged-start.ts'
 
 /** Options for a saga's worker. */
@@ -51,25 +44,25 @@ export interface SagaPlace {
 
 /** A saga that this process has just started, and will probably drive. That needs no read, and its result no watch. */
 interface Fresh {
+  readonly job: string
   readonly record: SagaRecord
   readonly head: Found['head']
-  /** `undefined`: it did not end in its first pass here. */
+  /** `undefined`: it did not end in its first task here. */
   readonly end: Deferred<SagaRecord | undefined>
-  isOver: boolean
-  patience?: Timer
+  hasBegun?: boolean
+  timeout?: Timer
 }
 
 const freshMs = 100
-/** A run with fewer steps and mails is replayed in every pass, so that code which cannot be replayed shows early. */
+/** A run with fewer steps and mails is replayed in every task, so that code which cannot be replayed shows early. */
 const resumedFrom = 50
 
 /** This process's workers on the queues whose jobs drive sagas. */
 export class SagaDriver {
   readonly parts: SagaParts
   readonly #queues = new Set<string>()
-  /** By job, and by path. */
+  /** By path. */
   readonly #fresh = new Map<string, Fresh>()
-  readonly #firstPasses = new Map<string, Fresh>()
   readonly #cache = new RunCache()
 
   constructor({ store, world }: Pick<SagaParts, 'store' | 'world'>, jobs: SagaJobs) {
@@ -107,8 +100,8 @@ export class SagaDriver {
         throw new Error(
           'the job belongs to another saga whose name maps to the same queue, so this worker cannot run it',
         )
-      const fresh = this.#fresh.get(job.id)
-      if (fresh === undefined) await this.#resume(job, queue, definition)
+      const fresh = this.#fresh.get(job.data)
+      if (fresh?.job !== job.id || fresh.hasBegun === true) await this.#resume(job, queue, definition)
       else await this.#begin(job, fresh, definition)
     }
     this.parts.jobs.work(queue, concurrency, handle, (start) => storeStagedStart(this.parts, start))
@@ -118,27 +111,31 @@ export class SagaDriver {
   /** False: its id is known. */
   async start(path: string, record: SagaRecord): Promise<boolean> {
     const { jobs, world } = this.parts
-    const write = startWrite(path, await recordWrite(this.parts, path, record))
+    const write = await startWrite(this.parts, path, record)
     const wake = { queue: record.queue, path, id: jobs.newId(), isNewWork: true }
     const [put] = write.then
-    if (!this.#queues.has(record.queue) || put?.op !== 'put' || isLarge(record.input))
+    if (
+      !this.#queues.has(record.queue) ||
+      put?.op !== 'put' ||
+      isLarge(record.input) ||
+      this.#fresh.has(path)
+    )
       return await jobs.write(write, wake)
-    const fresh: Fresh = { record, head: { value: put.value }, end: createDeferred(), isOver: false }
-    this.#fresh.set(wake.id, fresh)
+    const fresh: Fresh = { job: wake.id, record, head: { value: put.value }, end: createDeferred() }
+    this.#fresh.set(path, fresh)
     let isNew = false
     try {
       return (isNew = await jobs.write(write, wake))
     } finally {
-      if (isNew && !fresh.isOver) this.#firstPasses.set(path, fresh)
-      const giveUp = (): void => this.#endFresh(wake.id, path, fresh, undefined)
-      if (!isNew) giveUp()
-      else if (this.#fresh.has(wake.id)) fresh.patience = world.timers.after(freshMs, giveUp)
+      if (!isNew) this.#endFresh(path, fresh)
+      else if (fresh.hasBegun !== true)
+        fresh.timeout = world.timers.after(freshMs, () => this.#endFresh(path, fresh))
     }
   }
 
   /** Of a saga that this process has just started. Resolves with its end, or with `undefined` if the store must be asked. */
-  firstPass(path: string): Promise<SagaRecord | undefined> | undefined {
-    return this.#firstPasses.get(path)?.end.promise
+  firstTask(path: string): Promise<SagaRecord | undefined> | undefined {
+    return this.#fresh.get(path)?.end.promise
   }
 
   /** Wraps a caller's wait for the end of a saga, or for the reply under `replyKey`. */
@@ -168,27 +165,25 @@ export class SagaDriver {
 
   async close(): Promise<void> {
     await this.parts.jobs.close()
-    for (const { patience } of this.#fresh.values()) patience?.cancel()
+    for (const { timeout } of this.#fresh.values()) timeout?.cancel()
     this.#cache.clear()
   }
 
   async #begin(job: SagaJob, fresh: Fresh, definition: SagaDefinition): Promise<void> {
     const journal = new Journal(this.parts, job.data, new History(fresh.record))
-    this.#fresh.delete(job.id)
-    fresh.patience?.cancel()
+    fresh.hasBegun = true
+    fresh.timeout?.cancel()
     try {
       journal.attach(job, fresh)
-      await this.#pass(new SagaRun(journal, definition))
+      await this.#task(new SagaRun(journal, definition))
     } finally {
       job.mustCount = !journal.hasWritten
-      this.#endFresh(job.id, job.data, fresh, journal.ended)
+      this.#endFresh(job.data, fresh, journal.ended)
     }
   }
 
-  #endFresh(job: string, path: string, fresh: Fresh, ended: SagaRecord | undefined): void {
-    this.#fresh.delete(job)
-    if (this.#firstPasses.get(path) === fresh) this.#firstPasses.delete(path)
-    fresh.isOver = true
+  #endFresh(path: string, fresh: Fresh, ended?: SagaRecord): void {
+    if (this.#fresh.get(path) === fresh) this.#fresh.delete(path)
     fresh.end.resolve(ended)
   }
 
@@ -207,22 +202,19 @@ export class SagaDriver {
       return
     const run = this.#cache.take(path)
     const isWarm = run !== undefined && run.length >= resumedFrom && run.mayResumeAt(head.value)
-    const journal = isWarm ? run.journal : await this.#read(path, head, run?.journal.history)
+    const earlier = run?.journal.history
+    const history = isWarm ? earlier : await History.read(this.parts.store, head, {}, earlier)
+    if (history === undefined) throw lostPages(path)
+    const journal = isWarm ? run.journal : new Journal(this.parts, path, history)
     journal.attach(job, { head, cancel, mailbox })
     const { record } = journal
-    // A parked saga still times out. If the job is early, the pass sets the timer again.
+    // A parked saga still times out. If the job is early, the task sets the timer again.
     const mayTimeOut = record.deadlineMs !== undefined && mayBeCancelled(record)
     if (record.queue === queue && (record.parked === undefined || mayTimeOut))
-      await this.#pass(isWarm ? run : new SagaRun(journal, definition))
+      await this.#task(isWarm ? run : new SagaRun(journal, definition))
   }
 
-  async #read(path: string, head: KeyValue, earlier: History | undefined): Promise<Journal> {
-    const history = await History.read(this.parts.store, head, {}, earlier)
-    if (history === undefined) throw lostPages(path)
-    return new Journal(this.parts, path, history)
-  }
-
-  async #pass(run: SagaRun): Promise<void> {
+  async #task(run: SagaRun): Promise<void> {
     const { journal } = run
     const { record, mailbox, job } = journal
     await run.drive()

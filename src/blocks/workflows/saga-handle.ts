@@ -1,7 +1,6 @@
 import type { Duration } from '../../core/base/duration.ts'
 import { readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { checkedName, shortText } from '../../core/block/names.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
@@ -13,12 +12,13 @@ import { inputText } from '../transactions/json-text.ts'
 import { endText } from './ending.ts'
 import { readResult, readSaga } from './history.ts'
 import { restart } from './restart.ts'
-import { keys, pathOf, type SagaRecord, unknownSaga, valueBytesMax, valueIn } from './saga-record.ts'
+import { keys, pathOf, type SagaRecord, unknownSaga } from './saga-record.ts'
+import { valueBytesMax, valueIn } from './values.ts'
 import { newRecord, type SagaForm, sagaForms } from './saga-start.ts'
 import { type SagaStatus, statusOf } from './saga-status.ts'
 import { sendSignal, type Signal, type SignalOutcome } from './signals.ts'
 import { takeStagedStart } from './staged-start.ts'
-import { cancel, retry, skip, terminate } from './steering.ts'
+import { cancel, retry, skip, terminate } from './operator-actions.ts'
 import { revivedError } from './stored-error.ts'
 import { historyOf, type SagaHistory } from './timeline.ts'
 import { sendUpdate, type UpdateParts } from './updates.ts'
@@ -144,7 +144,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    */
   async result(id: string, { signal }: Pick<CallOptions, 'signal'> = {}): Promise<Result> {
     const path = this.#pathOf(id)
-    const record = await this.#find(id, { signal }, () => this.#parts.ended(path, signal))
+    const record = await this.#withSaga(id, { signal }, () => this.#parts.ended(path, signal))
     if (record.state === 'completed')
       return valueIn(await readResult(this.#parts.store, path, record, { signal })) as Result
     throw new AlthingError('failed', `${this.name} ${id} ${endText(record)}`, {
@@ -171,7 +171,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    * saga ends.
    */
   async state<State = unknown>(id: string, options?: CallOptions): Promise<State | undefined> {
-    const kv = await this.#find(id, options, async (path) => {
+    const kv = await this.#withSaga(id, options, async (path) => {
       const [open, ended] = await readKeys(this.#parts.store, [keys.open + path, keys.ended + path], options)
       return ended ?? open
     })
@@ -189,8 +189,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    */
   async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
     warnOfUnknownOptions(options, ['key', ...callOptionNames])
-    const signal = signalOf(this.#parts, this.#form, name, value, options.key)
-    return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'accepted'
+    return (await this.sendSignal(id, name, value, { ...callOf(options), key: options.key })) === 'accepted'
   }
 
   /**
@@ -210,7 +209,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     options: SignalOptions = {},
   ): Promise<SignalOutcome> {
     assertKnownOptions(options, ['key', ...callOptionNames])
-    const signal = signalOf(this.#parts, this.#form, name, value, options.key)
+    const signal = this.#signalOf(name, value, options.key)
     return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) as SignalOutcome
   }
 
@@ -227,11 +226,9 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   ): Promise<{ readonly id: string; readonly isNew: boolean }> {
     assertKnownOptions(options, ['input', 'key', 'timeout', 'keepFor', ...callOptionNames])
     const start = newRecord(this.#parts.world, this.#form, options.input, options)
-    const signal = { ...signalOf(this.#parts, this.#form, name, value, options.key), start }
-    return {
-      id,
-      isNew: (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) === 'started',
-    }
+    const signal = { ...this.#signalOf(name, value, options.key), start }
+    const outcome = await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))
+    return { id, isNew: outcome === 'started' }
   }
 
   /**
@@ -253,12 +250,8 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     options: SignalOptions = {},
   ): Promise<Reply> {
     assertKnownOptions(options, ['key', ...callOptionNames])
-    return (await sendUpdate(
-      this.#parts,
-      this.#pathOf(id),
-      signalOf(this.#parts, this.#form, name, value, options.key),
-      callOf(options),
-    )) as Reply
+    const update = this.#signalOf(name, value, options.key)
+    return (await sendUpdate(this.#parts, this.#pathOf(id), update, callOf(options))) as Reply
   }
 
   /**
@@ -322,35 +315,24 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   }
 
   async #read(id: string, options: CallOptions | undefined): Promise<SagaRecord> {
-    return (await this.#find(id, options, (path) => readSaga(this.#parts.store, path, options))).history
+    return (await this.#withSaga(id, options, (path) => readSaga(this.#parts.store, path, options))).history
       .record
   }
 
-  #find<T>(
-    id: string,
-    options: CallOptions | undefined,
-    read: (path: string) => Promise<T | undefined>,
-  ): Promise<T> {
-    return this.#withSaga(id, options, async (path) => {
-      const found = await read(path)
-      if (found === undefined) throw unknownSaga(path)
-      return found
-    })
-  }
-
-  /** Also reaches a saga that a SQL transaction has started, and that no worker has seen yet. */
+  /** Also reaches a saga that a SQL transaction has started, and that no worker has seen yet. `undefined` means not found. */
   async #withSaga<T>(
     id: string,
     options: CallOptions | undefined,
-    call: (path: string) => Promise<T>,
+    call: (path: string) => Promise<T | undefined>,
   ): Promise<T> {
     const path = this.#pathOf(id)
+    const find = async (): Promise<T> => (await call(path)) ?? (await Promise.reject(unknownSaga(path)))
     try {
-      return await call(path)
+      return await find()
     } catch (error) {
       if (!isAlthingError(error, 'not-found')) throw error
       if (!(await takeStagedStart(this.#parts, this.#form.queue, path, options))) throw error
-      return await call(path)
+      return await find()
     }
   }
 
@@ -358,20 +340,14 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     this.#parts.assertOpen()
     return pathOf(this.name, id)
   }
-}
 
-function signalOf(
-  { world }: { readonly world: World },
-  { queue }: SagaForm,
-  name: string,
-  value: unknown,
-  key: string | undefined,
-): Signal {
-  return {
-    queue,
-    name: checkedName('signal', name),
-    value: inputText('value', checkLoss(world, 'value', value), valueBytesMax),
-    key: key === undefined ? undefined : checkedKey('key', key),
+  #signalOf(name: string, value: unknown, key: string | undefined): Signal {
+    return {
+      queue: this.#form.queue,
+      name: checkedName('signal', name),
+      value: inputText('value', checkLoss(this.#parts.world, 'value', value), valueBytesMax),
+      key: key === undefined ? undefined : checkedKey('key', key),
+    }
   }
 }
 

@@ -17,7 +17,7 @@ import {
 import { Uuids } from '../ids/uuids.ts'
 import { inboxWrites } from '../queues/inbox.ts'
 import { type Addition, additionOf } from '../queues/job-addition.ts'
-import { retryAfter } from '../queues/job-errors.ts'
+import { retryAfter } from '../../core/retries/retry-errors.ts'
 import { JobIntake } from '../queues/job-intake.ts'
 import { headerFrom } from '../queues/job-options.ts'
 import { assertFits, dataTextIn, jobBody } from '../queues/job-record.ts'
@@ -66,6 +66,8 @@ export interface Write {
   readonly then: readonly Operation[]
 }
 
+type Handler<Job> = (job: Job) => Promise<void>
+
 /** The queue operations that sagas use. The test kit provides an implementation that skips time. */
 export interface SagaJobs {
   /** Routes jobs to the worker that has their run in memory. */
@@ -85,12 +87,7 @@ export interface SagaJobs {
   /** Interrupts an active job, which is redelivered shortly afterwards. */
   interrupt(queue: string, id: string): Promise<unknown>
   /** Starts a worker. A job is redelivered if its handler rejects. */
-  work(
-    queue: string,
-    concurrency: number,
-    handle: (job: SagaJob) => Promise<void>,
-    start?: (staged: StagedStart) => Promise<void>,
-  ): void
+  work(queue: string, concurrency: number, handle: Handler<SagaJob>, start?: Handler<StagedStart>): void
   /** Whether this process's worker for the queue has stopped taking jobs. */
   isDraining?(queue: string): boolean
   /** The paths of the sagas that this process is running. */
@@ -198,12 +195,7 @@ export class QueuedSagaJobs implements SagaJobs {
     return this.#link(queue).batcher.change({ id, ifState: ['active'], state: 'delayed', delayMs: againMs })
   }
 
-  work(
-    queue: string,
-    concurrency: number,
-    handle: (job: SagaJob) => Promise<void>,
-    start: (staged: StagedStart) => Promise<void>,
-  ): void {
+  work(queue: string, concurrency: number, handle: Handler<SagaJob>, start: Handler<StagedStart>): void {
     const { world } = this.#options
     const handler = (job: SagaJob): Promise<void> => {
       const data = job.data as string | StagedStart

@@ -1,5 +1,4 @@
 import { type Difference, expectsOlder } from '../../core/contracts/compatibility.ts'
-import { parseExactJson } from '../../core/base/exact-json.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import type { Compatibility } from '../../core/contracts/world.ts'
@@ -38,11 +37,6 @@ export const keys = {
 export const endedSagas = new Expiry(keys.ended, `${transactionsPrefix}expiry/`)
 export const sentSignals = new Expiry(keys.sent, `${transactionsPrefix}sent/expiry/`)
 export const updateReplies = new Expiry(keys.replies, `${transactionsPrefix}replies/expiry/`)
-
-/** Of a signal, an update, a reply, the published state and a heartbeat. */
-export const valueBytesMax = 64 * 1024
-/** Of an input or a result. */
-export const payloadBytesMax = 2 * 1024 * 1024
 
 export const unresolvedReasons = [
   'no-compensation',
@@ -91,14 +85,14 @@ export function queueOf(name: string, step?: string): string {
  * The retry state of a saga step or of its compensation: the attempts made, the last error and when the next
  * is due.
  */
-export interface Effort {
+export interface Attempts {
   state: 'open' | 'done' | 'failed'
   attempts: number
   failures: number
   /** How many of the failures were thrown with `counts: false`. */
   uncounted?: number
   /** How many values the saga had drawn when it got this outcome. Present only if a step may have drawn some. */
-  draws?: { readonly random: number; readonly uuid: number }
+  draws?: DrawCounts
   /** The number of consecutive attempts that were interrupted. */
   unended?: number
   error?: string
@@ -109,9 +103,19 @@ export interface Effort {
   dueMs?: number
 }
 
+export type DrawCounts = Readonly<Record<'random' | 'uuid', number>>
+
+export interface Child {
+  readonly path: string
+  readonly mail: string
+  readonly state: 'new' | 'started' | 'cancelled' | 'ended'
+  /** True if the child never started, or is certain not to complete. */
+  readonly rollsBack?: boolean
+}
+
 export const stepKinds = ['step', 'sleep', 'wait', 'child'] as const
 
-export interface StepRecord extends Effort {
+export interface StepRecord extends Attempts {
   /** The step's name, unique within its saga. Repeated names get the suffixes `#2`, `#3` and so on. */
   readonly name: string
   readonly kind: (typeof stepKinds)[number]
@@ -123,7 +127,7 @@ export interface StepRecord extends Effort {
   endMs?: number
   /** True if the step was cancelled because another member of a `saga.race()` finished first. */
   isLost?: boolean
-  /** True if the step succeeded, but another member won its `race`. */
+  /** True if the step did not win its `race`, but has succeeded or is to be compensated. */
   isUnused?: boolean
   /** For a step that is not done: whether an attempt may have taken effect. */
   isUncertain?: boolean
@@ -142,17 +146,15 @@ export interface StepRecord extends Effort {
   isBranch?: boolean
   /** The step's idempotency key, if it ran before a restart. */
   key?: string
-  child?: {
-    readonly path: string
-    readonly mail: string
-    state: 'new' | 'started' | 'cancelled' | 'ended'
-    /** True if the child never started, or is certain not to complete. */
-    rollsBack?: boolean
-  }
+  child?: Child
+  /** The lock that the step takes, and how long it waits for that. */
+  readonly lock?: { readonly key: string; readonly waitMs: number }
+  /** How many values the saga had drawn when it made this call. Absent if it drew none since its previous call. */
+  readonly drawn?: Partial<DrawCounts>
   /** The step's result, serialized as JSON so that the saga's code cannot mutate it. */
   result?: string
   /** The attempts to compensate the step, if it has a compensation. */
-  undo?: Effort
+  undo?: Attempts
   /** In a choreography, the queue of the service that ran the step. */
   readonly queue?: string
 }
@@ -266,10 +268,6 @@ export function signalsIn(kv: KeyValue | undefined): Map<string, string> {
   return new Map(kv && recordIn<[string, string][]>(kv))
 }
 
-export function valueIn(text: string | undefined): unknown {
-  return text === undefined || text === '' ? undefined : parseExactJson(text)
-}
-
 export function mayBeCancelled({ state, isFinal }: SagaRecord): boolean {
   return state === 'running' && isFinal !== true
 }
@@ -289,22 +287,10 @@ export function stepNonceOf({ stepNonce, nonce }: SagaRecord): string {
 }
 
 /** Actors know these keys by their shape, and remember them for a day. */
-export function keyOf(nonce: string, { name }: Pick<StepRecord, 'name'>): string {
-  return `${nonce}.${encodeURIComponent(name)}`
-}
-
-export function stepKeyOf(record: SagaRecord, step: StepRecord): string {
-  return step.key ?? keyOf(stepNonceOf(record), step)
-}
-
-export function newEffort(): Effort {
-  return { state: 'open', attempts: 0, failures: 0 }
-}
-
-export function resetFailures(step: StepRecord): void {
-  for (const effort of [step, step.undo])
-    if (effort?.state === 'open' && effort.failures > 0)
-      Object.assign(effort, { failures: 0, dueMs: undefined })
+export function stepKeyOf(record: SagaRecord, step: StepRecord, isUndo = false): string {
+  const suffix = `.${encodeURIComponent(step.name)}`
+  if (isUndo && record.stepNonce !== undefined) return record.nonce + suffix
+  return step.key ?? stepNonceOf(record) + suffix
 }
 
 /** Like `keeps`, for the differences that a saga carries with it. */

@@ -1,6 +1,5 @@
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { chosenCompatibility, keeps } from '../../core/contracts/compatibility.ts'
-import type { Duration } from '../../core/base/duration.ts'
 import { deleteKey, isAbsent, isPresent, putJson } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -8,10 +7,11 @@ import { refusal } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { inputText } from '../transactions/json-text.ts'
 import { expireHistory, History } from './history.ts'
-import { isLarge } from './large-values.ts'
+import { isLarge, payloadBytesMax } from './values.ts'
+import type { StartOptions } from './saga-handle.ts'
 import type { Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
-import { keys, payloadBytesMax, type SagaRecord } from './saga-record.ts'
+import { keys, type SagaRecord } from './saga-record.ts'
 
 export interface SagaForm {
   readonly kind: SagaRecord['kind']
@@ -29,10 +29,7 @@ export function newRecord(
   world: World,
   form: SagaForm,
   input: unknown,
-  {
-    timeout,
-    keepFor = '1d',
-  }: { readonly timeout?: Duration | undefined; readonly keepFor?: Duration | undefined },
+  { timeout, keepFor = '1d' }: Pick<StartOptions, 'timeout' | 'keepFor'>,
 ): SagaRecord {
   form.check?.(input)
   const atMs = world.clock.wallMs()
@@ -49,6 +46,13 @@ export function newRecord(
     rules: keeps(world, 'compensation-key') ? '0.1' : undefined,
     release: chosenCompatibility(world.compatibility),
   }
+}
+
+/** A run without steps that takes this one's place, after `continueAsNew` or a restart. */
+export function successorOf(world: World, record: SagaRecord): SagaRecord {
+  const { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared, rules, release } = record
+  const kept = { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared, rules, release }
+  return { ...kept, nonce: randomId(world, 16), state: 'running', checkedFrom: 0, steps: [] }
 }
 
 const unusedPagesMs = 3_600_000
@@ -73,11 +77,7 @@ export async function recordWrite(
 }
 
 /** Stores the record unless its id is known. */
-export function startWrite(path: string, { compare, then }: Write): Write {
+export async function startWrite(parts: SagaParts, path: string, record: SagaRecord): Promise<Write> {
+  const { compare, then } = await recordWrite(parts, path, record)
   return { compare: [isAbsent(keys.open + path), isAbsent(keys.ended + path), ...compare], then }
-}
-
-/** Stores the record unless its id is running. */
-export function replacing(path: string, { compare, then }: Write): Write {
-  return { compare: [isAbsent(keys.open + path), ...compare], then: [...then, deleteKey(keys.ended + path)] }
 }

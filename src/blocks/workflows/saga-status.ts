@@ -1,3 +1,4 @@
+import { parkedStep } from './lifecycle.ts'
 import {
   hasEnded,
   mayBeCancelled,
@@ -98,24 +99,16 @@ export function isFailing({ steps }: SagaStatus): boolean {
   )
 }
 
-/** It is open, or its failure has ended the function past the point of no return. */
-export function parkedStep({ steps, parked, state }: SagaRecord): StepRecord | undefined {
-  if (parked === undefined) return undefined
-  const isUnfinished = (step: StepRecord): boolean =>
-    state === 'running' ? step.state !== 'done' : step.undo?.state === 'open'
-  return steps.findLast((step) => isUnfinished(step) && parked.startsWith(`${step.name}: `))
-}
-
 function stepStatus(step: StepRecord, record: SagaRecord): StepStatus {
   const { name, undo } = step
-  const effort = undo !== undefined && (undo.attempts > 0 || undo.state === 'done') ? undo : step
-  const { attempts, error, dueMs } = effort
-  if (effort.state === 'done') return { name, attempts, state: effort === undo ? 'undone' : 'done' }
+  const work = undo !== undefined && (undo.attempts > 0 || undo.state === 'done') ? undo : step
+  const { attempts, error, dueMs } = work
+  if (work.state === 'done') return { name, attempts, state: work === undo ? 'undone' : 'done' }
   if (step.child?.state === 'cancelled' && record.state === 'compensating')
     return { name, attempts, state: 'undoing' }
-  if (effort === step && step.isLost === true) return { name, attempts, state: 'dropped' }
-  if (effort.state === 'failed') return { name, attempts, error, state: 'failed' }
-  if (effort === undo && !hasEnded(record)) return { name, attempts, error, dueMs, state: 'undoing' }
+  if (work === step && step.isLost === true) return { name, attempts, state: 'dropped' }
+  if (work.state === 'failed') return { name, attempts, error, state: 'failed' }
+  if (work === undo && !hasEnded(record)) return { name, attempts, error, dueMs, state: 'undoing' }
   if (record.state !== 'running') return { name, attempts, error, state: 'dropped' }
   return {
     name,

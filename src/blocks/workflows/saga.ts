@@ -16,7 +16,7 @@ export interface StepContext {
   readonly attempt: number
   /** A fencing token that increases whenever another process takes over the saga. */
   readonly token: number
-  /** Fires when this attempt should stop, for example after its timeout. */
+  /** Fires when this attempt should stop, for example after its timeout or a cancellation. */
   readonly signal: AbortSignal
 }
 
@@ -27,10 +27,7 @@ export interface RunningStep extends StepContext {
    * missing.
    */
   readonly progress: unknown
-  /**
-   * Reports that the step is alive, with optional JSON progress. If the saga was cancelled, `signal` then
-   * fires.
-   */
+  /** Reports that the step is alive, with optional JSON progress. */
   heartbeat(this: void, progress?: unknown): void
 }
 
@@ -111,6 +108,12 @@ export interface ChildSaga<Input, Result> {
   readonly name: string
   /** Starts the saga and waits for its result. */
   run(input: Input): Promise<Result>
+}
+
+/** Options for `saga.race`. */
+export interface RaceOptions {
+  /** Waits for the losers to stop, and runs their `compensate` functions before the race settles. Default false. */
+  readonly compensateLosers?: boolean
 }
 
 /** The result of a race: the branch that finished first. */
@@ -252,7 +255,10 @@ export interface Saga {
    * })
    * ```
    */
-  race<Members extends Readonly<Record<string, Promise<unknown>>>>(members: Members): Promise<Winner<Members>>
+  race<Members extends Readonly<Record<string, Promise<unknown>>>>(
+    members: Members,
+    options?: RaceOptions,
+  ): Promise<Winner<Members>>
   /**
    * Disables rollback from here on. A step that fails afterwards is retried, and eventually parked for an
    * operator.

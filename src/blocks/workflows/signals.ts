@@ -5,7 +5,8 @@ import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue } from '../../core/contracts/store.ts'
 import { digestOf } from '../transactions/digest.ts'
 import { History } from './history.ts'
-import { jobOfMail, mailKey, packMail, putMail } from './mailbox.ts'
+import { jobOfMail, type Mail, mailKey, packMail, putMail } from './mailbox.ts'
+import { startWithMail } from './next-run.ts'
 import type { Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import {
@@ -17,7 +18,6 @@ import {
   signalsIn,
   unknownSaga,
 } from './saga-record.ts'
-import { recordWrite, replacing } from './saga-start.ts'
 import { takeStagedStart } from './staged-start.ts'
 
 export interface Signal {
@@ -61,12 +61,8 @@ export async function sendSignal(
     const [open, ended, old, mailbox, sent] = await readKeys(store, wanted, options)
     const record = open === undefined ? start : recordIn<SagaRecord>(open)
     if (sent !== undefined) return 'duplicate'
-    if (
-      (open ?? ended) === undefined &&
-      isFirst &&
-      (await takeStagedStart(parts, signal.queue, path, options))
-    )
-      continue
+    const mayBeStaged = isFirst && (open ?? ended) === undefined
+    if (mayBeStaged && (await takeStagedStart(parts, signal.queue, path, options))) continue
     if (record === undefined && ended === undefined) throw unknownSaga(path)
     if (record === undefined) return 'ended'
     if (record.state !== 'running') {
@@ -91,48 +87,27 @@ export async function sendSignal(
     }
     if ((mailbox?.version ?? 0) >= countedFrom) await assertRoom(parts, path, options)
     const mail = `signal-${id}`
-    const content = asMailed(parts, record, signal)
-    const { compare, then } = await mailWrite(parts, path, mail, content, open ?? record)
-    const write = {
-      compare: sentId === undefined ? compare : [...compare, isAbsent(keys.sent + sentId)],
-      then: [
-        ...then,
-        ...(sentId === undefined ? [] : sentSignals.put(sentId, {}, world.clock.wallMs() + record.keepMs)),
-      ],
-    }
+    // If the sender or the running saga follows 0.2, a signal that stays unread starts no further run.
+    const dropsStart = open && (sagaKeeps(record, 'unread-start') || keeps(world, 'unread-start'))
+    const content = { signal: name, value: signal.value, start: dropsStart ? undefined : start }
+    const { compare, then } = open
+      ? await mailWrite(parts, open, mail, content)
+      : await startWithMail(parts, path, mail, content)
+    const receipt = sentId ? sentSignals.put(sentId, {}, world.clock.wallMs() + record.keepMs) : []
+    const isNew = sentId ? [isAbsent(keys.sent + sentId)] : []
+    const write = { compare: [...compare, ...isNew], then: [...then, ...receipt] }
     if (await jobs.write(write, open === undefined ? wake : { ...wake, id: jobOfMail(mail) }, options))
       return open === undefined ? 'started' : 'accepted'
   }
-}
-
-/** If the sender or the running saga follows 0.2, a signal that stays unread starts no further run. */
-function asMailed({ world }: SagaParts, record: SagaRecord, signal: Signal): Signal {
-  if (signal.start === undefined) return signal
-  const dropsStart = sagaKeeps(record, 'unread-start') || keeps(world, 'unread-start')
-  return dropsStart ? { ...signal, start: undefined } : signal
 }
 
 export function sentIdOf(path: string, name: string, key: string): string {
   return digestOf([path, name, key])
 }
 
-/** `target` is the stored record of a running saga, or the record to start. */
-async function mailWrite(
-  parts: SagaParts,
-  path: string,
-  id: string,
-  { name: signal, value, start }: Signal,
-  target: KeyValue | SagaRecord,
-): Promise<Write> {
-  if ('nonce' in target) {
-    const { compare, then } = replacing(path, await recordWrite(parts, path, target))
-    return { compare, then: [...then, ...putMail(path, id, { signal, value, hasStarted: true })] }
-  }
-  const { mail, compare } = await packMail(parts, path, {
-    signal,
-    value,
-    start,
-  })
+async function mailWrite(parts: SagaParts, target: KeyValue, id: string, content: Mail): Promise<Write> {
+  const path = target.key.slice(keys.open.length)
+  const { mail, compare } = await packMail(parts, path, content)
   // Its steps may go on meanwhile: a busy saga must not starve its senders.
   const isOpen = { target: 'createRevision', key: target.key, op: '=', value: target.createRevision } as const
   return { compare: [isOpen, ...compare], then: putMail(path, id, mail) }
@@ -155,11 +130,7 @@ function oldWrite(
   }
 }
 
-async function assertRoom(
-  { store }: SagaParts,
-  path: string,
-  options: CallOptions | undefined,
-): Promise<void> {
+async function assertRoom({ store }: SagaParts, path: string, options?: CallOptions): Promise<void> {
   const { count } = await store.range({ ...prefixRange(mailKey(path, 'signal-')), countOnly: true }, options)
   const { name, id } = placeOf(path)
   if (count >= waitingMax)

@@ -5,8 +5,8 @@ import { digestOf } from '../transactions/digest.ts'
 import type { SqlDatabase } from '../transactions/sql/sql-database.ts'
 import { SqlTable } from '../transactions/sql/sql-table.ts'
 import type { SqlTransactionSettings } from '../transactions/sql/transaction-options.ts'
-import { resultOfTransaction } from './efforts.ts'
-import { valueIn } from './saga-record.ts'
+import { textWithin } from './bugs.ts'
+import { valueIn } from './values.ts'
 
 interface Row {
   /** JSON text. `null`: the step was given up, and may not commit any more. */
@@ -42,7 +42,7 @@ export class SqlSteps<Connection> {
     return this.#withRow(key, { ...settings, signal }, async (connection, row) => {
       if (row?.result === null) throw reject('the SQL step was abandoned, and can no longer commit')
       if (row !== undefined) return valueIn(row.result)
-      const result = resultOfTransaction(await work(connection))
+      const result = textWithin('its result', await work(connection))
       await this.#table.afterWork(
         connection,
         'update TABLE set result = ? where id = ?',

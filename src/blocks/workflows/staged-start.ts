@@ -7,7 +7,7 @@ import { digestOf } from '../transactions/digest.ts'
 import { stagedJobOf, type StagedStart } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { keys, sentSignals } from './saga-record.ts'
-import { recordWrite, startWrite } from './saga-start.ts'
+import { startWrite } from './saga-start.ts'
 
 const dayMs = 86_400_000
 
@@ -19,7 +19,7 @@ export async function storeStagedStart(
 ): Promise<void> {
   const { jobs, world } = parts
   const receipt = digestOf([path, record.nonce])
-  const { compare, then } = startWrite(path, await recordWrite(parts, path, record))
+  const { compare, then } = await startWrite(parts, path, record)
   const write = {
     compare: [...compare, isAbsent(keys.sent + receipt)],
     then: [...then, ...sentSignals.put(receipt, {}, world.clock.wallMs() + record.keepMs + dayMs)],

@@ -4,14 +4,10 @@ import { keepWatching } from '../../core/block/keep-watching.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import type { JobChange, JobCommand } from '../../core/contracts/job-store.ts'
+import { ActiveDelivery } from '../queues/delivery.ts'
 import type { QueueLinks } from '../queues/queue-link.ts'
-import type { SagaJob } from './saga-jobs.ts'
+import type { SagaJob, Wake } from './saga-jobs.ts'
 import { keys, sentSignals } from './saga-record.ts'
-
-interface Offer {
-  readonly queue: string
-  readonly id: string
-}
 
 /** After this time any worker takes the job. */
 const offerMs = 250
@@ -45,20 +41,21 @@ export class StickyJobs {
   }
 
   /** Offers each job at most once. False: run it here. */
-  async offer(queue: string, { id, attempt }: SagaJob, worker: string): Promise<boolean> {
-    if (attempt > 1 || worker === this.#name) return false
+  async offer(queue: string, job: SagaJob, worker: string): Promise<boolean> {
+    if (job.attempt > 1 || worker === this.#name) return false
     const link = this.#links.to(queue)
-    const job = await link.get(id)
-    if (job?.attempts !== attempt) return false
+    const claim = ActiveDelivery.claimOf(job as ActiveDelivery<string>)
+    const { id, delivery } = claim.job
     // A single change would count as a failure. The job keeps its attempt, so the run's other jobs wait behind it.
     const commands = [
-      change(link.queue, { id, ifDelivery: job.delivery, state: 'waiting' }),
+      change(link.queue, { id, ifDelivery: delivery, state: 'waiting' }),
       change(link.queue, { id, ifState: ['waiting'], state: 'delayed', delayMs: offerMs }),
     ]
     const postponed = link.run({ commands })
     const then = sentSignals.put(worker, { queue, id }, link.world.clock.wallMs() + offerMs)
     link.run({ commands: [], txn: { compare: [], then } }).catch(() => {})
     await postponed
+    claim.isOver = true
     return true
   }
 
@@ -66,7 +63,7 @@ export class StickyJobs {
     this.#stop.abort()
   }
 
-  #claim({ queue, id }: Offer): void {
+  #claim({ queue, id }: Pick<Wake, 'queue' | 'id'>): void {
     const link = this.#links.to(queue)
     const due = change(link.queue, { id, ifState: ['delayed'], state: 'waiting' })
     // A call with an addition also carries this process's claim, so no other worker gets in between.

@@ -1,13 +1,7 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { jsonText } from '../transactions/json-text.ts'
-import {
-  type Effort,
-  placeOf,
-  type SagaRecord,
-  type StepRecord,
-  stepNonceOf,
-  valueIn,
-} from './saga-record.ts'
+import { type Attempts, placeOf, type SagaRecord, type StepRecord, stepNonceOf } from './saga-record.ts'
+import { valueIn } from './values.ts'
 import { type SagaStatus, statusOf, type StepStatus } from './saga-status.ts'
 
 /** One step, wait or child in a saga's history. */
@@ -55,12 +49,14 @@ export interface SagaHistory extends Omit<SagaStatus, 'steps'> {
     readonly startMs: number
     readonly checkedFrom: number
     readonly isFinal: boolean
+    readonly draws?: Readonly<Record<string, Pick<StepRecord, 'draws' | 'drawn'>>>
   }
 }
 
 export function historyOf(path: string, record: SagaRecord): SagaHistory {
   const status = statusOf(path, record)
   const { parent, run, patches = [], checkedFrom = record.steps.length } = record
+  const drawing = record.steps.filter(({ draws, drawn }) => draws ?? drawn)
   return {
     ...status,
     input: valueIn(record.input),
@@ -76,6 +72,7 @@ export function historyOf(path: string, record: SagaRecord): SagaHistory {
       startMs: run?.atMs ?? record.atMs,
       checkedFrom,
       isFinal: record.isFinal === true || record.finalAt !== undefined,
+      draws: Object.fromEntries(drawing.map(({ index, draws, drawn }) => [index, { draws, drawn }])),
     },
   }
 }
@@ -84,10 +81,10 @@ export function historyOf(path: string, record: SagaRecord): SagaHistory {
 export function recordOf(history: SagaHistory): SagaRecord {
   if (!Array.isArray(history?.steps) || typeof history.replay?.seed !== 'string')
     throw invalidArgument('history', typeof history, "the result of a saga's history(id)")
-  const { seed, startMs, checkedFrom, isFinal } = history.replay
+  const { seed, startMs, checkedFrom, isFinal, draws } = history.replay
   const steps = history.steps.map((step: StepHistory, index): StepRecord => {
     const { name, kind, atMs, endMs, order, outcome, attempts } = step
-    const state: Effort['state'] = outcome === 'lost' ? 'failed' : (outcome ?? 'open')
+    const state: Attempts['state'] = outcome === 'lost' ? 'failed' : (outcome ?? 'open')
     const ending = {
       state,
       isLost: outcome === 'lost',
@@ -95,19 +92,17 @@ export function recordOf(history: SagaHistory): SagaRecord {
       error: step.failure,
       cause: step.cause,
     }
-    return { name, kind, index, atMs, endMs, order, attempts, failures: 0, ...ending }
+    return { name, kind, index, atMs, endMs, order, attempts, failures: 0, ...ending, ...draws?.[index] }
   })
   return {
-    ...{
-      kind: 'saga',
-      state: 'running',
-      nonce: seed,
-      atMs: startMs,
-      keepMs: 0,
-      queue: '',
-      checkedFrom,
-      steps,
-    },
+    kind: 'saga',
+    state: 'running',
+    nonce: seed,
+    atMs: startMs,
+    keepMs: 0,
+    queue: '',
+    checkedFrom,
+    steps,
     isFinal,
     input: jsonText('input', history.input, Infinity),
     patches: history.patches.map((name) => [name, 0]),

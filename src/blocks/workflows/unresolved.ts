@@ -14,11 +14,10 @@ export function mayHaveEffect({ kind, state, attempts, failures, undo, isUncerta
 }
 
 /** Lists each name once. */
-export function noteUnreadSignal(record: SagaRecord, name: string): void {
-  const { unresolved = [] } = record
+export function withUnreadSignal({ unresolved = [] }: SagaRecord, name = ''): readonly UnresolvedEffect[] {
   const signals = unresolved.filter(({ reason }) => reason === 'unread-signal')
-  if (signals.length < carriedMax && !signals.some((signal) => signal.name === name))
-    record.unresolved = [...unresolved, { name, reason: 'unread-signal' }]
+  if (signals.length >= carriedMax || signals.some((signal) => signal.name === name)) return unresolved
+  return [...unresolved, { name, reason: 'unread-signal' }]
 }
 
 /** Everything to report, for a record with its whole history. */
@@ -56,10 +55,8 @@ function reasonOf(step: StepRecord, state: SagaRecord['state']): UnresolvedEffec
   const isChildLeft =
     child !== undefined && child.rollsBack !== true && (step.state !== 'failed' || step.isLost === true)
   if (!isChildLeft && !mayHaveEffect(step)) return undefined
-  if (state === 'completed') {
-    if (step.isLost === true || step.isUnused === true) return 'lost-race'
-    return step.state === 'done' ? undefined : step.state === 'open' ? 'unfinished' : 'failed'
-  }
-  if (undo?.state !== 'done') return state === 'terminated' ? 'terminated' : 'no-compensation'
-  return step.isAbandoned === true ? 'unfinished' : undefined
+  if (undo?.state === 'done') return step.isAbandoned === true ? 'unfinished' : undefined
+  if (state !== 'completed') return state === 'terminated' ? 'terminated' : 'no-compensation'
+  if (step.isLost === true || step.isUnused === true) return 'lost-race'
+  return step.state === 'done' ? undefined : step.state === 'open' ? 'unfinished' : 'failed'
 }

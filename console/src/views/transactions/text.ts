@@ -3,7 +3,11 @@ import { textsOf } from '../../text/language.ts'
 export const t = textsOf(
   {
     title: 'Transactions',
-    about: 'Sagas and transactions, and what they wait for.',
+    workflows: 'Workflows',
+    aboutWorkflows: 'Workflows and sagas, and what they wait for.',
+    noWorkflows: 'All workflows have ended.',
+    allWorkflows: 'All workflows',
+    about: 'Distributed transactions, and what they wait for.',
     none: 'All transactions have ended.',
     back: 'All transactions',
     byName: 'By name',
@@ -98,7 +102,11 @@ export const t = textsOf(
   },
   {
     title: '事务',
-    about: 'Saga 和事务，以及它们在等待什么。',
+    workflows: '工作流',
+    aboutWorkflows: '工作流和 Saga，以及它们在等待什么。',
+    noWorkflows: '所有工作流都已结束。',
+    allWorkflows: '全部工作流',
+    about: '分布式事务，以及它们在等待什么。',
     none: '所有事务都已结束。',
     back: '全部事务',
     byName: '按名称',

@@ -9,7 +9,7 @@ import { ListPanel } from '../../parts/list-panel.tsx'
 import { Panel } from '../../parts/panel.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
 import { attempt } from '../../parts/toasts.tsx'
-import { addressOfSearch } from '../../route.ts'
+import { addressOfSearch, view } from '../../route.ts'
 import { formatDuration, formatLatency, formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { ActionButtons, ActionDialog, type Asked, type Choice } from './action-dialog.tsx'
@@ -35,7 +35,7 @@ export function TransactionView({ name, id }: { readonly name: string; readonly 
   return (
     <>
       <div class="view-head">
-        <a href="#/transactions">{t('back')}</a>
+        <a href={`#/${view.value}`}>{t(view.value === 'workflows' ? 'allWorkflows' : 'back')}</a>
         <h1 class="break">{`${name} ${id}`}</h1>
         <span class="actions button-row">
           {value?.kind === 'saga' && value.state === 'running' ? (
@@ -88,7 +88,7 @@ export function SagaLink({
   readonly id: string
   readonly text?: string
 }) {
-  return <a href={addressOfSearch('transactions', { name, id })}>{text ?? `${name} ${id}`}</a>
+  return <a href={addressOfSearch(view.value, { name, id })}>{text ?? `${name} ${id}`}</a>
 }
 
 function Summary(history: SagaHistory) {

@@ -9,7 +9,7 @@ import { SearchFields } from '../../parts/search-fields.tsx'
 import { Segments } from '../../parts/segments.tsx'
 import { attempt } from '../../parts/toasts.tsx'
 import { ViewHead } from '../../parts/view-head.tsx'
-import { addressOfSearch, changeSearch, search, subject } from '../../route.ts'
+import { addressOfSearch, changeSearch, search, subject, view } from '../../route.ts'
 import { formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { ActionButtons, ActionDialog, type Asked, type Choice } from './action-dialog.tsx'
@@ -44,7 +44,11 @@ export function TransactionsView() {
   const isSearch = state !== 'open' || (name ?? olderThan ?? newerThan) !== undefined
   return (
     <>
-      <ViewHead title={t('title')} about={t('about')} />
+      {view.value === 'workflows' ? (
+        <ViewHead title={t('workflows')} about={t('aboutWorkflows')} />
+      ) : (
+        <ViewHead title={t('title')} about={t('about')} />
+      )}
       <SearchFields
         fields={[
           { name: 'name', label: t('name') },
@@ -72,23 +76,31 @@ export function TransactionsView() {
 
 function Unfinished() {
   const { value, problem } = usePolled(blocks.transactions.list)
+  const showsWorkflows = view.value === 'workflows'
+  const isShown = ({ kind }: SagaStatus) => (kind === 'saga' || kind === 'choreography') === showsWorkflows
+  const listed = value?.transactions ?? []
+  // Counts have no kind, so a name without a listed run appears on both pages.
+  const counts = value?.counts.filter(({ name }) => {
+    const runs = listed.filter((each) => each.name === name)
+    return runs.length === 0 || runs.some(isShown)
+  })
   return (
     <>
       <PartProblem problem={problem} />
-      {value?.counts.length === 0 ? <Nothing text={t('none')} /> : null}
+      {counts?.length === 0 ? <Nothing text={t(showsWorkflows ? 'noWorkflows' : 'none')} /> : null}
       <ListPanel
         title={t('byName')}
         test="counts"
-        items={value?.counts ?? []}
+        items={counts ?? []}
         keyOf={({ name }) => name}
         columns={[
-          [t('name'), ({ name }) => <a href={addressOfSearch('transactions', { name })}>{name}</a>, 'break'],
+          [t('name'), ({ name }) => <a href={addressOfSearch(view.value, { name })}>{name}</a>, 'break'],
           [t('open'), ({ open }) => open, 'number'],
           [t('failing'), ({ failing }) => failing, 'number'],
           [t('parked'), ({ parked }) => parked, 'number'],
         ]}
       />
-      <Sagas title={t('open')} note={t('order')} items={value?.transactions ?? []} />
+      <Sagas title={t('open')} note={t('order')} items={listed.filter(isShown)} />
     </>
   )
 }

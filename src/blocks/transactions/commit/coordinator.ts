@@ -87,7 +87,7 @@ export class Commit {
     const { steps, isFinal } = this.#saga.record
     // Presumed abort: what is not known to be committed is not.
     if (steps.length > 0 && isFinal !== true)
-      this.#saga.turnBack('its coordinator stopped before it had decided')
+      this.#saga.rollBack('its coordinator stopped before it had decided')
     const votes = await Promise.allSettled(this.#prepareAll())
     let ballot: Ballot = { missing: this.#parties }
     for (const vote of votes)
@@ -144,7 +144,7 @@ export class Commit {
       this.#saga.step(`precommit ${party}`, ask(party), { timeout: this.#timeout }),
     )
     if ((await Promise.all(answers)).includes(false))
-      this.#saga.turnBack('a participant timed out waiting for the coordinator, and aborted')
+      this.#saga.rollBack('a participant timed out waiting for the coordinator, and aborted')
   }
 
   async #call(party: string, call: BranchCall, { token, signal }: StepContext): Promise<void> {

@@ -1,31 +1,32 @@
-// What callers and operators do to a saga from outside. Each change is conditional on the record as it was read, so a pass that runs meanwhile starts over.
+// What callers and operators do to a saga from outside. Each change is conditional on the record as it was read, so a task that runs meanwhile starts over.
 import { putJson, readKeys, recordIn, writtenAt } from '../../core/block/key-operations.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, Operation } from '../../core/contracts/store.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { prepareEnd } from './ending.ts'
 import { type History, readSaga } from './history.ts'
+import { Lifecycle } from './lifecycle.ts'
+import { deleteMailbox } from './mailbox.ts'
 import type { SagaParts } from './saga-parts.ts'
 import {
+  type Child,
   hasEnded,
   keys,
   mayBeCancelled,
-  resetFailures,
   type SagaRecord,
   type StepRecord,
-  unknownSaga,
 } from './saga-record.ts'
-import { parkedStep, statusOf } from './saga-status.ts'
+import { statusOf } from './saga-status.ts'
 import { indexedStatesOf, reindex } from './state-index.ts'
-import { alarmingOf } from './unresolved.ts'
 
-type Child = NonNullable<StepRecord['child']>
+/** Whether the action changed anything. `undefined`: there is no such saga. */
+type Outcome = Promise<boolean | undefined>
 
 /** A saga whose steps end faster than this can read and write is stopped for a moment. */
 const conflictsBeforeStop = 3
 const childrenAtOnce = 32
 
-export async function stopPass({ jobs }: SagaParts, { queue, job }: SagaRecord): Promise<void> {
+export async function interruptTask({ jobs }: SagaParts, { queue, job }: SagaRecord): Promise<void> {
   if (job !== undefined) await jobs.interrupt(queue, job)
 }
 
@@ -36,14 +37,14 @@ async function cancelOpen(
   reason: string,
   may: (record: SagaRecord) => boolean | undefined,
   options?: CallOptions,
-): Promise<boolean | undefined> {
+): Outcome {
   for (let conflicts = 0; ; conflicts++) {
     const [kv] = await readKeys(parts.store, [keys.open + path], options)
     if (kv === undefined) return undefined
     const record = recordIn<SagaRecord>(kv)
     const isAllowed = may(record)
     if (isAllowed !== true) return isAllowed
-    if (conflicts >= conflictsBeforeStop) await stopPass(parts, record)
+    if (conflicts >= conflictsBeforeStop) await interruptTask(parts, record)
     if (await write(parts, kv, record, [putJson(keys.cancels + path, reason)], options)) return true
   }
 }
@@ -54,19 +55,18 @@ export async function cancel(
   path: string,
   isForced: boolean,
   options?: CallOptions,
-): Promise<boolean> {
+): Outcome {
   const may = (record: SagaRecord): boolean =>
     mayBeCancelled(record) || (isForced && record.state === 'running' && record.kind === 'saga')
   const isCancelled = await cancelOpen(parts, path, 'it was cancelled', may, options)
   if (isCancelled !== undefined) return isCancelled
   // A signal may have started the next run meanwhile.
   const [open, ended] = await readKeys(parts.store, [keys.open + path, keys.ended + path], options)
-  if ((open ?? ended) === undefined) throw unknownSaga(path)
-  return false
+  return (open ?? ended) && false
 }
 
 /** Whether the child is certain to roll back. `undefined`: it is not open, so no mail is still to come. */
-export async function cancelChild(parts: SagaParts, { path, mail }: Child): Promise<boolean | undefined> {
+export async function cancelChild(parts: SagaParts, { path, mail }: Child): Outcome {
   let isRollingBack = false
   const may = (record: SagaRecord): boolean | undefined => {
     isRollingBack = record.state === 'compensating'
@@ -76,16 +76,10 @@ export async function cancelChild(parts: SagaParts, { path, mail }: Child): Prom
   return isCancelled === undefined ? undefined : isCancelled || isRollingBack
 }
 
-export function retry(parts: SagaParts, path: string, options?: CallOptions): Promise<boolean> {
-  return change(parts, path, options, (history) => {
-    const { record } = history
+export function retry(parts: SagaParts, path: string, options?: CallOptions): Outcome {
+  return change(parts, path, options, (lifecycle, { record }) => {
     if (!statusOf(path, record).actions.includes('retry')) return false
-    const parked = parkedStep(record)
-    if (parked?.state === 'failed' && record.state === 'running')
-      reopen(history, parked, parts.world.clock.wallMs())
-    // Thousands of failing steps would not fit in one transaction, so those in pages are reset as they are read.
-    record.steps.forEach(resetFailures)
-    record.retriedPages = record.pages
+    lifecycle.retry()
     return true
   })
 }
@@ -96,27 +90,10 @@ export function skip(
   path: string,
   { name, result }: { readonly name: string | undefined; readonly result: string },
   options?: CallOptions,
-): Promise<boolean> {
-  return change(parts, path, options, (history) => {
-    const { record } = history
-    const parked = parkedStep(record)
-    const step = name === undefined ? parked : history.get(name)
-    if (step === undefined && name !== undefined) throw unknownStep(record, name)
-    if (step === undefined) {
-      if (record.bug?.isMismatch !== true || record.state !== 'running') return false
-      Object.assign(record, { checkedFrom: record.steps.length, bug: undefined })
-      return true
-    }
-    const effort = record.state === 'running' ? step : step.undo
-    if (effort === undefined || (effort.state !== 'open' && step !== parked)) return false
-    const nowMs = parts.world.clock.wallMs()
-    if (effort.state === 'failed') reopen(history, step, nowMs)
-    if (step.child !== undefined && effort === step) step.child.state = 'ended'
-    if (effort === step) Object.assign(step, { result, endMs: nowMs })
-    effort.state = 'done'
-    history.touch(step)
-    return effort.unended === undefined || 'stop'
-  })
+): Outcome {
+  return change(parts, path, options, (lifecycle, history) =>
+    lifecycle.skip(result, name === undefined ? undefined : stepNamed(history, name)),
+  )
 }
 
 /** Ends it and its children at once, and undoes nothing. */
@@ -126,33 +103,25 @@ export async function terminate(
   reason: string,
   options?: CallOptions,
   mail?: string,
-): Promise<boolean> {
+): Outcome {
   const { store, jobs, world } = parts
   for (;;) {
     const found = await readSaga(store, path, options)
-    if (found === undefined && mail === undefined) throw unknownSaga(path)
-    if (found === undefined) return false
+    if (found === undefined) return undefined
     const { kv, history } = found
     const { record } = history
     if (mail !== undefined && record.parent?.mail !== mail) return false
     // An earlier call may have failed before it reached them.
     if (record.state === 'terminated') await terminateChildren(parts, record, options)
     if (hasEnded(record)) return false
-    await stopPass(parts, record)
+    await interruptTask(parts, record)
     const commitOf = await prepareEnd(parts, path, record, undefined, true, options)
-    const end = {
-      state: 'terminated',
-      error: reason,
-      endMs: world.clock.wallMs(),
-      parked: undefined,
-      hasUnresolved: alarmingOf(record, 'terminated').length > 0 || undefined,
-    } as const
-    const ended = { ...recordIn<SagaRecord>(kv), ...end }
-    const { compare, then, wake } = commitOf(ended, true)
-    const request = {
-      compare: [writtenAt(kv.key, kv.modRevision), ...compare],
-      then: [...then, ...reindex(path, indexedStatesOf(record), ended)],
-    }
+    const ended = new Lifecycle(history, world).end(recordIn(kv), { state: 'terminated', error: reason })
+    const { wake, compare, then } = commitOf(ended, {
+      compare: [writtenAt(kv.key, kv.modRevision)],
+      then: [...deleteMailbox(path), ...reindex(path, indexedStatesOf(record), ended)],
+    })
+    const request = { compare, then }
     if (!(wake ? await jobs.write(request, wake, options) : (await store.txn(request, options)).succeeded))
       continue
     if (record.timer !== undefined && record.timerMs !== undefined)
@@ -177,55 +146,32 @@ export function runningChildren(steps: readonly StepRecord[]): Child[] {
   return steps.flatMap(({ child }) => (child === undefined || child.state === 'ended' ? [] : [child]))
 }
 
-export function unknownStep({ steps }: SagaRecord, name: string): Error {
-  const some = steps.slice(-5).map((step) => step.name)
-  return invalidArgument(
-    'step',
-    name,
-    `a step that the workflow has reached${some.length > 0 ? `, such as ${some.join(', ')}` : ''}`,
-  )
+export function stepNamed(history: History, name: string): StepRecord {
+  const step = history.get(name)
+  if (step !== undefined) return step
+  const some = history.record.steps.slice(-5).map((each) => each.name)
+  const examples = some.length > 0 ? `, such as ${some.join(', ')}` : ''
+  throw invalidArgument('step', name, `a step that the workflow has reached${examples}`)
 }
 
-/** Its failure has ended the function. Steps that came after it, as in a `finally`, need not be reached again. */
-function reopen(history: History, step: StepRecord, nowMs: number): void {
-  const { record } = history
-  const fields = { state: 'open', atMs: nowMs, failures: 0 } as const
-  const cleared = {
-    order: undefined,
-    endMs: undefined,
-    dueMs: undefined,
-    error: undefined,
-    cause: undefined,
-    child: undefined,
-  }
-  Object.assign(history.touch(step), fields, cleared)
-  if (record.checkedFrom !== undefined && record.steps.at(-1) !== step)
-    record.checkedFrom = record.steps.length
-}
-
-/** Stores what `decide` has changed, and wakes the saga. `stop`: a running attempt is to be ended too. */
+/** Stores what `decide` has changed, and wakes the saga. */
 async function change(
   parts: SagaParts,
   path: string,
   options: CallOptions | undefined,
-  decide: (history: History) => boolean | 'stop',
-): Promise<boolean> {
+  decide: (lifecycle: Lifecycle, history: History) => boolean | 'interrupt',
+): Outcome {
   for (let conflicts = 0; ; conflicts++) {
     const found = await readSaga(parts.store, path, options)
-    if (found === undefined) throw unknownSaga(path)
+    if (found === undefined) return undefined
     const { kv, history } = found
     const { record } = history
     const indexed = indexedStatesOf(record)
-    const decision = !hasEnded(record) && decide(history)
+    const decision = !hasEnded(record) && decide(new Lifecycle(history, parts.world), history)
     if (decision === false) return false
-    if (decision === 'stop' || conflicts >= conflictsBeforeStop) await stopPass(parts, record)
-    // Its timer may have fired while it was parked.
-    record.parked = record.timerMs = undefined
-    const put = putJson(kv.key, history.head())
-    if (
-      await write(parts, kv, record, [put, ...history.unwritten, ...reindex(path, indexed, record)], options)
-    )
-      return true
+    if (decision === 'interrupt' || conflicts >= conflictsBeforeStop) await interruptTask(parts, record)
+    const then = [putJson(kv.key, history.head()), ...history.unwritten, ...reindex(path, indexed, record)]
+    if (await write(parts, kv, record, then, options)) return true
   }
 }
 

@@ -1,10 +1,18 @@
-// Inputs and results can be larger than a value of the store, so they are stored in parts.
+// Inputs and results are stored as JSON text. Those that are larger than a value of the store are stored in parts.
+import { parseExactJson } from '../../core/base/exact-json.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
-import { valueBytesMax } from './saga-record.ts'
 
+/** Of a signal, an update, a reply, the published state and a heartbeat. */
+export const valueBytesMax = 64 * 1024
+/** Of an input or a result. */
+export const payloadBytesMax = 2 * 1024 * 1024
 /** At most 288 KiB once it is encoded. */
 const partChars = 96 * 1024
+
+export function valueIn(text: string | undefined): unknown {
+  return text === undefined || text === '' ? undefined : parseExactJson(text)
+}
 
 /** Smaller values keep the form that earlier versions read. */
 export function isLarge(text: string): boolean {

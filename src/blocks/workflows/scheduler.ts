@@ -1,21 +1,14 @@
 import { createDeferred } from '../../core/base/deferred.ts'
 import { Heap } from '../../core/base/heap.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
-import type { Timer, World } from '../../core/contracts/world.ts'
+import type { Timer } from '../../core/contracts/world.ts'
+import type { Execution } from './execution.ts'
 
 interface Entry {
   readonly rank: number
   readonly sequence: number
   /** Absent once it has run or was cancelled. */
   run: (() => void) | undefined
-}
-
-export interface BranchSources {
-  save(): Promise<void>
-  /** Ends one wait for a mail. `wait`: timers must not fire yet, since a mail may be there. */
-  takeMail(): 'taken' | 'none' | 'wait'
-  /** Some branches wait while others are busy. */
-  onBusy(): void
 }
 
 const soonMs = 20
@@ -27,33 +20,36 @@ const isBefore = (a: Entry, b: Entry): boolean =>
  * Schedules the parallel branches of a saga's function, and knows when all have come to rest.
  *
  * The function gets one outcome in each turn of the event loop, so it has reached its next steps before it gets another. That makes its course depend only on the
- * order of outcomes, which the history records.
+ * order of outcomes, which the history records. Steps run in other turns, so the values that they draw never mix with the function's.
  *
  * A branch that has to stop gets a promise that never settles. An error would run its `catch` and `finally` blocks, as if a step had failed.
  */
-export class Branches {
-  /** A result is not stored yet. Usually it shares the write of the next start. */
-  hasNews = false
-  runningSteps = 0
-  /** Fires when this pass is over. */
+export class Scheduler {
+  /** Fires when this workflow task is over. */
   over = new LazySignal()
-  /** Called when this pass is over. */
-  readonly onOver = new Set<(reason: unknown) => void>()
-  readonly #world: World
-  readonly #sources: BranchSources
+  /** The function has begun, or has got an outcome, in this turn of the event loop. */
+  isFunctionsTurn = true
+  readonly #execution: Execution
+  readonly #onRest: (() => void)[] = []
   readonly #outcomes = new Heap(isBefore)
   readonly #timers = new Heap(isBefore)
   #sequence = 0
   #waits = 0
   #busy = 0
-  /** The function has had nothing in this turn. */
-  #isQuiet = false
   #changed = createDeferred<void>()
   #soon: Timer | undefined
 
-  constructor(world: World, sources: BranchSources) {
-    this.#world = world
-    this.#sources = sources
+  constructor(execution: Execution) {
+    this.#execution = execution
+  }
+
+  get isAtRest(): boolean {
+    return !this.isFunctionsTurn && this.#outcomes.size === 0 && !this.over.fired
+  }
+
+  untilAtRest(): Promise<void> {
+    this.notify()
+    return this.busy(new Promise((resolve) => this.#onRest.push(resolve)))
   }
 
   /** The wall time at which the first branch can go on. */
@@ -62,12 +58,12 @@ export class Branches {
     return this.#timers.peek()?.rank ?? Infinity
   }
 
-  /** Outcomes of earlier passes are still to be given. */
+  /** Outcomes of earlier tasks are still to be given. */
   get isReplaying(): boolean {
     return (this.#outcomes.peek()?.rank ?? Infinity) < Infinity
   }
 
-  /** Begins a pass. Returns what ends it. */
+  /** Begins a task. Returns what ends it. */
   begin(signal: AbortSignal): () => void {
     this.over = new LazySignal()
     const lose = (): void => this.break(signal.reason)
@@ -75,25 +71,29 @@ export class Branches {
     signal.addEventListener('abort', lose)
     return () => {
       signal.removeEventListener('abort', lose)
-      this.break('the pass is over')
+      this.break('the task is over')
     }
   }
 
   /** Resolves once nothing is busy any more, and the work is done or waits. */
   async follow(isDone: () => boolean): Promise<void> {
-    const { timers, clock } = this.#world
+    const { world, lifecycle, mail, replay } = this.#execution
+    const { timers, clock } = world
     for (;;) {
       // By the next turn of the loop, each branch has reached its next step.
       await new Promise<void>((resolve) => timers.immediate(resolve))
       this.throwIfOver()
-      this.#isQuiet = true
-      if (this.#giveOutcome() || (!isDone() && this.#endWait())) continue
-      if (this.#busy === 0 && (isDone() || this.#waits > 0)) return this.#soon?.cancel()
+      this.isFunctionsTurn = false
+      if (this.#giveOutcome()) continue
+      const starting = this.#onRest.splice(0)
+      for (const start of starting) start()
+      if (starting.length > 0 || (!isDone() && this.#endWait())) continue
+      if (this.#busy === 0 && (isDone() || this.#waits > 0 || replay.isHolding)) return this.#soon?.cancel()
       this.#changed = createDeferred()
-      if (this.hasNews) void this.save()
+      if (lifecycle.hasNews) void this.save()
       let alarm: Timer | undefined
       if (!isDone() && this.#waits > 0) {
-        this.#sources.onBusy()
+        mail.watch()
         const leftMs = this.dueMs - clock.wallMs()
         if (leftMs < Infinity) alarm = timers.after(Math.max(10, leftMs), () => this.notify())
       }
@@ -108,23 +108,24 @@ export class Branches {
 
   /** Has `run` give the function an outcome. Those with a recorded order come first. */
   deliver(order: number | undefined, run: () => void): void {
+    const isDue = this.isAtRest && order === undefined && this.#execution.attempts.size === 0
     this.#outcomes.push({ rank: order ?? Infinity, sequence: this.#sequence++, run })
-    if (this.#isQuiet && order === undefined) this.#giveOutcome()
+    if (isDue) this.#giveOutcome()
     this.notify()
   }
 
   save(): Promise<void> {
-    this.hasNews = false
+    this.#execution.lifecycle.hasNews = false
     this.#soon?.cancel()
-    return this.busy(this.#sources.save())
+    return this.busy(this.#execution.journal.save())
   }
 
   /** Saves unless something else does so first, so that operators see a step that takes a while. */
   saveSoon(): void {
-    this.#soon ??= this.#world.timers.after(soonMs, () => void this.save())
+    this.#soon ??= this.#execution.world.timers.after(soonMs, () => void this.save())
   }
 
-  /** If the work fails, the whole pass does. */
+  /** If the work fails, the whole task does. */
   async busy<T>(work: Promise<T>): Promise<T> {
     const { over } = this
     this.#busy += 1
@@ -174,27 +175,25 @@ export class Branches {
 
   break(reason: unknown): void {
     if (this.over.fired !== undefined) return
-    this.#isQuiet = false
     this.#soon?.cancel()
     this.over.abort(reason)
-    for (const stop of this.onOver) stop(reason)
-    this.onOver.clear()
+    for (const attempt of this.#execution.attempts.keys()) attempt.end(reason)
     this.notify()
   }
 
   #giveOutcome(): boolean {
     const next = this.#outcomes.pop()
     if (next === undefined) return false
-    this.#isQuiet = false
+    this.isFunctionsTurn = true
     next.run?.()
     return true
   }
 
   /** One at a time: the winner of a race must end the other waits before they take a signal. */
   #endWait(): boolean {
-    const mail = this.#sources.takeMail()
+    const mail = this.#execution.mail.take()
     if (mail !== 'none') return mail === 'taken'
-    if (this.dueMs > this.#world.clock.wallMs()) return false
+    if (this.dueMs > this.#execution.world.clock.wallMs()) return false
     this.#timers.pop()?.run?.()
     return true
   }

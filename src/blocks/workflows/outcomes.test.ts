@@ -1,0 +1,143 @@
+// Stops, deadlocks, replayed values and the losers of races.
+import { expect, test } from 'vitest'
+import { aborted, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { replaySaga } from '../../testing/sagas/replay-saga.ts'
+import { testSaga } from '../../testing/sagas/test-saga.ts'
+import { TransactionService } from '../transactions/transaction-service.ts'
+import type { Saga } from './saga.ts'
+
+test.each([
+  ['cancel', 'agent', 100],
+  ['cancel', 'agent', 5_000],
+  ['cancel', 'parent', 5_000],
+  ['terminate', 'parent', 5_000],
+  ['restart', 'agent', 5_000],
+] as const)('%s of the %s reaches a silent step within a second (after %d ms)', (action, name, afterMs) =>
+  simulate(async (app) => {
+    const stopped: string[] = []
+    const services = [0, 1, 2].map(() => new TransactionService(app))
+    for (const service of services) {
+      const agent = service.saga('agent', (saga) =>
+        saga.step('think', ({ signal }) => aborted(signal).then(() => stopped.push(saga.id)), {
+          compensate: (_, { signal }) =>
+            sleep(app.world, 600).then(() => signal.aborted && stopped.push('undo')),
+        }),
+      )
+      service.saga('parent', (saga) => saga.child('ask', agent, null, { id: saga.id }))
+      await sleep(app.world, 300)
+    }
+    const flow = (services[2] as TransactionService).saga(name)
+    for (const id of ['other', '1']) await flow.start(null, { id })
+    await sleep(app.world, afterMs)
+    await flow[action]('1')
+    for (const ms of [1_000, 2_000]) {
+      await sleep(app.world, ms)
+      expect(stopped).toEqual(['1'])
+    }
+  }),
+)
+
+type Plan = { readonly first: string; readonly next: string; readonly wait: string; readonly leaves?: string }
+
+async function transfer(saga: Saga, { first, next, wait, leaves }: Plan): Promise<void> {
+  await saga.lock(first)
+  await saga.sleep('check', '1s')
+  const second = saga.lock(next, { waitTimeout: wait })
+  await Promise.race(leaves === undefined ? [second] : [second, saga.sleep('leave', leaves)])
+}
+
+test.each([
+  ['fails the wait that would time out first', { wait: '2h' }, undefined, ['aborted', 'completed']],
+  ['spares the longer wait', { wait: '30m' }, undefined, ['completed', 'aborted']],
+  ['is left to a timer that ends it', { wait: '2h', leaves: '8s' }, undefined, ['completed', 'completed']],
+  ['is left to a timeout that ends it', { wait: '2h' }, '8s', ['completed', 'aborted']],
+])('a cycle of locks %s', (_, plan, timeout, states) =>
+  simulate(async (app) => {
+    const flow = new TransactionService(app).saga('transfer', transfer)
+    await flow.start({ first: 'x', next: 'y', wait: '1h' }, { id: 'a' })
+    await flow.start({ first: 'y', next: 'x', ...plan }, { id: 'b', timeout })
+    await sleep(app.world, 12_000)
+    expect([(await flow.status('a')).state, (await flow.status('b')).state]).toEqual(states)
+  }),
+)
+
+test("a child that wants its parent's lock names the cycle", () =>
+  testSaga(
+    async ({ althing: { workflows }, now }) => {
+      const startMs = now()
+      const pay = workflows.saga('pay', (saga) => saga.lock('ada', { waitTimeout: '1h' }))
+      const order = workflows.saga('order', (saga) =>
+        saga.lock('ada').then(() => saga.child('pay', pay, null, { id: '2' })),
+      )
+      await expect(order.run(null, { id: '1' })).rejects.toThrow(
+        'deadlock: pay/2 -> lock ada -> order/1 -> pay/2',
+      )
+      expect(now() - startMs).toBeLessThan(5_000)
+    },
+    { crashes: true },
+  ))
+
+test('a replay draws the same values beside a step that draws too', () =>
+  testSaga(async ({ althing }) => {
+    const seen = new Set<string>()
+    const body = async (saga: Saga) => {
+      const [first, id] = [saga.step('first', () => saga.uuid()), saga.uuid()]
+      await first
+      seen.add(id + saga.uuid())
+      await saga.sleep('rest', '1h')
+    }
+    const flow = althing.workflows.saga('flow', body)
+    await flow.run(null, { id: '1' })
+    await replaySaga(body, await flow.history('1'))
+    expect(seen.size).toBe(1)
+  }))
+
+test.each<[string, (saga: Saga) => unknown, boolean]>([
+  ['another uuid', (saga) => saga.uuid(), true],
+  ['a guarded uuid', (saga) => saga.patched('trace') && saga.uuid(), false],
+  ['a random number', (saga) => saga.random(), false],
+])('a deploy that draws %s first never changes an id', (_, added, parks) =>
+  testSaga(async ({ althing, sleep: skip }) => {
+    let isDeployed = false
+    const body = async (saga: Saga) => {
+      if (isDeployed) added(saga)
+      const id = saga.uuid()
+      const reserved = await saga.step('reserve', () => id)
+      await saga.waitFor('go')
+      return reserved === id
+    }
+    const order = althing.workflows.saga('order', body)
+    await order.start(null, { id: '1' })
+    await skip('1m')
+    isDeployed = true
+    if (parks) await expect(replaySaga(body, await order.history('1'))).rejects.toThrow('saga.uuid()')
+    await order.signal('1', 'go')
+    await skip('1m')
+    expect((await order.status('1')).state).toBe(parks ? 'running' : 'completed')
+    isDeployed = false
+    await skip('2m')
+    expect(await order.result('1')).toBe(true)
+  }),
+)
+
+test('compensateLosers undoes a tie and a late finisher before the race settles', () =>
+  simulate(async (app) => {
+    const log: string[] = []
+    const trip = new TransactionService(app).saga('trip', async (saga) => {
+      const book = (name: string, ms: number) =>
+        saga.step(name, () => (ms === 0 ? name : sleep(app.world, ms).then(() => name)), {
+          compensate: (result, { attempt }) =>
+            attempt === 1 ? Promise.reject(new Error('busy')) : log.push(`undo ${result}`),
+        })
+      const { name } = await saga.race(
+        { a: book('a', 0), b: book('b', 0), c: book('c', 3_000) },
+        { compensateLosers: true },
+      )
+      await saga.step('confirm', () => log.push(`confirm ${name}`))
+    })
+    await trip.run(null, { id: '1' })
+    expect([log, (await trip.status('1')).unresolved]).toEqual([['undo c', 'undo b', 'confirm a'], undefined])
+    await trip.restart('1', { step: 'confirm' })
+    await trip.result('1')
+    expect(log.slice(3)).toEqual(['confirm a'])
+  }))
