@@ -153,6 +153,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
     await simulated(async (world, store) => {
       await using compute = new ComputeService({ store, world, ...none('ComputeOptions') })
       await compute.configure(none('SchedulerOptions'))
+      expect((await compute.status(none('ViewOptions'))).tasks).toEqual([])
       await compute.work({ ...none('ComputeWorkerOptions'), tasks: { one: () => 1, job: { map: () => {} } } })
       for (const type of ['SubmitOptions', 'TaskOptions', 'ResourceOptions'])
         expect(await compute.run('one', 0, none(type))).toBe(1)

@@ -27,6 +27,14 @@ export const blocks = Object.fromEntries(
   }),
 ) as Blocks
 
+/** The forms of some reads that are cheap enough to poll. */
+export const quick = {
+  caches: () => blocks.caches.list({ quick: true }),
+  compute: () => blocks.compute.status({ quick: true }),
+  workflows: () => blocks.transactions.list({ quick: true }),
+  workflowCounts: () => blocks.transactions.list({ quick: true, limit: 0 }),
+}
+
 function ask(
   { method, path }: Place,
   input: Readonly<Record<string, unknown>>,

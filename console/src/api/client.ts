@@ -63,6 +63,7 @@ export interface KeysQuery {
   readonly cursor?: string
   readonly limit: number
   readonly keysOnly?: boolean
+  readonly skipCount?: boolean
   readonly revision?: number
   /** The serving node's own copy: answers without a quorum too. */
   readonly isSerializable?: boolean
@@ -78,6 +79,7 @@ export const api = {
     if (contains !== undefined) search.set('contains', contains)
     if (cursor !== undefined) search.set('cursor', cursor)
     if (keysOnly === true) search.set('keysOnly', 'true')
+    if (query.skipCount === true) search.set('skipCount', 'true')
     if (revision !== undefined) search.set('revision', String(revision))
     if (isSerializable === true) search.set('consistency', 'serializable')
     return get<KeysReply>(`/kv?${search}`, signal)

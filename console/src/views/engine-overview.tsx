@@ -1,4 +1,4 @@
-import { blocks } from '../api/blocks.ts'
+import { blocks, quick } from '../api/blocks.ts'
 import { api } from '../api/client.ts'
 import { usePolled } from '../live/polled.ts'
 import { formatCount, none } from '../text/format.ts'
@@ -11,7 +11,7 @@ const everyMs = 5_000
 /** The first page of a console outside the nodes: work that needs an operator, and the findings of `doctor`. */
 export function EngineOverview() {
   const queues = usePolled(blocks.queues.list, everyMs).value
-  const workflows = usePolled(blocks.transactions.list, everyMs).value?.counts
+  const workflows = usePolled(quick.workflowCounts, everyMs).value?.counts
   const alerts = usePolled(blocks.alerts.list, everyMs).value?.alerts
   const doctor = usePolled(api.doctor, everyMs)
   const tiles = [

@@ -7,7 +7,7 @@ import { CacheService } from './cache-service.ts'
 test('an operator sees how caches do, and deletes what is outdated', () =>
   withBed(async (app) => {
     const desk = { store: app.store, world: app.world } as Desk
-    const list = () => operations.list.run(desk, {}, {})
+    const list = () => operations.list.run(desk, { quick: false }, {})
     const caches = new CacheService({ ...app, program: 'shop' })
     const users = caches.open<string>('users/eu', { load: (id) => id.toUpperCase() })
     await users.set('ada', 'Ada', { tags: ['staff'] })

@@ -3,7 +3,7 @@ import { formatDurationMs } from '../../core/base/duration.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { type Describes, operationsOn } from '../../core/block/operation.ts'
-import { text, whole } from '../../core/block/operation-fields.ts'
+import { quickField, text, whole } from '../../core/block/operation-fields.ts'
 import { CacheOverview, type CacheSummary, type ShownEntry } from './cache-overview.ts'
 
 export const about = 'inspect caches and invalidate their entries'
@@ -49,8 +49,9 @@ const { read, change } = operationsOn(({ store, world }) => new CacheOverview(st
 export const operations = {
   list: read({
     summary: 'list the caches with their entries, hits and hottest keys',
+    input: { quick: quickField('on Redis, reuse a recent count of the entries') },
     answer: z.array(cacheSummary),
-    run: (caches, _, call) => caches.list(call),
+    run: (caches, { quick }, call) => caches.list({ ...call, quick }),
     show: formatCaches,
   }),
   get: read({

@@ -2,13 +2,13 @@ import { prefixRange } from '../../core/base/bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { nameOfSegment } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { storedNames } from '../../core/messages/stored-names.ts'
 import { CacheKeys, entriesPrefix, reportsPrefix } from './cache-keys.ts'
 import { reportIn } from './cache-report.ts'
 import type { CacheStatistics, HotKey } from './cache-types.ts'
-import { PlainEntries, plainEntriesPrefix } from './plain-entries.ts'
+import { countPlainEntries, forgetPlainCounts } from './plain-counts.ts'
+import { PlainEntries } from './plain-entries.ts'
 import { StoredEntries } from './stored-entries.ts'
 
 /** One cache, summed over the processes that have it open. */
@@ -53,14 +53,23 @@ export class CacheOverview {
     this.#world = world
   }
 
-  /** Lists the caches that have stored entries or are open in a process, sorted by name. */
-  async list(options: CallOptions = {}): Promise<readonly CacheSummary[]> {
+  /**
+   * Lists the caches that have stored entries or are open in a process, sorted by name. On Redis, counting the
+   * entries scans the server's keys; `quick` reuses a recent scan.
+   */
+  async list({
+    quick = false,
+    ...options
+  }: CallOptions & { readonly quick?: boolean } = {}): Promise<readonly CacheSummary[]> {
     const caches = new Map<string, Omit<CacheSummary, 'name'>>()
     const { kvs } = await readWholeRange(this.#store, prefixRange(reportsPrefix), options)
     for (const kv of kvs)
       for (const { name, ...each } of reportIn(kv)?.caches ?? [])
         caches.set(name, sumOf(caches.get(name) ?? none, each))
-    const counts = await this.#counts(options)
+    const { plainKeys } = this.#store
+    const counts = await (plainKeys
+      ? countPlainEntries(plainKeys, this.#world.clock, quick, options)
+      : this.#counts(options))
     return [...new Set([...caches.keys(), ...counts.keys()])]
       .sort()
       .map((name) => ({ name, ...(caches.get(name) ?? none), entries: counts.get(name) ?? 0 }))
@@ -82,12 +91,16 @@ export class CacheOverview {
 
   /** Deletes all entries with this tag, and returns their number. */
   async invalidateTag(name: string, tag: string, options?: CallOptions): Promise<number> {
-    return await this.#entries(name).deleteTagged(tag, options)
+    return await this.#entries(name)
+      .deleteTagged(tag, options)
+      .finally(() => forgetPlainCounts(this.#store.plainKeys))
   }
 
   /** Deletes all entries, and returns their number. */
   async clear(name: string, options?: CallOptions): Promise<number> {
-    return await this.#entries(name).clear(options)
+    return await this.#entries(name)
+      .clear(options)
+      .finally(() => forgetPlainCounts(this.#store.plainKeys))
   }
 
   async #counts(options: CallOptions): Promise<Map<string, number>> {
@@ -98,11 +111,7 @@ export class CacheOverview {
         name,
         (await store.range({ ...new CacheKeys(name).entries, countOnly: true }, options)).count,
       )
-    if (store.plainKeys === undefined)
-      await Promise.all((await storedNames(store, entriesPrefix, options)).map(count))
-    for await (const { keys } of store.plainKeys?.scan(plainEntriesPrefix, options) ?? [])
-      for (const name of keys.map((key) => nameOfSegment(key.split('/')[1] ?? '')))
-        counts.set(name, (counts.get(name) ?? 0) + 1)
+    await Promise.all((await storedNames(store, entriesPrefix, options)).map(count))
     return counts
   }
 

@@ -21,6 +21,8 @@ export const keys = {
   jobs: `${live}jobs/`,
   settings: `${live}settings`,
   scheduler: `${root}scheduler`,
+  /** On the scheduler's lease. */
+  backlog: `${root}scheduler-backlog`,
   inputs: `${root}inputs/`,
   /** The checkpoints of tasks. */
   saved: `${root}saved/`,

@@ -4,7 +4,7 @@ import { textLines } from '../../core/base/text-lines.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { guarantees } from '../../core/block/guarantees.ts'
 import { type Given, operationsOn } from '../../core/block/operation.ts'
-import { jsonFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { quickField, jsonFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { computeStatus, schedulerSettings, taskReport } from './compute-schemas.ts'
 import { ComputeService } from './compute-service.ts'
 import { formatReport, formatStatus } from './format-compute.ts'
@@ -55,6 +55,8 @@ function optionalJson(field: string, given: string | undefined): unknown {
   return given === undefined ? undefined : jsonFrom(field, given)
 }
 
+const quick = quickField("above 1,000 tasks, use the scheduler's counts and only the first waiting tasks")
+
 // The workers decide whether the engine is good enough.
 const { read, change } = operationsOn(
   ({ store, world }) => new ComputeService({ store, world, accept: guarantees }),
@@ -66,9 +68,10 @@ export const operations = {
     summary: 'show workers with their resource usage, and tasks, services and jobs',
     input: {
       limit: wholeFrom(0, 1_000).default(50).describe('show at most this many waiting and running tasks'),
+      quick,
     },
     answer: computeStatus,
-    run: (compute, { limit }, call) => compute.status({ ...call, limit }),
+    run: (compute, given, call) => compute.status({ ...call, ...given }),
     show: formatStatus,
   }),
   submit: change({
@@ -99,9 +102,9 @@ export const operations = {
   why: read({
     http: 'GET /compute/tasks/{id}',
     summary: 'show the state of a task, and why each worker cannot run it',
-    input: { id },
+    input: { id, quick },
     answer: taskReport,
-    run: (compute, given, call) => compute.why(given.id, call),
+    run: (compute, given, call) => compute.why(given.id, { ...call, quick: given.quick }),
     show: formatReport,
   }),
   dryRun: read({

@@ -20,7 +20,7 @@ import { keys } from './compute-keys.ts'
 import type { DataSet } from './map-reduce/data-set.ts'
 import type { Key } from './map-reduce/job-definition.ts'
 import type { MapReduceOptions } from './map-reduce/job-run.ts'
-import type { ComputeStatus, PoolView, TaskReport } from './pool-view.ts'
+import type { ComputeStatus, PoolView, TaskReport, ViewOptions } from './pool-view.ts'
 import {
   changedSettings,
   defaultSettings,
@@ -331,13 +331,13 @@ export class ComputeService extends Service {
    * Lists workers, tenants, services, jobs, and the oldest running and waiting tasks (`limit` of each,
    * default 100).
    */
-  async status(options: CallOptions & { readonly limit?: number } = {}): Promise<ComputeStatus> {
+  async status(options: ViewOptions & { readonly limit?: number } = {}): Promise<ComputeStatus> {
     return (await this.#view(options)).status(options.limit ?? 100)
   }
 
   /** Explains the state of a task. For a waiting task, reports why each worker cannot run it. */
-  async why(id: string, options: CallOptions = {}): Promise<TaskReport> {
-    return await (await this.#view(options)).why(id)
+  async why(id: string, options: ViewOptions = {}): Promise<TaskReport> {
+    return await (await this.#view(options, id)).why(id)
   }
 
   /** Reports where a task would start, or why it would wait, without submitting it. */
@@ -346,10 +346,10 @@ export class ComputeService extends Service {
     return await (await this.#view({ signal: options.signal })).dryRun(spec)
   }
 
-  async #view({ signal, timeoutMs }: CallOptions): Promise<PoolView> {
+  async #view({ signal, timeoutMs, quick }: ViewOptions, id?: string): Promise<PoolView> {
     this.assertOpen()
     const { PoolView } = await lateModule(() => import('./pool-view.ts'))
-    return await PoolView.read(this.store, this.world, { signal, timeoutMs })
+    return await PoolView.read(this.store, this.world, { signal, timeoutMs, quick }, id)
   }
 
   async #changeService(

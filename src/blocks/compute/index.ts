@@ -14,7 +14,7 @@ export type { Key, MapContext, MapReduceJob } from './map-reduce/job-definition.
 export type { JobInput } from './map-reduce/job-input.ts'
 export type { MapReduceOptions } from './map-reduce/job-run.ts'
 export { progressBar } from './map-reduce/progress-bar.ts'
-export type { ComputeStatus, TaskReport, TaskStatus, WorkerStatus } from './pool-view.ts'
+export type { ComputeStatus, TaskReport, TaskStatus, ViewOptions, WorkerStatus } from './pool-view.ts'
 export type { Scaling, StageProgress, TaskFailure } from './records.ts'
 export type { ResourceOptions, Resources } from './resources.ts'
 export { type Candidate, type FitScore, pack, spread } from './scheduling/fit-score.ts'

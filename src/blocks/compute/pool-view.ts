@@ -1,4 +1,4 @@
-import { prefixRange } from '../../core/base/bytes.ts'
+import { type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
@@ -10,6 +10,7 @@ import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import { keys } from './compute-keys.ts'
 import type { EndRecord, JobRecord, TaskFailure, TaskSpec, WorkerRecord } from './records.ts'
 import { noResources, plus, type ResourceName, type Resources } from './resources.ts'
+import type { Backlog } from './scheduling/backlog.ts'
 import { type Obstacle, obstacleAt, type Reason, reasonOf, sentenceOf } from './scheduling/explain.ts'
 import { Plan } from './scheduling/plan.ts'
 import { isActive, Pool, type Task } from './scheduling/pool.ts'
@@ -77,8 +78,18 @@ export interface ComputeStatus {
   readonly jobs: readonly (JobRecord & { readonly id: string })[]
 }
 
+/** Options for `compute.status` and `compute.why`. */
+export interface ViewOptions extends CallOptions {
+  /**
+   * Above 1,000 tasks, uses the scheduler's counts, which are about a second old, and considers only the first
+   * waiting tasks. Default false, which reads all tasks.
+   */
+  readonly quick?: boolean
+}
+
 /** A node answers with this too: a long line of tasks must not block its event loop. */
 const pageSize = 1_000
+const tasksAtOnce = 100
 const dryRunId = 'dry:run'
 
 /** The pool at one moment, for people. It plans a round with the scheduler's own code, so its reasons are the scheduler's. */
@@ -87,11 +98,21 @@ export class PoolView {
   readonly #nowMs: number
   readonly #readKey: (key: string) => Promise<KeyValue | undefined>
   #hasScheduler = false
+  #backlog: Backlog | undefined
   #planned: Plan | undefined
 
-  static async read(store: Store, world: World, options: CallOptions): Promise<PoolView> {
+  /** With `quick`, it reads of a reported backlog only the tasks that the report names, and the task `name`. */
+  static async read(
+    store: Store,
+    world: World,
+    { quick, ...options }: ViewOptions,
+    name?: string,
+  ): Promise<PoolView> {
     const view = new PoolView(world.clock.wallMs(), async (key) => (await readKeys(store, [key], options))[0])
-    const { kvs } = await readWholeRange(store, { ...prefixRange(keys.live), limit: pageSize }, options)
+    view.#backlog = quick === true ? await readBacklog(store, options) : undefined
+    const kvs = await (view.#backlog === undefined
+      ? readSpan(store, prefixRange(keys.live), options)
+      : readWithTasks(store, [...view.#backlog.ids, ...(name === undefined ? [] : idsOf(name))], options))
     for (const [i, kv] of byCreation(kvs).entries()) {
       view.#pool.apply(kv.key, kv)
       if ((i + 1) % pageSize === 0) await pause(world, 0, undefined, true)
@@ -119,10 +140,7 @@ export class PoolView {
         promised: its.reduce((sum, { needs }) => plus(sum, needs), noResources),
         alarms: alarmsOf(worker),
       })),
-      tenants: [...grouped(all, ({ tenant }) => tenant)].map(([name, its]) => {
-        const running = its.filter(({ id }) => runs.has(id)).length
-        return { name, share: this.#plan.shares.of(name), running, waiting: its.length - running }
-      }),
+      tenants: this.#tenants(),
       tasks: [...oldest(false), ...oldest(true)].map((task) => this.#statusOf(task)),
       services: this.#services(),
       jobs: [...jobs].map(([id, job]) => ({ id, ...job })),
@@ -130,9 +148,9 @@ export class PoolView {
   }
 
   async why(name: string): Promise<TaskReport> {
-    const id = keySegment('id', name)
+    const [id, instance] = idsOf(name)
     const { tasks } = this.#pool
-    const task = tasks.get(id) ?? tasks.get(id.replace(/%3A(\w+)$/, ':$1'))
+    const task = tasks.get(id) ?? tasks.get(instance)
     if (task === undefined) return endReport(id, await this.#readKey(keys.ended + id))
     const status = this.#statusOf(task)
     const { reason, workers } = status
@@ -187,6 +205,18 @@ export class PoolView {
     }
   }
 
+  #tenants(): ComputeStatus['tenants'] {
+    const { tasks, runs } = this.#pool
+    const known = grouped([...tasks.values()], ({ tenant }) => tenant)
+    const reported = new Map(this.#backlog?.waiting)
+    return [...new Set([...known.keys(), ...reported.keys()])].map((name) => {
+      const its = known.get(name) ?? []
+      const running = its.filter(({ id }) => runs.has(id)).length
+      const waiting = reported.get(name) ?? its.length - running
+      return { name, share: this.#plan.shares.of(name), running, waiting }
+    })
+  }
+
   #services(): ComputeStatus['services'] {
     const instances = instancesIn(this.#pool)
     return [...this.#pool.services].map(([name, { min, max }]) => {
@@ -196,6 +226,42 @@ export class PoolView {
       return { name: nameOfSegment(name), running, wanted: Math.max(min, tasks.length), min, max, restarts }
     })
   }
+}
+
+/** The stored id of a submitted task with this name, and that of a service's instance. */
+function idsOf(name: string): [string, string] {
+  const id = keySegment('id', name)
+  return [id, id.replace(/%3A(\w+)$/, ':$1')]
+}
+
+async function readSpan(store: Store, span: KeySpan, options: CallOptions): Promise<readonly KeyValue[]> {
+  return (await readWholeRange(store, { ...span, limit: pageSize }, options)).kvs
+}
+
+async function readBacklog(store: Store, options: CallOptions): Promise<Backlog | undefined> {
+  const [scheduler, kv] = await readKeys(store, [keys.scheduler, keys.backlog], options)
+  const backlog = kv && recordIn<Backlog>(kv)
+  return backlog?.token === scheduler?.createRevision ? backlog : undefined
+}
+
+/** The pool with only these tasks and the running ones. */
+async function readWithTasks(
+  store: Store,
+  ids: readonly string[],
+  options: CallOptions,
+): Promise<KeyValue[]> {
+  const [live, tasks] = [prefixRange(keys.live), prefixRange(keys.tasks)]
+  const spans = [
+    { ...live, end: tasks.key },
+    { ...live, key: tasks.end },
+  ]
+  const kvs = (await Promise.all(spans.map((span) => readSpan(store, span, options)))).flat()
+  const running = kvs.flatMap(({ key }) => (key.startsWith(keys.runs) ? key.split('/').slice(-1) : []))
+  for (const left = [...new Set([...ids, ...running])]; left.length > 0; ) {
+    const reads = left.splice(0, tasksAtOnce).map((id) => store.range({ key: keys.tasks + id }, options))
+    for (const reply of await Promise.all(reads)) kvs.push(...reply.kvs)
+  }
+  return kvs
 }
 
 function endReport(id: string, kv: KeyValue | undefined): TaskReport {

@@ -30,8 +30,12 @@ export class CronOffice {
     this.#world = world
   }
 
-  async list(options: ReadOptions): Promise<readonly CronOverview[]> {
-    const { kvs } = await readWholeRange(this.#store, prefixRange(schedulesPrefix), options)
+  async list(options: ReadOptions, limit?: number, after?: string): Promise<readonly CronOverview[]> {
+    const { key, end } = prefixRange(schedulesPrefix)
+    const range = { key: after === undefined ? key : `${scheduleKey(after)}\0`, end }
+    const { kvs } = await (limit === undefined
+      ? readWholeRange(this.#store, range, options)
+      : this.#store.range({ ...range, limit, skipCount: true }, options))
     return kvs.map((kv) => {
       const { definition, decidedUntilMs, paused, running, waiting } = decodeState(kv)
       const nextMs = timesOfDefinition(definition).next(decidedUntilMs)

@@ -78,8 +78,12 @@ export const operations = {
   list: read({
     id: 'listSchedules',
     summary: 'show each schedule: its next run, and what runs or waits now',
+    input: {
+      limit: wholeFrom(1, 1_000).optional().describe('maximum number of schedules to show (default: all)'),
+      after: text(256).optional().describe('the last name of the previous page'),
+    },
     answer: z.array(cronSchedule),
-    run: (cron, _, call) => cron.list(call),
+    run: (cron, { limit, after }, call) => cron.list(call, limit, after),
     show: (schedules, _, nowMs) => formatSchedules(schedules, nowMs),
   }),
   history: read({

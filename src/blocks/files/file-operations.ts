@@ -90,9 +90,15 @@ export const operations = {
   usage: read({
     summary: 'show the total size, entry count and quota of a directory',
     description: 'A directory with a quota needs only one read. Otherwise the whole tree is scanned.',
-    input: { path: directory },
+    input: {
+      path: directory,
+      limit: wholeFrom(1)
+        .optional()
+        .describe('stop the scan after this many entries; larger totals are then lower bounds'),
+    },
     answer: fileUsage,
-    run: (desk, { path }, { signal }) => withFiles(desk, (files) => files.usage(path, { signal })),
+    run: (desk, { path, limit }, { signal }) =>
+      withFiles(desk, (files) => files.usage(path, { limit, signal })),
     show: (usage, { path }) => formatUsage(path, usage),
   }),
   quota: change({

@@ -374,17 +374,21 @@ export class FileService extends Service {
 
   /**
    * Returns the total size and entry count of a directory tree. With a quota, this is a single exact read.
-   * Otherwise it walks the tree, and concurrent changes may skew the result.
+   * Otherwise it walks the tree, and concurrent changes may skew the result. The walk stops once it has
+   * seen more than `limit` entries, and the totals are then lower bounds.
    */
-  async usage(path = '/', options: FileCallOptions = {}): Promise<FileUsage> {
+  async usage(path = '/', options: FileCallOptions & { readonly limit?: number } = {}): Promise<FileUsage> {
     const names = parsePath('path', path)
-    checkOptions(options)
+    checkOptions(options, ['limit'])
+    if (options.limit !== undefined) wholeNumber('limit', options.limit, 1)
     const { id, counter } = await this.#look(options, (draft) => {
       const { entry } = directoryAt(draft, names)
       return { id: entry.id, counter: counterOf(draft, entry) }
     })
     if (counter !== undefined && counter.pending === undefined) return counter
-    return await this.whileOpen(options.signal, (signal) => countBelow(this.store, id, { signal }))
+    return await this.whileOpen(options.signal, (signal) =>
+      countBelow(this.store, id, { signal }, options.limit),
+    )
   }
 
   /** Reports files with lost or damaged data, and incorrect quota counters. It repairs nothing. */

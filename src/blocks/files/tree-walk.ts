@@ -30,17 +30,24 @@ export async function* pagesOf(
   }
 }
 
-/** Of all that is below a directory. */
-export async function countBelow(store: Store, directory: string, options: WalkOptions): Promise<Totals> {
+/** Of all that is below a directory. It stops early once it has seen more than `maxNames`. */
+export async function countBelow(
+  store: Store,
+  directory: string,
+  options: WalkOptions,
+  maxNames = Infinity,
+): Promise<Totals> {
   let [bytes, names] = [0, 0]
-  for (const left = [directory]; left.length > 0; ) {
+  const limit = Math.min(maxNames + 1, 1_000)
+  for (const left = [directory]; left.length > 0 && names <= maxNames; ) {
     const count = async (id: string): Promise<void> => {
-      for await (const kvs of pagesOf(store, fileKeys.entries(id), options)) {
+      for await (const kvs of pagesOf(store, fileKeys.entries(id), { ...options, limit })) {
         names += kvs.length
         for (const entry of kvs.map(({ value }) => decodeEntry(value))) {
           if (entry.kind === 'file') bytes += sizeOf(entry.extents)
           else left.push(entry.id)
         }
+        if (names > maxNames) return
       }
     }
     await Promise.all(left.splice(-directoriesAtOnce).map(count))

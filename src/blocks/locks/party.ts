@@ -29,8 +29,9 @@ export async function leasesOf(
   kvs: readonly KeyValue[],
   options: ReadOptions,
 ): Promise<Leases> {
-  if (kvs.length === 0) return new Map()
-  return new Map((await store.leases(options)).map((status) => [status.lease, status]))
+  const ids = kvs.map(({ lease }) => lease).filter((lease) => lease !== 0)
+  if (ids.length === 0) return new Map()
+  return new Map((await store.leases(options, ids)).map((status) => [status.lease, status]))
 }
 
 export function partyOf(kv: KeyValue, leases: Leases): Party {

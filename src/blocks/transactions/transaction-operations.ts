@@ -6,7 +6,14 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { guarantees } from '../../core/block/guarantees.ts'
 import { type Describes, type Fields, operationsOn } from '../../core/block/operation.ts'
-import { durationField, jsonFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import {
+  quickField,
+  durationField,
+  jsonFrom,
+  text,
+  whole,
+  wholeFrom,
+} from '../../core/block/operation-fields.ts'
 import {
   actionsText,
   formatHistory,
@@ -179,12 +186,15 @@ export const operations = {
   list: read({
     summary:
       'list unfinished sagas and transactions; those that are failing or parked (waiting for an operator) come first',
-    input: { limit: wholeFrom(0, 1_000).default(100).describe('show at most this many') },
+    input: {
+      limit: wholeFrom(0, 1_000).default(100).describe('show at most this many'),
+      quick: quickField('above 1,000, choose by name and id instead of age'),
+    },
     answer: z.object({
       counts: z.array(z.object({ name: words, open: whole, failing: whole, parked: whole })),
       transactions: z.array(status),
     }),
-    run: (transactions, { limit }, call) => transactions.unfinished({ ...call, limit }),
+    run: (transactions, given, call) => transactions.unfinished({ ...call, ...given }),
     show: formatList,
   }),
   search: read({

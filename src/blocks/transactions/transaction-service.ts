@@ -50,7 +50,7 @@ import type { SagaDefinition } from '../workflows/saga-run.ts'
 import { type SagaPage, type SagaQuery, searchSagas } from '../workflows/search.ts'
 import { indexUpkeep } from '../workflows/state-index.ts'
 import type { TypedSaga, TypedSagaHandle } from '../workflows/typed-signals.ts'
-import { readUnfinished, type Unfinished } from '../workflows/unfinished.ts'
+import { readUnfinished, summarizeUnfinished, type Unfinished } from '../workflows/unfinished.ts'
 import type { Inbox, InboxOptions } from './sql/inbox.ts'
 import type { Outbox, Running } from './sql/outbox.ts'
 import type { OutboxSink } from './sql/relay.ts'
@@ -407,14 +407,16 @@ export class TransactionService extends Service {
 
   /**
    * Counts unfinished sagas and transactions, and lists up to `limit` (default 100), parked and failing ones
-   * first.
+   * first, then the oldest. This reads them all. With `quick`, a store with over 1,000 reads only counts and
+   * one page, chosen by name and id instead of age.
    */
   async unfinished({
     limit = 100,
+    quick = false,
     ...options
-  }: CallOptions & { readonly limit?: number } = {}): Promise<Unfinished> {
+  }: CallOptions & { readonly limit?: number; readonly quick?: boolean } = {}): Promise<Unfinished> {
     this.assertOpen()
-    return await readUnfinished(this.store, limit, options)
+    return await (quick ? summarizeUnfinished : readUnfinished)(this.store, limit, options)
   }
 
   /** Finds sagas and transactions, also ended ones, by name, state and age. One call reads at most 20,000 records. */

@@ -126,7 +126,7 @@ async function withLeases(
     if (step.op === 'create' && step.leaseMs !== undefined) {
       leased.steps.push({ ...step, lease: await grant(step.leaseMs) })
     } else if (step.op === 'set' && node?.kind === 'ttl' && node.lease !== 0) {
-      const found = (await store.leases(options)).find((each) => each.lease === node.lease)
+      const found = (await store.leases(options, [node.lease])).find((each) => each.lease === node.lease)
       if (found === undefined) throw noNode(step.path)
       leased.former.push(node.lease)
       leased.steps.push({ ...step, lease: await grant(found.ttlMs) })

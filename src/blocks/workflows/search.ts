@@ -84,10 +84,8 @@ export async function searchSagas({ store, world }: SagaParts, query: SagaQuery)
     const range = prefixRange(prefix + own)
     const resumed = after === place ? `${prefix}${afterPath}\0` : ''
     for (let key = resumed > range.key ? resumed : range.key, more = key < range.end; more; ) {
-      const page = await store.range(
-        { key, end: range.end, limit: index === undefined ? pageSize : Math.min(pageSize, limit + 16) },
-        call,
-      )
+      const size = index === undefined && reads > 0 ? pageSize : Math.min(pageSize, limit + 16)
+      const page = await store.range({ key, end: range.end, limit: size, skipCount: true }, call)
       const paths = page.kvs.map((kv) => kv.key.slice(prefix.length))
       const found =
         index === undefined
@@ -112,7 +110,7 @@ export async function searchSagas({ store, world }: SagaParts, query: SagaQuery)
   return { transactions }
 }
 
-async function readRecords(
+export async function readRecords(
   store: Store,
   wanted: readonly string[],
   call: CallOptions,

@@ -25,10 +25,11 @@ interface Repair {
 
 const repairKey = `${transactionsPrefix}index-repair`
 const endedEntries = new Expiry(keys.index, `${transactionsPrefix}index-expiry/`)
-const scannedMax = 1_000
+export const scannedMax = 1_000
+const recordRanges = [keys.ended, keys.open].map(prefixRange)
 const pageSize = 5_000
 const claimMs = 60_000
-/** Repairs read 100 records a second on average, whatever the size of the store. */
+/** Once the index is built, repairs read 100 records a second on average, whatever the size of the store. */
 const restMsPerRecord = 10
 
 export function isIndexed(state: string | undefined): state is IndexedState {
@@ -69,33 +70,44 @@ export const indexUpkeep = {
     const [kv] = await readKeys(store, [repairKey], { signal })
     const repair: Repair = kv === undefined ? { dueMs: 0 } : recordIn(kv)
     if (repair.dueMs > nowMs) return
-    const ranges = [keys.ended, keys.open].map(prefixRange)
-    let records = 0
-    for (const range of ranges)
-      records += (await store.range({ ...range, countOnly: true }, { signal })).count
-    if (records <= scannedMax)
-      return void (kv && (await store.txn({ then: [deleteKey(repairKey)] }, { signal })))
-    let revision = kv?.modRevision ?? 0
-    // False: another worker has taken over, and continues from the last page.
-    const save = async (next: Repair): Promise<boolean> => {
-      const reply = await store.txn(
-        { compare: [writtenAt(repairKey, revision)], then: [putJson(repairKey, next)] },
-        { signal },
-      )
-      revision = reply.revision
-      return reply.succeeded
-    }
-    let { from = '' } = repair
-    for (const { key, end } of ranges)
-      for (from = from > key ? from : key; from < end; ) {
-        if (!(await save({ ...repair, from, dueMs: nowMs + claimMs }))) return
-        const { kvs, more } = await store.range({ key: from, end, limit: pageSize }, { signal })
-        for (const each of kvs) await addEntries(store, each.key.slice(key.length), each, signal)
-        from = more && kvs.length > 0 ? `${kvs.at(-1)?.key}\0` : end
-      }
-    await removeStaleEntries(store, signal)
-    await save({ isBuilt: true, dueMs: nowMs + claimMs + records * restMsPerRecord })
+    if (kv === undefined && (await countRecords(store, signal)) <= scannedMax) return
+    const replace = (revision: number, operation: Operation) =>
+      store.txn({ compare: [writtenAt(repairKey, revision)], then: [operation] }, { signal })
+    const claim = await replace(
+      kv?.modRevision ?? 0,
+      putJson(repairKey, { ...repair, dueMs: nowMs + claimMs }),
+    )
+    if (!claim.succeeded) return
+    const { from, records } = await repairPage(store, repair.from ?? '', signal)
+    if (from === undefined) await removeStaleEntries(store, signal)
+    const isBuilt = from === undefined || repair.isBuilt === true
+    const restMs = (from === undefined ? claimMs : 0) + (isBuilt ? records * restMsPerRecord : 0)
+    const next: Repair = { isBuilt, from, dueMs: nowMs + restMs }
+    const isSmall = repair.from === undefined && records <= scannedMax
+    await replace(claim.revision, isSmall ? deleteKey(repairKey) : putJson(repairKey, next))
   },
+}
+
+async function countRecords(store: Store, signal: AbortSignal): Promise<number> {
+  let records = 0
+  for (const range of recordRanges)
+    records += (await store.range({ ...range, countOnly: true }, { signal })).count
+  return records
+}
+
+/** One sweep repairs one page. The result has no `from` after the last page. */
+async function repairPage(
+  store: Store,
+  from: string,
+  signal: AbortSignal,
+): Promise<{ from?: string; records: number }> {
+  let records = 0
+  for (const { key, end } of recordRanges.filter((range) => from < range.end))
+    for await (const kv of keysIn(store, { key: from > key ? from : key, end }, { signal })) {
+      await addEntries(store, kv.key.slice(key.length), kv, signal)
+      if (++records === pageSize) return { from: `${kv.key}\0`, records }
+    }
+  return { records }
 }
 
 async function addEntries(store: Store, path: string, kv: KeyValue, signal: AbortSignal): Promise<void> {

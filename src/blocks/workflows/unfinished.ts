@@ -1,8 +1,12 @@
 import { prefixRange } from '../../core/base/bytes.ts'
-import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import { nameOfSegment } from '../../core/block/names.ts'
+import { storedSegments } from '../../core/messages/stored-names.ts'
+import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import { keys } from './saga-record.ts'
 import { isFailing, type SagaStatus, statusOf } from './saga-status.ts'
+import { readRecords } from './search.ts'
+import { scannedMax } from './state-index.ts'
 
 export interface Unfinished {
   readonly counts: readonly {
@@ -20,6 +24,60 @@ const pageSize = 500
 const troubleOf = (status: SagaStatus): number =>
   status.parked !== undefined ? 2 : Number(isFailing(status))
 
+const byUrgency = (a: SagaStatus, b: SagaStatus): number => troubleOf(b) - troubleOf(a) || a.atMs - b.atMs
+
+/** Each has a key `NAME/ID` for its workflows. */
+const lists = [`${keys.index}parked/`, `${keys.index}failing/`, keys.open]
+
+/**
+ * As `readUnfinished`, from counts and one page. In a large store, it lists the first workflows by name and id rather than the
+ * oldest, and knows of trouble from the index.
+ */
+export async function summarizeUnfinished(
+  store: Store,
+  limit: number,
+  options: CallOptions,
+): Promise<Unfinished> {
+  const names = await storedSegments(store, keys.open, options)
+  const counts = (await Promise.all(names.map((name) => countsOf(store, name, options)))).filter(
+    ({ open }) => open > 0,
+  )
+  if (counts.reduce((sum, { open }) => sum + open, 0) <= scannedMax)
+    return await readUnfinished(store, limit, options)
+  const paths = new Set<string>()
+  for (const prefix of lists) {
+    if (paths.size >= limit) break
+    const { kvs } = await store.range(
+      { ...prefixRange(prefix), limit, keysOnly: true, skipCount: true },
+      options,
+    )
+    for (const { key } of kvs) paths.add(key.slice(prefix.length))
+  }
+  const records = await readRecords(
+    store,
+    [...paths].slice(0, limit).map((path) => keys.open + path),
+    options,
+  )
+  return { counts, transactions: records.flatMap((kv) => (kv ? statusIn(kv) : [])).sort(byUrgency) }
+}
+
+async function countsOf(
+  store: Store,
+  segment: string,
+  options: CallOptions,
+): Promise<Unfinished['counts'][number]> {
+  const then = lists.map(
+    (prefix) => ({ op: 'range', ...prefixRange(`${prefix}${segment}/`), countOnly: true }) as const,
+  )
+  const { replies } = await store.txn({ then }, options)
+  const [parked = 0, failing = 0, open = 0] = replies.map((reply) => (reply.op === 'range' ? reply.count : 0))
+  return { name: nameOfSegment(segment), open, failing, parked }
+}
+
+function statusIn(kv: KeyValue): SagaStatus {
+  return statusOf(kv.key.slice(keys.open.length), recordIn(kv))
+}
+
 /** Reads all open records a page at a time, and keeps `limit` of them. */
 export async function readUnfinished(
   store: Store,
@@ -29,8 +87,8 @@ export async function readUnfinished(
   const counts = new Map<string, Unfinished['counts'][number]>()
   let transactions: SagaStatus[] = []
   for (let { key, end } = prefixRange(keys.open), more = true; more; ) {
-    const page = await store.range({ key, end, limit: pageSize }, options)
-    const found = page.kvs.map((kv) => statusOf(kv.key.slice(keys.open.length), recordIn(kv)))
+    const page = await store.range({ key, end, limit: pageSize, skipCount: true }, options)
+    const found = page.kvs.map(statusIn)
     for (const status of found) {
       const { name } = status
       const { open = 0, failing = 0, parked = 0 } = counts.get(name) ?? {}
@@ -42,9 +100,7 @@ export async function readUnfinished(
         parked: parked + Number(trouble === 2),
       })
     }
-    transactions = [...transactions, ...found]
-      .sort((a, b) => troubleOf(b) - troubleOf(a) || a.atMs - b.atMs)
-      .slice(0, limit)
+    transactions = [...transactions, ...found].sort(byUrgency).slice(0, limit)
     more = page.more && found.length > 0
     key = `${page.kvs.at(-1)?.key}\0`
   }

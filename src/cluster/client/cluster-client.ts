@@ -222,10 +222,12 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   }
 
   /** Lists the active leases. */
-  async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
+  async leases(options: ReadOptions = {}, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     const consistency = nodeConsistency(options)
-    return allLeases(({ after = 0, limit = 0 }) =>
-      this.#read(methods.leases, options, leasePageFrom, () => [consistency, after, limit]),
+    return allLeases(
+      ({ after = 0, limit = 0 }) =>
+        this.#read(methods.leases, options, leasePageFrom, () => [consistency, after, limit]),
+      ids,
     )
   }
 

@@ -1,4 +1,5 @@
 import type { LeaseId, LeaseStatus } from '../../core/contracts/store.ts'
+import { fewLeases } from '../../core/model/validate.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
 
 /** Requests a page of up to `limit` leases with ids greater than `after`. */
@@ -68,18 +69,19 @@ function bytesOf({ keys }: LeaseStatus): number {
   return bytes
 }
 
-/** Reads page after page. */
+/** Reads page after page: all leases, or those from the lowest to the highest of `ids`. */
 export async function allLeases(
   page: (request: LeasePageRequest) => Promise<LeasePage>,
+  ids?: readonly LeaseId[],
 ): Promise<readonly LeaseStatus[]> {
-  const first = await page({})
-  if (!first.more) return first.leases
-  const all = [...first.leases]
-  for (let more = true; more; ) {
-    const after = all.at(-1)?.lease ?? 0
-    const next = await page({ after })
-    for (const status of next.leases) all.push(status)
-    more = next.more && next.leases.length > 0
+  const few = fewLeases(ids)
+  const last = few?.at(-1) ?? Infinity
+  const all: LeaseStatus[] = []
+  for (let after = (few?.[0] ?? 1) - 1; after < last; ) {
+    const { leases, more } = await page({ after, limit: few && Math.min(leasesMax, last - after) })
+    for (const status of leases) all.push(status)
+    if (!more) break
+    after = leases.at(-1)?.lease ?? last
   }
   return all
 }

@@ -13,6 +13,10 @@ export const text = (charactersMax: number) => z.string().min(1).max(charactersM
 
 export const flagField = z.stringbool({ truthy: ['true', '1', ''], falsy: ['false', '0'] })
 
+/** For those who poll. `effect` says what a large store then gives up. */
+export const quickField = (effect: string) =>
+  z.boolean().default(false).describe(`avoid a full scan: ${effect}`)
+
 export const durationField = z
   .string()
   .refine((text) => parseDurationMs(text) !== undefined, durationForm)

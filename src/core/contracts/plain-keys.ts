@@ -33,8 +33,9 @@ export interface PlainKeys {
   take(key: string, request: TokenRequest, options?: CallOptions): Promise<TakenTokens>
   /**
    * Scans all keys of the server. Each matching key that exists for the whole scan is yielded at least once.
+   * `onMore` is called whenever a server needs a further step.
    */
-  scan(prefix: string, options?: CallOptions): AsyncIterable<PlainPage>
+  scan(prefix: string, options?: CallOptions, onMore?: () => void): AsyncIterable<PlainPage>
   /** Returns the latest notification revision and fencing token of each partition. */
   heads(options?: CallOptions): Promise<readonly { readonly noticed: number; readonly token: number }[]>
   /** Subscribes to notifications until the connection breaks. Returns a function that unsubscribes. */

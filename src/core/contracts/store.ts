@@ -45,9 +45,9 @@ export interface Store {
   revokeLease(lease: LeaseId, options?: CallOptions): Promise<{ readonly revision: number }>
   /**
    * Lists all leases with their keys, sorted by id. A very long list is read in pages, and is not a
-   * consistent snapshot.
+   * consistent snapshot. With `ids`, the engine may leave out all other leases.
    */
-  leases(options?: ReadOptions): Promise<readonly LeaseStatus[]>
+  leases(options?: ReadOptions, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]>
   /**
    * Discards the history before `revision`, keeping versions that were still current then. Reads at earlier
    * revisions then fail with `compacted`.

@@ -59,6 +59,16 @@ export function validateLease(lease: number): void {
   validateInteger('lease', lease, 1)
 }
 
+/** The `ids` of `Store.leases`, sorted. `undefined` where all leases must be listed: etcd's own ids may be inexact as numbers. */
+export function fewLeases(ids: readonly number[] = []): number[] | undefined {
+  if (!Array.isArray(ids)) throw invalidArgument('ids', ids, 'an array of lease ids')
+  const distinct = [...new Set<number>(ids)]
+  const areExact = distinct.every((id) => Number.isSafeInteger(id) && id > 0)
+  return areExact && distinct.length > 0 && distinct.length <= 500
+    ? distinct.sort((a, b) => a - b)
+    : undefined
+}
+
 /** Checks the leases of one call for renewal. Throws `invalid-argument` or `too-large`. */
 export function validateRenewals(leases: readonly number[]): void {
   if (!Array.isArray(leases)) throw invalidArgument('leases', leases, 'an array')

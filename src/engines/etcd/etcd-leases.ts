@@ -83,15 +83,16 @@ export class EtcdLeases {
    * A member lists the leases of its own copy, so it is first made to catch up with the quorum, where that is asked for. Time and keys come from the
    * leader, lease by lease, each of its own moment.
    */
-  async list(options: ReadOptions): Promise<readonly LeaseStatus[]> {
+  async list(options: ReadOptions, wanted?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     const needsLeader = !readsOwnCopy(options)
     const remaining = this.#calls.sharing(options)
-    const ids = await this.#calls.make({
+    const all = await this.#calls.make({
       repetition: 'read',
       needsLeader,
       options: remaining(),
       attempt: needsLeader ? listCaughtUp : listOwn,
     })
+    const ids = all.filter((id) => wanted?.includes(Number(id)) ?? true)
     const statuses: LeaseStatus[] = []
     for (let first = 0; first < ids.length; first += askedAtOnce) {
       const page = ids.slice(first, first + askedAtOnce)

@@ -21,7 +21,7 @@ import { readsOwnCopy } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
-import { validateMutation, validateRange, validateRenewals } from '../../core/model/validate.ts'
+import { fewLeases, validateMutation, validateRange, validateRenewals } from '../../core/model/validate.ts'
 import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
 import { checkRequest } from '../../cluster/store/request-limits.ts'
 import { problemOfWatch } from '../../cluster/store/watch-validation.ts'
@@ -154,9 +154,9 @@ export class EtcdStore extends CommandStore implements Store {
   }
 
   /** Lists the active leases. */
-  async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
+  async leases(options: ReadOptions = {}, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     this.#assertOpen()
-    return await this.#leases.list(options)
+    return await this.#leases.list(options, fewLeases(ids))
   }
 
   /** Watches a key or a range of keys for changes. */

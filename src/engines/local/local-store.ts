@@ -239,13 +239,15 @@ export class LocalStore extends CommandStore implements Store {
   }
 
   /** Lists the active leases. */
-  leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
-    return allLeases((request) =>
-      this.#read(
-        options,
-        () => {},
-        (done) => this.host.leases(request, nodeConsistency(options), done),
-      ),
+  leases(options: ReadOptions = {}, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
+    return allLeases(
+      (request) =>
+        this.#read(
+          options,
+          () => {},
+          (done) => this.host.leases(request, nodeConsistency(options), done),
+        ),
+      ids,
     )
   }
 

@@ -150,12 +150,14 @@ export class NatsStore extends CommandStore implements Store {
   }
 
   /** Lists the active leases. */
-  async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
-    return await allLeases((request) =>
-      this.#read(options, () => {
-        const page = pageOfLeases(this.copy.model, request)
-        return { ...page, leases: page.leases.map((status) => this.copy.withRemaining(status)) }
-      }),
+  async leases(options: ReadOptions = {}, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
+    return await allLeases(
+      (request) =>
+        this.#read(options, () => {
+          const page = pageOfLeases(this.copy.model, request)
+          return { ...page, leases: page.leases.map((status) => this.copy.withRemaining(status)) }
+        }),
+      ids,
     )
   }
 

@@ -23,7 +23,7 @@ import {
 } from '../../core/contracts/store.ts'
 import { isReadOnly, withOwnConditions, type TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
-import { validateMutation, validateRange, withinLimit } from '../../core/model/validate.ts'
+import { fewLeases, validateMutation, validateRange, withinLimit } from '../../core/model/validate.ts'
 import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
 import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import { checkRequest } from '../../cluster/store/request-limits.ts'
@@ -130,8 +130,9 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     return this.#leases.keepLeasesAlive(leases, options)
   }
 
-  leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
-    return this.#calls.repeat(options, (attempt) => this.#commands.leases(attempt))
+  async leases(options: ReadOptions = {}, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
+    const few = fewLeases(ids)
+    return await this.#calls.repeat(options, (attempt) => this.#commands.leases(attempt, few))
   }
 
   watch(request: WatchRequest): Watch {

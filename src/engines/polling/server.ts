@@ -67,7 +67,7 @@ export interface ServerCommands<Call, Answer, Command, Reply> {
   range(request: RangeRequest, attempt: Attempt, bytesMax?: number): Promise<RangeReply>
   /** Resolves with the time that each lease has, 0 where there is no such lease. */
   keepAlive(leases: readonly LeaseId[], attempt: Attempt): Promise<readonly number[]>
-  leases(attempt: Attempt): Promise<readonly LeaseStatus[]>
+  leases(attempt: Attempt, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]>
   /** Resolves with the compact revision. */
   compact(revision: number, attempt: Attempt): Promise<number>
   history(query: HistoryQuery, attempt: Attempt): Promise<HistoryPage>

@@ -129,10 +129,10 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     return leases.map((lease) => ttls.get(lease) ?? 0)
   }
 
-  async leases(attempt: Attempt): Promise<readonly LeaseStatus[]> {
+  async leases(attempt: Attempt, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     const all: LeaseStatus[] = []
     for (;;) {
-      const page = statusesOf(await this.#run(attempt, this.#leasesAfter(all.at(-1)?.lease ?? 0)))
+      const page = statusesOf(await this.#run(attempt, this.#leasesAfter(all.at(-1)?.lease ?? 0, ids)))
       for (const status of page) all.push(status)
       if (page.length < leasesPerPage) return all
     }
@@ -216,14 +216,14 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     return (await this.#run(attempt, { text, values }))[0]?.result
   }
 
-  #leasesAfter(after: LeaseId): Statement {
+  #leasesAfter(after: LeaseId, ids: readonly LeaseId[] | undefined): Statement {
     const { schema } = this.#place
     return {
       text: `select l.id, l.ttl_ms, greatest(0, extract(epoch from l.expires_at - clock_timestamp()) * 1000) as remaining_ms, k.key
-from (select * from ${schema}.leases where id > $1 order by id limit $2) l
+from (select * from ${schema}.leases where id > $1 and ($4::bigint[] is null or id = any($4)) order by id limit $2) l
 left join lateral (select key from ${schema}.keys where lease = l.id and lease <> 0 order by key limit $3) k on true
 order by l.id, k.key`,
-      values: [after, leasesPerPage, keysShownMax + 1],
+      values: [after, leasesPerPage, keysShownMax + 1, ids ?? null],
     }
   }
 }

@@ -133,11 +133,14 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   }
 
   /** In pages, each of its own moment. */
-  async leases(attempt: Attempt): Promise<readonly LeaseStatus[]> {
+  async leases(attempt: Attempt, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     const found = new Map<LeaseId, LeaseStatus>()
     let cursor = '0'
     do {
-      const [next, ...page] = (await this.#run(attempt, scripts.leases, [cursor])) as [Buffer, ...RawLease[]]
+      const [next, ...page] = (await this.#run(attempt, scripts.leases, [
+        cursor,
+        ...(ids ?? []).map(String),
+      ])) as [Buffer, ...RawLease[]]
       for (const [lease, ttlMs, remainingMs, count, shown] of page) {
         const isWhole = shown.length === count
         const keys = isWhole ? shown : await this.#run(attempt, scripts.leaseKeys, [String(lease)])

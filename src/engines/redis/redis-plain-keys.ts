@@ -149,7 +149,7 @@ export class RedisPlainKeys implements PlainKeys {
     return (await this.#read((link) => link.read('zscore', args), options)) !== null
   }
 
-  async *scan(start: string, options?: CallOptions): AsyncIterable<PlainPage> {
+  async *scan(start: string, options?: CallOptions, onMore?: () => void): AsyncIterable<PlainPage> {
     const pattern = `${this.#prefixOf('*')}${start.replace(/[*?[\\]/g, '\\$&')}*`
     const scanned = new Set<string>()
     for (const { prefix } of this.#all) {
@@ -162,6 +162,7 @@ export class RedisPlainKeys implements PlainKeys {
         cursor = isValid ? String(next) : '0'
         if (!scanned.has(node)) yield* pagesOf(keys.map(String))
         if (isValid && cursor === '0') scanned.add(node)
+        else if (!scanned.has(node)) onMore?.()
       }
     }
   }

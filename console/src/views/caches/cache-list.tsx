@@ -1,4 +1,4 @@
-import { blocks } from '../../api/blocks.ts'
+import { quick } from '../../api/blocks.ts'
 import type { CacheSummary } from '../../api/types.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Badge } from '../../parts/badge.tsx'
@@ -11,7 +11,7 @@ import { shareOf } from './hit-rate.ts'
 import { t } from './text.ts'
 
 export function CacheList() {
-  const { value, problem } = usePolled(blocks.caches.list)
+  const { value, problem } = usePolled(quick.caches)
   return (
     <>
       <ViewHead title={t('title')} about={t('about')} problem={problem} />

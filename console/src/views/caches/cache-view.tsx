@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { blocks } from '../../api/blocks.ts'
+import { quick } from '../../api/blocks.ts'
 import type { CacheSummary } from '../../api/types.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Panel } from '../../parts/panel.tsx'
@@ -14,7 +14,7 @@ import { t } from './text.ts'
 
 /** One cache: where its answers come from, what is asked for most, and its entries by their keys. */
 export function CacheView({ name }: { readonly name: string }) {
-  const { value, problem, refresh } = usePolled(blocks.caches.list)
+  const { value, problem, refresh } = usePolled(quick.caches)
   const cache = value?.find((each) => each.name === name)
   const [order, setOrder] = useState<CacheOrder>()
   const [key, setKey] = useState('')

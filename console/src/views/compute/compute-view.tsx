@@ -1,4 +1,4 @@
-import { blocks } from '../../api/blocks.ts'
+import { quick } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Empty } from '../../parts/panel.tsx'
 import { ViewHead } from '../../parts/view-head.tsx'
@@ -14,7 +14,7 @@ export function ComputeView() {
 }
 
 function PoolView() {
-  const { value, problem } = usePolled(blocks.compute.status)
+  const { value, problem } = usePolled(quick.compute)
   return (
     <>
       <ViewHead title={t('title')} about={t('about')} problem={problem} />

@@ -16,7 +16,11 @@ import { t } from './text.ts'
 
 /** One task: where it stands, what keeps it waiting, and a way to cancel it. */
 export function TaskView({ id }: { readonly id: string }) {
-  const { value: task, problem, refresh } = usePolled(useCallback(() => blocks.compute.why({ id }), [id]))
+  const {
+    value: task,
+    problem,
+    refresh,
+  } = usePolled(useCallback(() => blocks.compute.why({ id, quick: true }), [id]))
   const [isAsking, setAsking] = useState(false)
   const cancel = async () => {
     setAsking(false)

@@ -80,6 +80,7 @@ export const t = textsOf(
     counting: 'Counting…',
     notCounted: 'Not counted. For a large tree, use althing fs usage.',
     countAgain: 'Count again',
+    countAll: 'Count all',
     setQuota: 'Set quota',
     save: 'Save',
     quotaMeaning:
@@ -172,6 +173,7 @@ export const t = textsOf(
     counting: '正在统计…',
     notCounted: '未能统计。目录很大时请使用 althing fs usage。',
     countAgain: '重新统计',
+    countAll: '全部统计',
     setQuota: '设置配额',
     save: '保存',
     quotaMeaning: '会超出上限的更改将被拒绝，已有内容不会被删除。留空表示不设上限。',

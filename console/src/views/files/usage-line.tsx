@@ -9,25 +9,34 @@ import { count, size } from '../topics/figures.ts'
 import { useAnswer } from '../topics/use-answer.ts'
 import { t } from './text.ts'
 
-/** What a directory holds, and its quota. It is asked for once, since it may walk the whole tree. */
+const firstLimit = 1_000
+
+/** What a directory holds, and its quota. It walks a large tree only on request. */
 export function UsageLine({ path }: { readonly path: string }) {
   const [round, setRound] = useState(0)
   const [isEditing, setEditing] = useState(false)
-  const { value: usage, problem } = useAnswer(blocks.files.usage, { path }, round)
-  const countAgain = () => setRound((before) => before + 1)
+  const [walked, setWalked] = useState<string>()
+  const limit = walked === path ? undefined : firstLimit
+  const { value: usage, problem } = useAnswer(blocks.files.usage, { path, limit }, round)
+  const isPartial = usage !== undefined && usage.quota === undefined && usage.names > (limit ?? Infinity)
+  const shown = (format: ShareProps['format']) => (value: number) => (isPartial ? '≥ ' : '') + format(value)
+  const countAgain = () => {
+    setWalked(path)
+    setRound((before) => before + 1)
+  }
   return (
     <div class="file-usage" data-test="usage">
       {usage === undefined ? (
         <span class="dim">{problem === undefined ? t('counting') : `${t('notCounted')} ${problem}`}</span>
       ) : (
         <>
-          <Share name={t('size')} used={usage.bytes} bound={usage.quota?.bytes} format={size} />
-          <Share name={t('names')} used={usage.names} bound={usage.quota?.names} format={count} />
+          <Share name={t('size')} used={usage.bytes} bound={usage.quota?.bytes} format={shown(size)} />
+          <Share name={t('names')} used={usage.names} bound={usage.quota?.names} format={shown(count)} />
         </>
       )}
       <span class="button-row">
         <button class="button small" type="button" onClick={countAgain}>
-          {t('countAgain')}
+          {t(isPartial ? 'countAll' : 'countAgain')}
         </button>
         <button
           class="button small"

@@ -36,6 +36,8 @@ const revision = computed(
 let listing: AbortController | undefined
 let reading: AbortController | undefined
 let nextRefreshMs = 0
+/** Only the first page counts the keys. */
+let total = 0
 
 /** Starts to follow the store's revision. The returned function ends that. */
 export function followStore(): () => void {
@@ -96,7 +98,7 @@ async function loadList(): Promise<void> {
   listing?.abort()
   const own = new AbortController()
   listing = own
-  const cursor = pageStarts.value.at(-1)?.cursor
+  const { cursor, examined } = pageStarts.value.at(-1) ?? firstPage
   const startedMs = Date.now()
   const text = searched.value
   try {
@@ -106,12 +108,14 @@ async function loadList(): Promise<void> {
         keysOnly: true,
         isSerializable: isSerializable.value,
         ...(text === '' ? {} : isPrefix.value ? { prefix: text } : { contains: text }),
-        ...(cursor === undefined ? {} : { cursor }),
+        ...(cursor === undefined ? {} : { cursor, skipCount: true }),
       },
       own.signal,
     )
     if (own.signal.aborted) return
-    reply.value = found
+    if (cursor === undefined) total = found.count
+    const count = found.more ? Math.max(found.count, found.examined + 1, total - examined) : found.examined
+    reply.value = { ...found, count }
     failure.value = undefined
   } catch (error) {
     if (own.signal.aborted) return
@@ -147,7 +151,7 @@ export async function readKey(
 ): Promise<KeyItem | undefined> {
   const revisionPart = atRevision === undefined ? {} : { revision: atRevision }
   const found = await api.keys(
-    { prefix: key, limit: 1, isSerializable: isSerializable.value, ...revisionPart },
+    { prefix: key, limit: 1, skipCount: true, isSerializable: isSerializable.value, ...revisionPart },
     signal,
   )
   return found.items[0]?.key === key ? found.items[0] : undefined

@@ -1,5 +1,5 @@
 import { blocks } from '../../api/blocks.ts'
-import { useEffect, useState } from 'preact/hooks'
+import { useCallback, useEffect, useState } from 'preact/hooks'
 import type { CronDefinition, CronOverview, CronRecord } from '../../api/types.ts'
 import { clusterNowMs } from '../../live/live-state.ts'
 import { usePolled } from '../../live/polled.ts'
@@ -14,11 +14,21 @@ import { ScheduleHistory } from './schedule-history.tsx'
 
 /** Of more schedules the last runs are read only when they are asked for. */
 const openAtFirst = 10
+const pageSize = 100
 const recordsShown = 8
 
 /** What is run once for all instances: when it is due next, what runs, how the last runs ended. */
 export function SchedulesView() {
-  const { value, problem, refresh } = usePolled(blocks.cron.list)
+  const [after, setAfter] = useState<string>()
+  const { value, problem, refresh } = usePolled(
+    useCallback(() => blocks.cron.list({ limit: pageSize + 1, after }), [after]),
+  )
+  const next = value?.[pageSize] && value[pageSize - 1]?.name
+  const pager = (text: string, to: string | undefined) => (
+    <button class="button" type="button" onClick={() => setAfter(to)}>
+      {text}
+    </button>
+  )
   const [order, setOrder] = useState<ScheduleOrder>()
   return (
     <>
@@ -31,14 +41,22 @@ export function SchedulesView() {
           />
         </section>
       ) : (
-        (value ?? []).map((schedule, index) => (
-          <SchedulePanel
-            key={schedule.name}
-            schedule={schedule}
-            isOpenAtFirst={index < openAtFirst}
-            onOrder={setOrder}
-          />
-        ))
+        (value ?? [])
+          .slice(0, pageSize)
+          .map((schedule, index) => (
+            <SchedulePanel
+              key={schedule.name}
+              schedule={schedule}
+              isOpenAtFirst={index < openAtFirst}
+              onOrder={setOrder}
+            />
+          ))
+      )}
+      {(after ?? next) === undefined ? null : (
+        <div class="button-row">
+          {after === undefined ? null : pager(t('firstPage'), undefined)}
+          {next === undefined ? null : pager(t('nextPage'), next)}
+        </div>
       )}
       {order === undefined ? null : (
         <ScheduleDialog order={order} onClose={() => setOrder(undefined)} onDone={refresh} />

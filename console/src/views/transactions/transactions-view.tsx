@@ -1,6 +1,6 @@
 import { useCallback, useState } from 'preact/hooks'
 import type { SagaStatus } from '../../../../src/blocks/workflows/saga-status.ts'
-import { blocks } from '../../api/blocks.ts'
+import { blocks, quick } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { ListPanel } from '../../parts/list-panel.tsx'
 import { Empty, Panel } from '../../parts/panel.tsx'
@@ -75,7 +75,7 @@ export function TransactionsView() {
 }
 
 function Unfinished() {
-  const { value, problem } = usePolled(blocks.transactions.list)
+  const { value, problem } = usePolled(quick.workflows)
   const showsWorkflows = view.value === 'workflows'
   const isShown = ({ kind }: SagaStatus) => (kind === 'saga' || kind === 'choreography') === showsWorkflows
   const listed = value?.transactions ?? []

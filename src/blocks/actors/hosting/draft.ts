@@ -118,7 +118,12 @@ export class Draft {
     const { limit = Infinity, order } = request
     const kvs: KeyValue[] = []
     for (let range = request, bytes = 0; ; ) {
-      const page = { op: 'range', ...range, limit: Math.min(10_000, limit - kvs.length) } as const
+      const page = {
+        op: 'range',
+        ...range,
+        limit: Math.min(10_000, limit - kvs.length),
+        skipCount: true,
+      } as const
       const [reply] = (await this.rules.reads.read(this.cell.partition, [page])).replies
       // After a pause, the reply may hold the writes of the next owner.
       this.rules.checkLease()

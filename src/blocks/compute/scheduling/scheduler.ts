@@ -4,12 +4,12 @@ import { createDeferred } from '../../../core/base/deferred.ts'
 import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
-import type { Store } from '../../../core/contracts/store.ts'
+import type { LeaseId, Store } from '../../../core/contracts/store.ts'
 import { pause, settledWithin } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { ExclusiveHold } from '../../../core/block/exclusive-hold.ts'
 import { fenceCompare } from '../../../core/block/fencing.ts'
-import { putJson } from '../../../core/block/key-operations.ts'
+import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
 import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import { nameOfSegment, randomId } from '../../../core/block/names.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
@@ -19,6 +19,7 @@ import { withLinks } from '../../queues/queue-link.ts'
 import { type QueueWrite, SharedWrites } from '../../../core/block/shared-writes.ts'
 import { endedTasks, keys, runKey } from '../compute-keys.ts'
 import type { RunRecord } from '../records.ts'
+import { backlogOf } from './backlog.ts'
 import { type FitScore, spread } from './fit-score.ts'
 import { Plan, type Start } from './plan.ts'
 import { Pool } from './pool.ts'
@@ -45,7 +46,7 @@ const sizePerRestMs = 50
 /** Stands for the role of the scheduler until the signal fires. */
 export function schedule(parts: SchedulerParts, signal: AbortSignal): Promise<void> {
   const role = { ...parts, key: keys.scheduler, what: 'the role of the scheduler' }
-  return holdRole(role, signal, (hold) => new SchedulerTerm(parts, hold, signal).run())
+  return holdRole(role, signal, (hold, lease) => new SchedulerTerm(parts, hold, signal).run(lease))
 }
 
 /**
@@ -68,6 +69,7 @@ class SchedulerTerm {
   /** No result expires before this wall time, unless a task has changed since it was read. */
   #sweepAtMs = 0
   #haveTasksChanged = false
+  #reported: string | undefined
   #changed = createDeferred<void>()
 
   constructor(parts: SchedulerParts, hold: ExclusiveHold, signal: AbortSignal) {
@@ -80,7 +82,7 @@ class SchedulerTerm {
     this.#services = new ServiceKeeper(this.#pool, () => randomId(parts.world))
   }
 
-  async run(): Promise<void> {
+  async run(lease: LeaseId): Promise<void> {
     const { store, world } = this.#parts
     const onState = (state: RangeState): void => this.#onState(state)
     const following = followRange({
@@ -91,7 +93,7 @@ class SchedulerTerm {
       onState,
     })
     try {
-      await Promise.race([following, this.#decide(), this.#doChores()])
+      await Promise.race([following, this.#decide(), this.#doChores(lease)])
     } finally {
       this.#end.abort()
       this.#changed.resolve()
@@ -185,12 +187,13 @@ class SchedulerTerm {
   }
 
   /** What needs reads of its own, or a look at every task. */
-  async #doChores(): Promise<void> {
+  async #doChores(lease: LeaseId): Promise<void> {
     const { world } = this.#parts
     const signal = this.#over
     while (!signal.aborted) {
       this.#areChoresDue = true
       try {
+        await this.#reportBacklog(lease)
         await this.#measureQueues()
         await this.#sweepResults()
       } catch (error) {
@@ -202,6 +205,28 @@ class SchedulerTerm {
         )
       }
       await pause(world, untilTickMs(world.clock, choresMs), signal)
+    }
+  }
+
+  async #reportBacklog(lease: LeaseId): Promise<void> {
+    const { store, world } = this.#parts
+    const { fence } = this.#hold
+    const backlog = backlogOf(this.#pool, fence.token)
+    const text = backlog && JSON.stringify(backlog)
+    if (text === this.#reported) return
+    const then = [backlog ? putJson(keys.backlog, backlog, lease) : deleteKey(keys.backlog)]
+    try {
+      await store.txn({ compare: [fenceCompare(fence)], then }, { signal: this.#over })
+      this.#reported = text
+    } catch (error) {
+      // The write may have been applied, so the next round writes in any case.
+      this.#reported = ''
+      await loopFailed(
+        world,
+        this.#over,
+        'the compute scheduler could not report its waiting tasks; retrying',
+        error,
+      )
     }
   }
 

@@ -3,7 +3,8 @@ import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { PoolView } from '../pool-view.ts'
 
 export const plugin = blockMetrics({
-  read: async ({ store, world, timeoutMs }) => (await PoolView.read(store, world, { timeoutMs })).status(0),
+  read: async ({ store, world, timeoutMs }) =>
+    (await PoolView.read(store, world, { timeoutMs, quick: true })).status(0),
   table: {
     'compute_tasks{tenant,state}': [
       'Number of compute tasks, by tenant and state',

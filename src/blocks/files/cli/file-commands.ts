@@ -121,7 +121,7 @@ function registerReports(parent: Command): void {
       await withDesk(options, async (desk) => {
         const storage = await storageAt(desk)
         const usage = await withSlowProgress(desk.world.timers, 'Counting', options.json !== true, () =>
-          operations.usage.run(desk, { path }, {}),
+          operations.usage.run(desk, { path, limit: undefined }, {}),
         )
         await print(options.json, { usage, ...storage }, formatUsage(path, usage) + formatStorage(storage))
       })

@@ -165,11 +165,19 @@ end
 return compacted
 `
 
-/** A page of the leases, by the cursor of HSCAN. ARGV: store, cursor. -> { cursor, lease, ttl, milliseconds left, number of keys, keys as long as there is room, ... } */
+/** A page of the leases, by the cursor of HSCAN. ARGV: store, cursor, and optionally the only ids to read. -> { cursor, lease, ttl, milliseconds left, number of keys, keys as long as there is room, ... } */
 export const leasesMain = String.raw`
 enter()
 readClock()
-local room, found = 5000, call('HSCAN', LEASES, take(), 'COUNT', 500)
+local room, cursor = 5000, take()
+local found = at < #ARGV and { '0', {} } or call('HSCAN', LEASES, cursor, 'COUNT', 500)
+for i = at + 1, #ARGV do
+  local record = call('HGET', LEASES, ARGV[i])
+  if record then
+    table.insert(found[2], ARGV[i])
+    table.insert(found[2], record)
+  end
+end
 local answer = { found[1] }
 local isAnew = isStale()
 for i = 1, #found[2], 2 do

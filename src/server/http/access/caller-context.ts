@@ -82,8 +82,8 @@ export class CurrentCallersStore implements Store {
     return currentCaller().store.revokeLease(lease, options)
   }
 
-  leases(options?: ReadOptions) {
-    return currentCaller().store.leases(options)
+  leases(options?: ReadOptions, ids?: readonly number[]) {
+    return currentCaller().store.leases(options, ids)
   }
 
   compact(revision: number, options?: CallOptions) {

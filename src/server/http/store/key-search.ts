@@ -15,6 +15,7 @@ export interface KeySearch {
   readonly contains: ByteString
   /** Keys wanted. */
   readonly limit: number
+  readonly skipCount?: boolean | undefined
 }
 
 export interface KeySearchReply extends RangeReply {
@@ -29,7 +30,7 @@ export interface KeySearchReply extends RangeReply {
  */
 export async function searchKeys(
   read: (request: RangeRequest) => Promise<RangeReply>,
-  { end, contains, limit, ...from }: KeySearch,
+  { end, contains, limit, skipCount, ...from }: KeySearch,
 ): Promise<KeySearchReply> {
   const kvs: KeyValue[] = []
   let { key } = from
@@ -42,6 +43,7 @@ export async function searchKeys(
       end,
       limit: Math.min(readKeys, examinedKeysMax - examined),
       keysOnly: true,
+      skipCount: skipCount === true || count !== undefined,
     })
     count ??= page.count
     for (const [i, kv] of page.kvs.entries()) {

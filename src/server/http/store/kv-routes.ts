@@ -61,6 +61,7 @@ function listItems(http: StoreContext): Route {
       cursor: cursorField.optional().describe('the `cursor` of the page before this one'),
       limit: wholeField.min(1).max(limitMax).default(100),
       keysOnly: flagField.optional(),
+      skipCount: flagField.optional().describe('stop counting at the end of this page'),
       ...readFields,
     }),
     answer: {
@@ -82,7 +83,7 @@ function listItems(http: StoreContext): Route {
       const { query } = asked
       const { prefix, contains, from, cursor, limit, keysOnly = false, revision } = query
       const first = cursor ?? (from === undefined ? undefined : byteStringFromText(from))
-      const wanted = { ...prefixKeyRange(prefix, first), limit }
+      const wanted = { ...prefixKeyRange(prefix, first), limit, skipCount: query.skipCount }
       const read = (request: RangeRequest) => range(http, asked, request)
       if (contains !== undefined) {
         // An older state of the store is put together anew for each read.

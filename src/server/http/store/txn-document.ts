@@ -50,6 +50,7 @@ const operation = z.discriminatedUnion('op', [
     limit: whole.optional(),
     keysOnly: z.boolean().optional(),
     countOnly: z.boolean().optional(),
+    skipCount: z.boolean().optional(),
     revision: whole.min(1).optional(),
   }),
 ])

@@ -20,6 +20,18 @@ async function keysOn(scene: Scene, lease: number): Promise<string> {
 
 /** What hangs on a lease, and what its end takes along. */
 export const leaseCases: Cases = {
+  async 'a list of chosen leases has each that exists'(scene) {
+    const ids = [(await scene.grant()).lease, (await scene.grant()).lease].sort((a, b) => a - b)
+    for (const wanted of [ids.slice(0, 1), ids.slice(1), ids]) {
+      for (const asked of [wanted, [neverGranted, ...wanted, ...wanted]]) {
+        const listed = (await scene.store.leases({}, asked)).map(({ lease }) => lease)
+        check.deepEqual(
+          listed.filter((lease) => asked.includes(lease)),
+          wanted,
+        )
+      }
+    }
+  },
   async 'a grant gives an id of its own, and at least the time asked for'(scene) {
     const step = scene.capabilities.leaseTtlStepMs ?? 1
     const seen = new Set<number>()
