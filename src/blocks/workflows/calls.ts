@@ -107,6 +107,7 @@ export class Calls {
     )
     first.then(({ name }) => ((all.get(name) as Pending).hasWon = true)).catch(() => {})
     for (const pending of all.values()) pending.races += 1
+    // oxlint-disable-next-line typescript/no-misused-promises -- `finally` waits for a returned promise.
     const outcome = first.finally(() => {
       for (const pending of all.values()) if (--pending.races === 0) this.#lose(pending)
       return compensatesLosers ? this.#compensateLosers([...all.values()]) : undefined
